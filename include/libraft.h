@@ -457,6 +457,32 @@
 #define LIBRAFT_ERR_STOPPED 702
 
 /**
+ * The revision was compacted. Read the current state, and continue from its revision.
+ */
+#define LIBRAFT_ERR_COMPACTED 801
+
+/**
+ * The store has not reached the revision yet.
+ */
+#define LIBRAFT_ERR_FUTURE_REVISION 802
+
+/**
+ * The write would exceed the quota of the store, or its table of idempotency keys is full. Delete
+ * keys, wait for compaction or expiry, or raise the limit.
+ */
+#define LIBRAFT_ERR_QUOTA_EXCEEDED 803
+
+/**
+ * The lease has expired or was revoked, or its holder could not renew it in time.
+ */
+#define LIBRAFT_ERR_LEASE_LOST 804
+
+/**
+ * The idempotency key was already used for a different transaction.
+ */
+#define LIBRAFT_ERR_IDEMPOTENCY_CONFLICT 805
+
+/**
  * The library panicked, which is a defect. The call failed, or the group is out of service. Please
  * report it.
  */
@@ -1637,9 +1663,11 @@ typedef struct {
    */
   int32_t backup_failure_code;
   /**
-   * Zero.
+   * Whether this formation began with a restore or a recovery. An earlier formation may then
+   * have acknowledged entries that this one lacks. False until the replica knows its members. 1
+   * for yes, 0 for no.
    */
-  int32_t reserved1;
+  int32_t has_predecessor;
 } libraft_group_status;
 
 /**

@@ -17,13 +17,16 @@ mod os;
 pub mod stopped;
 mod types;
 
+pub use api::control::ControlClient;
 pub use api::events::{EventStream, Events};
 pub use api::group::Group;
-pub use api::node::Node;
+pub use api::node::{Node, Registration};
 pub use api::pending::{InFlight, Pending, PendingFuture};
+pub use api::scheduler::{Scheduler, Sleep};
 pub use backup::Backup;
 pub use bytes::Bytes;
 pub use diagnostics::logging;
+pub use diagnostics::metrics::Metric;
 pub use machine::{ConcurrentStateMachine, Machine, OnDiskStateMachine, StateMachine};
 pub use options::{GroupOptions, InitialMember, NodeOptions};
 pub use security::{generate_cluster_key, Credentials};

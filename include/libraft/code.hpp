@@ -125,6 +125,17 @@ enum class Code : std::int32_t {
   closed = LIBRAFT_ERR_CLOSED,
   /// The group is stopped, or was stopped while the call was pending.
   stopped = LIBRAFT_ERR_STOPPED,
+  /// The revision was compacted. Read the current state, and continue from its revision.
+  compacted = LIBRAFT_ERR_COMPACTED,
+  /// The store has not reached the revision yet.
+  future_revision = LIBRAFT_ERR_FUTURE_REVISION,
+  /// The write would exceed the quota of the store, or its table of idempotency keys is full.
+  /// Delete keys, wait for compaction or expiry, or raise the limit.
+  quota_exceeded = LIBRAFT_ERR_QUOTA_EXCEEDED,
+  /// The lease has expired or was revoked, or its holder could not renew it in time.
+  lease_lost = LIBRAFT_ERR_LEASE_LOST,
+  /// The idempotency key was already used for a different transaction.
+  idempotency_conflict = LIBRAFT_ERR_IDEMPOTENCY_CONFLICT,
   /// The library panicked, which is a defect. The call failed, or the group is out of service.
   /// Please report it.
   panicked = LIBRAFT_ERR_PANICKED,

@@ -13,7 +13,8 @@ LIBRAFT_NAMESPACE_BEGIN
 /// Code::empty_proposal, Code::too_large, Code::would_deadlock, Code::forked,
 /// Code::insecure_address, Code::unsupported, Code::group_not_found, Code::group_exists,
 /// Code::membership_invalid, Code::unknown_member, Code::initial_members_conflict, Code::not_found,
-/// Code::address_invalid.
+/// Code::address_invalid, Code::compacted, Code::future_revision, Code::lease_lost,
+/// Code::idempotency_conflict.
 class UsageError final : public Error {
  public:
   explicit UsageError(Error error) : Error(std::move(error)) {}
@@ -22,7 +23,7 @@ class UsageError final : public Error {
 /// The group cannot serve the call at present. It had no effect. Retry it later; after Code::busy
 /// or Code::no_space, call `wait_for_room` first. Codes: Code::no_leader, Code::busy,
 /// Code::timeout, Code::forming, Code::membership_busy, Code::no_space, Code::resource_exhausted,
-/// Code::unreachable.
+/// Code::unreachable, Code::quota_exceeded.
 class UnavailableError final : public Error {
  public:
   explicit UnavailableError(Error error) : Error(std::move(error)) {}
@@ -94,6 +95,10 @@ class InternalError final : public Error {
     case Code::initial_members_conflict:
     case Code::not_found:
     case Code::address_invalid:
+    case Code::compacted:
+    case Code::future_revision:
+    case Code::lease_lost:
+    case Code::idempotency_conflict:
       if (outcome() == Outcome::unknown) throw OutcomeUnknownError(*this);
       throw UsageError(*this);
     case Code::no_leader:
@@ -104,6 +109,7 @@ class InternalError final : public Error {
     case Code::no_space:
     case Code::resource_exhausted:
     case Code::unreachable:
+    case Code::quota_exceeded:
       if (outcome() == Outcome::unknown) throw OutcomeUnknownError(*this);
       throw UnavailableError(*this);
     case Code::not_leader:

@@ -164,6 +164,9 @@ struct GroupStatus {
   /// Why the last scheduled backup or prune failed, if it did. It is retried. Only the leader knows
   /// it. Else Code::ok. The function `backup_failure` has it in full.
   Code backup_failure_code = Code::ok;
+  /// Whether this formation began with a restore or a recovery. An earlier formation may then have
+  /// acknowledged entries that this one lacks. False until the replica knows its members.
+  bool has_predecessor = false;
 };
 
 /// A member of a group.
@@ -269,6 +272,7 @@ inline GroupStatus group_status(const libraft_group_status &raw) {
   status.backup_index = raw.backup_index;
   status.backup_age_ms = raw.backup_age_ms;
   status.backup_failure_code = static_cast<Code>(raw.backup_failure_code);
+  status.has_predecessor = raw.has_predecessor != 0;
   return status;
 }
 

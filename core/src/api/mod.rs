@@ -6,3 +6,4 @@ pub mod events;
 pub mod group;
 pub mod node;
 pub mod pending;
+pub mod scheduler;

@@ -1,13 +1,18 @@
 //! A node: the membership of one process in a cluster.
 
 use std::os::fd::OwnedFd;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use bytes::Bytes;
 
 use crate::api::group::Group;
 use crate::api::pending::{Blocking, Pending};
+use crate::api::scheduler::Scheduler;
+use crate::diagnostics::metrics::Metric;
 use crate::machine::Machine;
 use crate::options::{GroupOptions, NodeOptions};
-use crate::runtime::{NodeHandle, SteppedNode};
+use crate::runtime::{Handler, NodeHandle, SteppedNode};
 use crate::security::Credentials;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{GroupId, NodeId};
@@ -144,6 +149,56 @@ impl Node {
         Ok(self.inner.handle.status())
     }
 
+    /// How long a follower waits for its leader: `tick_ms` times `election_ticks`.
+    pub fn election_timeout(&self) -> Duration {
+        self.inner.handle.options.election_timeout()
+    }
+
+    /// The node's clock, timers and tasks. The first call starts a thread.
+    ///
+    /// **Errors**: `ResourceExhausted`, `Closed`, `Forked`.
+    pub fn scheduler(&self) -> Result<Scheduler> {
+        let handle = &self.inner.handle;
+        handle.check_process()?;
+        handle.timers.start().map(|()| Scheduler(handle.timers.clone()))
+    }
+
+    /// Answers the requests that other processes of this host send to `name` with a
+    /// [`ControlClient`](crate::ControlClient). They use the socket in the data directory, which
+    /// only root and the user of this process can open.
+    ///
+    /// **Threads**: `handler` is called on one thread for each client, in the order of its
+    /// requests. It must not block: [`Scheduler::spawn`] makes a [`Pending`] of a future.
+    ///
+    /// **Errors**: `InvalidArgument` if another handler has this name; `Forked`.
+    pub fn add_control_handler(
+        &self,
+        name: &str,
+        handler: impl Fn(Bytes) -> Pending<'static, Bytes> + Send + Sync + 'static,
+    ) -> Result<Registration> {
+        let handler = Arc::new(move |request, callback| handler(request).start(callback));
+        self.register(Handler::Control { name: name.to_string(), handler })
+    }
+
+    /// Adds values of the program to [`Node::metrics`] and `raftctl metrics`.
+    ///
+    /// **Threads**: `handler` is called on each thread that asks for the metrics. It must not
+    /// block.
+    ///
+    /// **Errors**: `Forked`.
+    pub fn add_metrics_handler(
+        &self,
+        handler: impl Fn() -> Vec<Metric> + Send + Sync + 'static,
+    ) -> Result<Registration> {
+        self.register(Handler::Metrics(Arc::new(handler)))
+    }
+
+    fn register(&self, handler: Handler) -> Result<Registration> {
+        let handle = &self.inner.handle;
+        handle.check_process()?;
+        Ok(Registration { number: handle.handlers.add(handler)?, node: Arc::downgrade(handle) })
+    }
+
     /// Deletes this node's data of a group that could not form, so that it can be formed again with
     /// other initial members. Stop the group first. Completes when the deletion is durable.
     ///
@@ -171,6 +226,22 @@ impl Node {
             Ok(())
         });
         closing.blocking(Blocking::Close(handle))
+    }
+}
+
+/// A handler that was added to a node. Dropping this removes the handler.
+#[derive(Debug)]
+#[must_use = "dropping it removes the handler"]
+pub struct Registration {
+    node: Weak<NodeHandle>,
+    number: u64,
+}
+
+impl Drop for Registration {
+    fn drop(&mut self) {
+        if let Some(node) = self.node.upgrade().filter(|node| !node.is_forked()) {
+            node.handlers.remove(self.number);
+        }
     }
 }
 

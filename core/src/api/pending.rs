@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use super::group::Group;
 use crate::os::lock::{Condvar, Mutex};
-use crate::runtime::{is_library_thread, Callback, NodeHandle};
+use crate::runtime::{is_library_thread, Callback, NodeHandle, Timers};
 use crate::types::error::{Code, Error, Result};
 
 /// A call that takes time. Choose how to get its result:
@@ -54,6 +54,8 @@ pub(super) enum Blocking<'a> {
     Stop,
     /// As `Stop`, and then joins the threads of the node.
     Close(&'a NodeHandle),
+    /// As `Stop`, and then joins the threads of a scheduler without a node.
+    Join(&'a Timers),
 }
 
 impl<'a, T: Send + 'static> Pending<'a, T> {
@@ -65,7 +67,7 @@ impl<'a, T: Send + 'static> Pending<'a, T> {
     pub fn wait(self) -> Result<T> {
         let blocking = self.blocking;
         if is_library_thread() {
-            if let Blocking::Stop | Blocking::Close(_) = blocking {
+            if let Blocking::Stop | Blocking::Close(_) | Blocking::Join(_) = blocking {
                 self.on_complete_quick(drop)?;
                 let message = "the stop or close has begun, but a thread of the library cannot \
                                wait for it: use `on_complete`";
@@ -82,6 +84,11 @@ impl<'a, T: Send + 'static> Pending<'a, T> {
             Blocking::Close(node) => {
                 let result = call.wait();
                 node.wait_closed().and(result)
+            }
+            Blocking::Join(timers) => {
+                let result = call.wait();
+                timers.system.join();
+                result
             }
         }
     }
@@ -117,7 +124,7 @@ impl<'a, T: Send + 'static> Pending<'a, T> {
         self.start(Callback::quick(callback))
     }
 
-    fn start(self, callback: Callback<T>) -> Result<()> {
+    pub(super) fn start(self, callback: Callback<T>) -> Result<()> {
         match self.start {
             Start::Inline { start, group, data, offsets } => start(group, data, offsets, callback),
             Start::Boxed(start) => start(callback),
@@ -137,8 +144,11 @@ impl<'a, T: Send + 'static> Pending<'a, T> {
         Pending { start: Start::Inline { start, group, data, offsets }, blocking: Blocking::Plain }
     }
 
-    pub(super) fn blocking(self, blocking: Blocking<'a>) -> Self {
-        Pending { blocking, ..self }
+    pub(super) fn blocking<'b>(self, blocking: Blocking<'b>) -> Pending<'b, T>
+    where
+        'a: 'b,
+    {
+        Pending { start: self.start, blocking }
     }
 }
 

@@ -110,6 +110,49 @@ pub struct NodeTimes<'a> {
     pub round_trips: &'a BTreeMap<NodeId, Histogram>,
 }
 
+/// A value that the program adds to the metrics of a node: see
+/// [`Node::add_metrics_handler`](crate::Node::add_metrics_handler).
+#[derive(Clone, Debug, PartialEq)]
+pub struct Metric {
+    name: &'static str,
+    kind: &'static str,
+    help: &'static str,
+    labels: Vec<String>,
+    value: f64,
+}
+
+impl Metric {
+    /// A value that may rise and fall. `name` follows the rules of Prometheus, and `help` is one
+    /// line.
+    pub fn gauge(name: &'static str, help: &'static str, value: f64) -> Metric {
+        Metric { name, kind: "gauge", help, labels: Vec::new(), value }
+    }
+
+    /// A value that only rises. Its name should end with `_total`.
+    pub fn counter(name: &'static str, help: &'static str, value: f64) -> Metric {
+        Metric { kind: "counter", ..Metric::gauge(name, help, value) }
+    }
+
+    /// Adds a label. Metrics of one name must differ in their labels.
+    pub fn with_label(mut self, name: &'static str, value: impl Display) -> Metric {
+        self.labels.push(format!("{name}=\"{}\"", escaped(&value.to_string())));
+        self
+    }
+}
+
+/// Renders the program's metrics. The format requires that those of one name are adjacent.
+pub fn text_of_program(mut metrics: Vec<Metric>) -> String {
+    metrics.sort_by_key(|metric| metric.name);
+    let mut text = Text::default();
+    for Metric { name, kind, help, labels, value } in metrics {
+        if text.name != name {
+            text.family(name, kind, help);
+        }
+        text.sample("", &labels.join(","), value);
+    }
+    text.text
+}
+
 /// Renders all metrics in the Prometheus text format, version 0.0.4.
 pub fn text(
     node: &NodeStatus,

@@ -12,6 +12,7 @@
 //! | `connections.rs` | the blocking connections of background threads |
 //! | `connector_calls.rs` | calls the program's connector |
 //! | `watched_store.rs` | watches the program's checkpoint store for calls that hang or fail |
+//! | `timers.rs`, `handlers.rs` | the program's timers, and its control and metrics handlers |
 //! | `calls/` | the handles of groups, the inbox of the event loop, completions and events |
 //! | `background.rs` | jobs that may take long, on threads of their own |
 //! | `request_slots.rs` | limits the requests of `raftctl` that may take long |
@@ -27,6 +28,7 @@ mod connections;
 mod connector_calls;
 mod control;
 mod event_loop;
+mod handlers;
 mod machine;
 mod node;
 mod open;
@@ -34,6 +36,7 @@ mod request_slots;
 mod snapshots;
 mod storage;
 mod system;
+mod timers;
 mod watched_store;
 
 pub(crate) use self::connections::ConnectionGuard;
@@ -46,8 +49,10 @@ pub(crate) use control::Origin;
 pub use event_loop::stepped::{Environment, SteppedNode};
 #[doc(hidden)]
 pub use event_loop::{Observer, Turn};
+pub(crate) use handlers::Handler;
 pub(crate) use node::NodeHandle;
 pub(crate) use open::open;
 pub use system::spawn::{is_library_thread, with_signals_blocked};
 #[doc(hidden)]
 pub use system::{Signal, System, Wake};
+pub(crate) use timers::{TimerId, Timers};

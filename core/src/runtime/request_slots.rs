@@ -13,12 +13,16 @@ pub(super) const THREADS_MAX: usize = 2 * SLOTS + 8;
 /// The threads for forwarded requests. One that waited for a thread would show in no status.
 pub(super) const THREADS_OF_PEERS_MAX: usize = SLOTS + 8;
 
+/// How many clients the program's handlers may have. Each takes two threads.
+const CHANNELS_MAX: usize = 512;
+
 /// The number of running long requests, by kind.
 #[derive(Default)]
 pub(crate) struct RequestSlots {
     followers: AtomicUsize,
     calls: AtomicUsize,
     forwarded_calls: AtomicUsize,
+    channels: AtomicUsize,
 }
 
 /// Frees its slot when it is dropped.
@@ -44,6 +48,16 @@ impl RequestSlots {
         }
         let message =
             format!("{SLOTS} commands {what} already: end one of them, or try again later");
+        Err(Error::rejected(Code::Busy, message))
+    }
+
+    /// Takes a slot for a client of the program's handlers. **Errors**: `Busy` if none is free.
+    pub(crate) fn take_for_channel(&self) -> Result<Slot<'_>> {
+        let slot = Slot(&self.channels);
+        if self.channels.fetch_add(1, Ordering::Relaxed) < CHANNELS_MAX {
+            return Ok(slot);
+        }
+        let message = format!("{CHANNELS_MAX} clients are attached to this node: end one of them");
         Err(Error::rejected(Code::Busy, message))
     }
 }

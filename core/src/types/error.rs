@@ -143,6 +143,19 @@ pub enum Code {
     /// The group is stopped, or was stopped while the call was pending.
     Stopped = 702,
 
+    // 8xx: the store.
+    /// The revision was compacted. Read the current state, and continue from its revision.
+    Compacted = 801,
+    /// The store has not reached the revision yet.
+    FutureRevision = 802,
+    /// The write would exceed the quota of the store, or its table of idempotency keys is full.
+    /// Delete keys, wait for compaction or expiry, or raise the limit.
+    QuotaExceeded = 803,
+    /// The lease has expired or was revoked, or its holder could not renew it in time.
+    LeaseLost = 804,
+    /// The idempotency key was already used for a different transaction.
+    IdempotencyConflict = 805,
+
     // 9xx: the library.
     /// The library panicked, which is a defect. The call failed, or the group is out of service.
     /// Please report it.
@@ -382,6 +395,11 @@ impl Code {
         Code::HandshakeRefused,
         Code::Closed,
         Code::Stopped,
+        Code::Compacted,
+        Code::FutureRevision,
+        Code::QuotaExceeded,
+        Code::LeaseLost,
+        Code::IdempotencyConflict,
         Code::Panicked,
         Code::Internal,
     ];
@@ -415,7 +433,11 @@ impl Code {
             | Code::UnknownMember
             | Code::InitialMembersConflict
             | Code::NotFound
-            | Code::AddressInvalid => ErrorKind::Usage,
+            | Code::AddressInvalid
+            | Code::Compacted
+            | Code::FutureRevision
+            | Code::LeaseLost
+            | Code::IdempotencyConflict => ErrorKind::Usage,
             Code::NoLeader
             | Code::Busy
             | Code::Timeout
@@ -423,7 +445,8 @@ impl Code {
             | Code::MembershipBusy
             | Code::NoSpace
             | Code::ResourceExhausted
-            | Code::Unreachable => ErrorKind::Unavailable,
+            | Code::Unreachable
+            | Code::QuotaExceeded => ErrorKind::Unavailable,
             Code::NotLeader | Code::Overwritten => ErrorKind::NotLeader,
             Code::OutcomeLost => ErrorKind::OutcomeUnknown,
             Code::Removed | Code::Closed | Code::Stopped => ErrorKind::Closed,

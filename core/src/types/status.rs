@@ -148,6 +148,9 @@ pub struct GroupStatus {
     /// Why the last scheduled backup or prune failed, if it did. It is retried. Only the leader
     /// knows it.
     pub backup_failure: Option<Error>,
+    /// Whether this formation began with a restore or a recovery. An earlier formation may then
+    /// have acknowledged entries that this one lacks. False until the replica knows its members.
+    pub has_predecessor: bool,
 }
 
 /// The role of a replica in its group.

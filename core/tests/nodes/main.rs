@@ -26,6 +26,7 @@ mod removal;
 mod returning;
 mod runtime;
 mod scheduled_backups;
+mod schedulers;
 mod snapshots;
 mod stopping;
 mod storages;

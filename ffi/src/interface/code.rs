@@ -115,6 +115,17 @@ pub const LIBRAFT_ERR_HANDSHAKE_REFUSED: i32 = 604;
 pub const LIBRAFT_ERR_CLOSED: i32 = 701;
 /// The group is stopped, or was stopped while the call was pending.
 pub const LIBRAFT_ERR_STOPPED: i32 = 702;
+/// The revision was compacted. Read the current state, and continue from its revision.
+pub const LIBRAFT_ERR_COMPACTED: i32 = 801;
+/// The store has not reached the revision yet.
+pub const LIBRAFT_ERR_FUTURE_REVISION: i32 = 802;
+/// The write would exceed the quota of the store, or its table of idempotency keys is full. Delete
+/// keys, wait for compaction or expiry, or raise the limit.
+pub const LIBRAFT_ERR_QUOTA_EXCEEDED: i32 = 803;
+/// The lease has expired or was revoked, or its holder could not renew it in time.
+pub const LIBRAFT_ERR_LEASE_LOST: i32 = 804;
+/// The idempotency key was already used for a different transaction.
+pub const LIBRAFT_ERR_IDEMPOTENCY_CONFLICT: i32 = 805;
 /// The library panicked, which is a defect. The call failed, or the group is out of service. Please
 /// report it.
 pub const LIBRAFT_ERR_PANICKED: i32 = 901;
@@ -176,6 +187,11 @@ pub const CODES: &[(Code, &CStr)] = &[
     (Code::HandshakeRefused, c"HANDSHAKE_REFUSED"),
     (Code::Closed, c"CLOSED"),
     (Code::Stopped, c"STOPPED"),
+    (Code::Compacted, c"COMPACTED"),
+    (Code::FutureRevision, c"FUTURE_REVISION"),
+    (Code::QuotaExceeded, c"QUOTA_EXCEEDED"),
+    (Code::LeaseLost, c"LEASE_LOST"),
+    (Code::IdempotencyConflict, c"IDEMPOTENCY_CONFLICT"),
     (Code::Panicked, c"PANICKED"),
     (Code::Internal, c"INTERNAL"),
 ];

@@ -204,8 +204,10 @@ pub struct libraft_group_status {
     /// knows it. One of LIBRAFT_ERR_..., or LIBRAFT_OK. libraft_group_backup_failure has it in
     /// full.
     pub backup_failure_code: i32,
-    /// Zero.
-    pub reserved1: i32,
+    /// Whether this formation began with a restore or a recovery. An earlier formation may then
+    /// have acknowledged entries that this one lacks. False until the replica knows its members. 1
+    /// for yes, 0 for no.
+    pub has_predecessor: i32,
 }
 
 // SAFETY: integers only, the size first.
@@ -252,7 +254,7 @@ impl From<&GroupStatus> for libraft_group_status {
                 .backup_failure
                 .as_ref()
                 .map_or(LIBRAFT_OK, |error| error.code.number()),
-            reserved1: 0,
+            has_predecessor: i32::from(status.has_predecessor),
         }
     }
 }

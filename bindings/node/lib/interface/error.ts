@@ -153,6 +153,19 @@ export const Code = {
   CLOSED: 'CLOSED',
   /** The group is stopped, or was stopped while the call was pending. */
   STOPPED: 'STOPPED',
+  /** The revision was compacted. Read the current state, and continue from its revision. */
+  COMPACTED: 'COMPACTED',
+  /** The store has not reached the revision yet. */
+  FUTURE_REVISION: 'FUTURE_REVISION',
+  /**
+   * The write would exceed the quota of the store, or its table of idempotency keys is full. Delete
+   * keys, wait for compaction or expiry, or raise the limit.
+   */
+  QUOTA_EXCEEDED: 'QUOTA_EXCEEDED',
+  /** The lease has expired or was revoked, or its holder could not renew it in time. */
+  LEASE_LOST: 'LEASE_LOST',
+  /** The idempotency key was already used for a different transaction. */
+  IDEMPOTENCY_CONFLICT: 'IDEMPOTENCY_CONFLICT',
   /**
    * The library panicked, which is a defect. The call failed, or the group is out of service.
    * Please report it.
@@ -214,6 +227,11 @@ export const NUMBERS: Record<Code, number> = {
   HANDSHAKE_REFUSED: 604,
   CLOSED: 701,
   STOPPED: 702,
+  COMPACTED: 801,
+  FUTURE_REVISION: 802,
+  QUOTA_EXCEEDED: 803,
+  LEASE_LOST: 804,
+  IDEMPOTENCY_CONFLICT: 805,
   PANICKED: 901,
   INTERNAL: 902,
 };

@@ -165,6 +165,11 @@ export interface GroupStatus {
    * it.
    */
   backupFailure?: LibraftError;
+  /**
+   * Whether this formation began with a restore or a recovery. An earlier formation may then have
+   * acknowledged entries that this one lacks. False until the replica knows its members.
+   */
+  hasPredecessor: boolean;
 }
 
 /**

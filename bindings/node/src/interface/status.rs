@@ -88,6 +88,7 @@ pub struct NativeGroupStatus {
     pub backup_index: u64,
     pub backup_age_ms: f64,
     pub backup_failure: Option<NativeError>,
+    pub has_predecessor: bool,
 }
 
 impl From<GroupStatus> for NativeGroupStatus {
@@ -120,6 +121,7 @@ impl From<GroupStatus> for NativeGroupStatus {
             backup_index: value.backup_index,
             backup_age_ms: value.backup_age_ms as f64,
             backup_failure: value.backup_failure.map(NativeError::from),
+            has_predecessor: value.has_predecessor,
         }
     }
 }

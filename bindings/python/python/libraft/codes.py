@@ -166,6 +166,19 @@ class Code(enum.IntEnum):
     """The node is closed, or was closed while the call was pending."""
     STOPPED = 702
     """The group is stopped, or was stopped while the call was pending."""
+    COMPACTED = 801
+    """The revision was compacted. Read the current state, and continue from its revision."""
+    FUTURE_REVISION = 802
+    """The store has not reached the revision yet."""
+    QUOTA_EXCEEDED = 803
+    """The write would exceed the quota of the store, or its table of idempotency keys is full.
+
+    Delete keys, wait for compaction or expiry, or raise the limit.
+    """
+    LEASE_LOST = 804
+    """The lease has expired or was revoked, or its holder could not renew it in time."""
+    IDEMPOTENCY_CONFLICT = 805
+    """The idempotency key was already used for a different transaction."""
     PANICKED = 901
     """The library panicked, which is a defect.
 

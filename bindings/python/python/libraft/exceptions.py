@@ -11,7 +11,8 @@ class UsageError(Error, ValueError):
     Code.INVALID_HANDLE, Code.INVALID_SIZE, Code.INVALID_UTF8, Code.EMPTY_PROPOSAL, Code.TOO_LARGE,
     Code.WOULD_DEADLOCK, Code.FORKED, Code.INSECURE_ADDRESS, Code.UNSUPPORTED, Code.GROUP_NOT_FOUND,
     Code.GROUP_EXISTS, Code.MEMBERSHIP_INVALID, Code.UNKNOWN_MEMBER, Code.INITIAL_MEMBERS_CONFLICT,
-    Code.NOT_FOUND, Code.ADDRESS_INVALID.
+    Code.NOT_FOUND, Code.ADDRESS_INVALID, Code.COMPACTED, Code.FUTURE_REVISION, Code.LEASE_LOST,
+    Code.IDEMPOTENCY_CONFLICT.
     """
 
 
@@ -20,7 +21,7 @@ class UnavailableError(Error):
 
     It had no effect. Retry it later; after Code.BUSY or Code.NO_SPACE, call `wait_for_room` first.
     Codes: Code.NO_LEADER, Code.BUSY, Code.TIMEOUT, Code.FORMING, Code.MEMBERSHIP_BUSY,
-    Code.NO_SPACE, Code.RESOURCE_EXHAUSTED, Code.UNREACHABLE.
+    Code.NO_SPACE, Code.RESOURCE_EXHAUSTED, Code.UNREACHABLE, Code.QUOTA_EXCEEDED.
     """
 
 

@@ -214,6 +214,12 @@ class GroupStatus:
 
     It is retried. Only the leader knows it.
     """
+    has_predecessor: bool
+    """Whether this formation began with a restore or a recovery.
+
+    An earlier formation may then have acknowledged entries that this one lacks. False until the
+    replica knows its members.
+    """
 
 
 @dataclass(frozen=True)

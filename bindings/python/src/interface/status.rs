@@ -101,6 +101,7 @@ pub fn group_status<'py>(py: Python<'py>, value: &GroupStatus) -> PyResult<Bound
         "backup_failure",
         value.backup_failure.as_ref().map(|found| new_exception(py, found)).transpose()?,
     )?;
+    fields.set_item("has_predecessor", value.has_predecessor)?;
     CLASS.import(py, "libraft.status", "GroupStatus")?.call((), Some(&fields))
 }
 

@@ -21,15 +21,23 @@ pub struct Answer {
 /// Sends a request to the node that has this data directory open.
 /// **Errors**: `NotFound` if no node has; `PermissionDenied`; `Timeout`; `Io`.
 pub fn ask(directory: &Path, words: &[&str]) -> Result<Answer> {
-    let mut stream = control_socket::connect(directory, SILENCE_MAX)
-        .map_err(|error| unconnected(directory, &error))?;
-    let sent = stream.write_all(&encode(words));
-    sent.and_then(|()| stream.set_read_timeout(Some(SILENCE_MAX)))
-        .map_err(|error| broken(&error))?;
-    Ok(Answer { lines: BufReader::new(stream) })
+    Ok(Answer { lines: BufReader::new(send_request(directory, words, SILENCE_MAX)?) })
 }
 
-fn unconnected(directory: &Path, error: &io::Error) -> Error {
+/// Connects, and sends a request. `timeout` applies to each step, and to later reads.
+pub(super) fn send_request(
+    directory: &Path,
+    words: &[&str],
+    timeout: Duration,
+) -> Result<CloseOnFork<UnixStream>> {
+    let mut stream = control_socket::connect(directory, timeout)
+        .map_err(|error| unconnected(directory, timeout, &error))?;
+    let sent = stream.write_all(&encode(words));
+    sent.and_then(|()| stream.set_read_timeout(Some(timeout))).map_err(|error| broken(&error))?;
+    Ok(stream)
+}
+
+fn unconnected(directory: &Path, timeout: Duration, error: &io::Error) -> Error {
     let (holder, directory) = (lock::holder(directory), directory.display());
     let message = match (error.kind(), holder) {
         (io::ErrorKind::NotFound | io::ErrorKind::ConnectionRefused, Some(process_id)) => format!(
@@ -47,7 +55,7 @@ fn unconnected(directory: &Path, error: &io::Error) -> Error {
             return Error::rejected(Code::PermissionDenied, message);
         }
         (io::ErrorKind::WouldBlock, _) => {
-            let seconds = SILENCE_MAX.as_secs();
+            let seconds = timeout.as_secs();
             let message =
                 format!("the node in {directory} has accepted no connection for {seconds} s");
             return Error::rejected(Code::Timeout, message);

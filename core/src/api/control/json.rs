@@ -42,7 +42,7 @@ objects! {
         group_id, raft_id, formation, term, first_index, last_index, commit_index, applied_index, snapshot_index,
         pending_proposals, pending_bytes, leader, role, failure, warning, received_snapshot_bytes,
         received_snapshot_total_bytes, compared_index, machine_version, feature_level, failures_tolerated, healthy,
-        can_stop, pending_change, backup_index, backup_age_ms, backup_failure,
+        can_stop, pending_change, backup_index, backup_age_ms, backup_failure, has_predecessor,
     }
     Member {
         raft_id, node_id, incarnation, address, role, match_index, applied_index, last_contact_ms, sent_snapshot_bytes,

@@ -21,6 +21,7 @@
 //! - `metrics`: the metrics as text.
 //! - `events` NUMBER: the newest events after this one; with the word `follow` also future events,
 //!   one per line.
+//! - `call` NAME: the connection continues as a channel to a handler of the program.
 //!
 //! A node that does not lead the group forwards `group`, `change`, `transfer` and `skip` to the
 //! leader. The leader accepts them only from members of the group, and accepts no other request
@@ -54,9 +55,11 @@ use crate::types::message::{Completion, PeerIdentity};
 use crate::types::status::{GroupStatus, Member, Role};
 use crate::wire::Intent;
 
+mod channel;
 mod client;
 mod json;
 
+pub use channel::ControlClient;
 pub use client::{ask, Answer};
 use json::{object, snake_case, ToJson};
 
@@ -82,9 +85,13 @@ pub(crate) fn serve(node: &Arc<NodeHandle>, stream: Box<dyn Stream>, origin: Ori
     let Ok(_guard) = node.connections.hold(&*stream) else { return };
     let mut client = Client { stream, origin, node: node.clone() };
     let answered = client.request().and_then(|words| {
+        let words: Vec<&str> = words.iter().map(String::as_str).collect();
+        if let (["call", name], false) = (&words[..], origin.is_peer()) {
+            channel::accept(node, &mut *client.stream, name);
+            return Ok(());
+        }
         // It may have waited for a thread or a frozen process.
         client.check_present()?;
-        let words: Vec<&str> = words.iter().map(String::as_str).collect();
         let _slot = node.request_slots.take(&words, origin.is_peer())?;
         Request { node, origin, words: &words }.answer(&mut client)
     });

@@ -47,6 +47,9 @@ pub struct Membership {
     /// recovery has continued with.
     #[prost(uint64, tag = "7")]
     pub inherited_skips: u64,
+    /// This formation began with a restore or a recovery, and not with an empty state.
+    #[prost(bool, tag = "8")]
+    pub has_predecessor: bool,
 }
 
 /// The entries after `since` have this version.

@@ -22,6 +22,7 @@ impl<C> Diagnosis<'_, C> {
             compared_index: self.machine.comparisons().equal_index(),
             machine_version: membership.machine_version(),
             feature_level: membership.feature_level.into(),
+            has_predecessor: membership.has_predecessor,
             failure: self.failure(),
             warning: self.warning(),
             ..GroupStatus::default()

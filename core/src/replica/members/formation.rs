@@ -253,7 +253,8 @@ impl Forming {
         if lacks_some || is_awaited() && !is_on(Bug::FormBeforeAllHaveStoredAll) {
             return Ok(None);
         }
-        let membership = self.membership(initial_version(cx));
+        let mut membership = self.membership(initial_version(cx));
+        membership.has_predecessor = cx.options.initial_state.is_some();
         membership.check_machine_version(cx.options.group.machine_version)?;
         cx.meta.formation = self.id(cx);
         Ok(Some(membership))

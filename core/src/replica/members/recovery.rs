@@ -106,6 +106,7 @@ pub fn recover_alone(
         return Err(refuse("this node is no longer a member of the group"));
     };
     (own.role, own.outgoing) = (ConfiguredRole::Voter as i32, false);
+    membership.has_predecessor = true;
     meta.former_formations.push(meta.formation);
     meta.formation = recovered_formation_id(meta.formation, meta.incarnation, nonce);
     // No entry records the removal of the others, so new members must start after this index.

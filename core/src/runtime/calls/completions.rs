@@ -233,6 +233,20 @@ impl Completions {
         }
     }
 
+    /// Runs `body` on the completion thread, or on this one if that is about to exit.
+    pub(crate) fn run_soon(&self, body: impl FnOnce() + Send + 'static) {
+        let delivered = Delivered::Run(Box::new(body));
+        let mut state = self.state.lock();
+        if state.stopped {
+            drop(state);
+            return delivered.call();
+        }
+        state.waiting.push_back(delivered);
+        if std::mem::take(&mut state.sleeping) {
+            self.arrived.notify_one();
+        }
+    }
+
     /// Lets the thread exit once the queue is empty.
     pub(crate) fn stop(&self) {
         self.state.lock().stopped = true;

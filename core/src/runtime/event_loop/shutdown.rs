@@ -77,6 +77,7 @@ impl EventLoop {
         }
         let machines = self.end_groups();
         machines.wait();
+        self.node.timers.close();
         self.node.control.close();
         self.close_checkpoint_store();
         if let Some(calls) = &self.connector_calls {

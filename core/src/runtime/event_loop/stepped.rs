@@ -11,6 +11,7 @@ use super::super::snapshots::program_storage::ProgramStorages;
 use super::super::storage::{Disks, Storage};
 use super::super::system::random::Random;
 use super::super::system::{System, Wake};
+use super::super::timers::Timers;
 use super::assembly::{make_event_loop, transport_options, Connected};
 use super::groups::Stage;
 use super::shutdown::Latch;
@@ -49,6 +50,16 @@ pub struct Environment {
 pub struct SteppedNode {
     event_loop: EventLoop,
     machines: Option<Arc<Latch>>,
+    timers: OwnedTimers,
+}
+
+/// Closes the timers of a node that has crashed. They and their tasks hold each other.
+struct OwnedTimers(Arc<Timers>);
+
+impl Drop for OwnedTimers {
+    fn drop(&mut self) {
+        self.0.close();
+    }
 }
 
 /// A piece of work for a thread of the node.
@@ -77,7 +88,9 @@ impl SteppedNode {
         let network = Transport::new(sockets, transport);
         let connected = Connected { address, network, waker, system, security: None };
         let event_loop = make_event_loop(options, identity, storage, connected, random);
-        Ok(SteppedNode { event_loop, machines: None })
+        let timers = OwnedTimers(event_loop.node.timers.clone());
+        timers.0.leave_to_simulator(event_loop.node.inbox.clone());
+        Ok(SteppedNode { event_loop, machines: None, timers })
     }
 
     pub(crate) fn handle(&self) -> &Arc<NodeHandle> {
@@ -136,12 +149,13 @@ impl SteppedNode {
     /// Returns how long the next turn would sleep. From now on the waker is called if it must begin
     /// sooner.
     pub fn sleep_for(&mut self) -> Duration {
-        self.event_loop.prepare_to_sleep()
+        self.event_loop.prepare_to_sleep().min(self.timers.0.until_next().unwrap_or(Duration::MAX))
     }
 
     /// Runs one turn of the event loop, as the worker thread does, or the standby thread while a
-    /// barrier runs.
+    /// barrier runs. The program's timers fire before it.
     pub fn turn(&mut self) -> Turn {
+        self.timers.0.fire();
         self.event_loop.turn()
     }
 
@@ -175,6 +189,7 @@ impl SteppedNode {
         if !self.machines.as_ref().is_some_and(|machines| machines.is_open()) {
             return false;
         }
+        self.timers.0.close();
         let jobs = self.event_loop.node.background.all();
         jobs.iter().for_each(|jobs| jobs.begin_stop());
         jobs.iter().all(|jobs| jobs.is_idle())

@@ -17,6 +17,7 @@ use super::super::calls::running_groups::RunningGroups;
 use super::super::calls::{closed, Done};
 use super::super::connections::BlockingConnections;
 use super::super::control::Control;
+use super::super::handlers::Handlers;
 use super::super::machine::threads::MachineThreads;
 use super::super::request_slots::RequestSlots;
 use super::super::snapshots::back_up::Backups;
@@ -27,6 +28,7 @@ use super::super::snapshots::transfers::Transfers;
 use super::super::snapshots::watched_storage::StorageCalls;
 use super::super::snapshots::MachineSnapshots;
 use super::super::system::System;
+use super::super::timers::Timers;
 use super::super::watched_store::WatchedStore;
 use super::health::{self, NodeFacts};
 use crate::diagnostics::metrics::{self, GroupView, Histogram, NodeTimes};
@@ -97,6 +99,8 @@ pub(crate) struct NodeHandle {
     pub(in crate::runtime) control: Arc<Control>,
     pub(crate) request_slots: RequestSlots,
     pub(crate) events: Arc<Events>,
+    pub(crate) timers: Arc<Timers>,
+    pub(crate) handlers: Handlers,
     fork_generation: u64,
     end: Mutex<End>,
     ended: Condvar,
@@ -193,6 +197,8 @@ impl NodeHandle {
             identity,
             advertised_address,
             inbox,
+            timers: Arc::new(Timers::of_node(system.clone(), completions.clone())),
+            handlers: Handlers::default(),
             ticked_at: Mutex::new(system.now()),
             rollback_claim: Mutex::default(),
             audit_failure: Mutex::default(),
@@ -431,8 +437,10 @@ impl NodeHandle {
                 metrics: &group.metrics,
             })
             .collect();
+        let of_program = metrics::text_of_program(self.handlers.metrics());
         let times = NodeTimes { sync: &self.sync_times, round_trips: &self.round_trips.lock() };
         metrics::text(&self.status(), healthy, self.system.unix_seconds(), &times, &views)
+            + &of_program
     }
 
     /// Starts timing a call, if it is sampled. Invoke the returned closure when the call completes.
@@ -516,6 +524,7 @@ impl NodeHandle {
     /// The worker thread's last action: wakes everything that waits for this node.
     pub(in crate::runtime) fn set_closed(&self, result: Result<()>) {
         self.inbox.close();
+        self.timers.close();
         // Groups remain only if closing the node failed.
         for group in self.groups.take_all() {
             end_group(&group, closed());

@@ -22,6 +22,16 @@ pub trait System: Send + Sync {
         0
     }
 
+    /// The time since the Unix epoch; zero if unknown.
+    fn unix_time(&self) -> Duration {
+        Duration::ZERO
+    }
+
+    /// A monotonic time that also advances while the host is suspended; zero if unknown.
+    fn uptime(&self) -> Duration {
+        Duration::ZERO
+    }
+
     /// Distinguishes the processes that a simulator runs in one address space.
     fn process(&self) -> u64 {
         0
@@ -71,7 +81,19 @@ impl System for OperatingSystem {
     }
 
     fn unix_seconds(&self) -> u64 {
-        SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).map_or(0, |since| since.as_secs())
+        self.unix_time().as_secs()
+    }
+
+    fn unix_time(&self) -> Duration {
+        SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default()
+    }
+
+    fn uptime(&self) -> Duration {
+        let mut time = libc::timespec { tv_sec: 0, tv_nsec: 0 };
+        // SAFETY: `time` is valid for writing. The call fails only for an unknown clock, and Linux
+        // has had this one since 2.6.39.
+        unsafe { libc::clock_gettime(libc::CLOCK_BOOTTIME, &mut time) };
+        Duration::new(time.tv_sec as u64, time.tv_nsec as u32)
     }
 
     fn spawn(&self, name: &'static str, body: Box<dyn FnOnce() + Send>) -> Result<()> {

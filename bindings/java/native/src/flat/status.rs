@@ -57,6 +57,7 @@ pub fn group_status(writer: &mut Writer, status: &GroupStatus) {
     writer.long(status.backup_index);
     writer.long(status.backup_age_ms);
     writer.optional(status.backup_failure.as_ref(), error::write);
+    writer.byte(u8::from(status.has_predecessor));
 }
 
 pub fn leader(writer: &mut Writer, leader: &Leader) {

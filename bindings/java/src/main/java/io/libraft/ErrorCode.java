@@ -159,6 +159,19 @@ public enum ErrorCode {
     CLOSED(701),
     /** The group is stopped, or was stopped while the call was pending. */
     STOPPED(702),
+    /** The revision was compacted. Read the current state, and continue from its revision. */
+    COMPACTED(801),
+    /** The store has not reached the revision yet. */
+    FUTURE_REVISION(802),
+    /**
+     * The write would exceed the quota of the store, or its table of idempotency keys is full.
+     * Delete keys, wait for compaction or expiry, or raise the limit.
+     */
+    QUOTA_EXCEEDED(803),
+    /** The lease has expired or was revoked, or its holder could not renew it in time. */
+    LEASE_LOST(804),
+    /** The idempotency key was already used for a different transaction. */
+    IDEMPOTENCY_CONFLICT(805),
     /**
      * The library panicked, which is a defect. The call failed, or the group is out of service.
      * Please report it.
@@ -199,12 +212,13 @@ public enum ErrorCode {
             case INVALID_ARGUMENT, INVALID_HANDLE, INVALID_SIZE, INVALID_UTF8, EMPTY_PROPOSAL,
                     TOO_LARGE, WOULD_DEADLOCK, FORKED, INSECURE_ADDRESS, UNSUPPORTED,
                     GROUP_NOT_FOUND, GROUP_EXISTS, MEMBERSHIP_INVALID, UNKNOWN_MEMBER,
-                    INITIAL_MEMBERS_CONFLICT, NOT_FOUND, ADDRESS_INVALID ->
+                    INITIAL_MEMBERS_CONFLICT, NOT_FOUND, ADDRESS_INVALID, COMPACTED,
+                    FUTURE_REVISION, LEASE_LOST, IDEMPOTENCY_CONFLICT ->
                     unknown
                             ? new OutcomeUnknownException(details)
                             : new UsageException(details);
             case NO_LEADER, BUSY, TIMEOUT, FORMING, MEMBERSHIP_BUSY, NO_SPACE, RESOURCE_EXHAUSTED,
-                    UNREACHABLE ->
+                    UNREACHABLE, QUOTA_EXCEEDED ->
                     unknown
                             ? new OutcomeUnknownException(details)
                             : new UnavailableException(details);

@@ -55,6 +55,9 @@ import java.util.UUID;
  *     members it is 0.
  * @param backupFailure Why the last scheduled backup or prune failed, if it did. It is retried.
  *     Only the leader knows it.
+ * @param hasPredecessor Whether this formation began with a restore or a recovery. An earlier
+ *     formation may then have acknowledged entries that this one lacks. False until the replica
+ *     knows its members.
  */
 public record GroupStatus(
         long groupId,
@@ -83,7 +86,8 @@ public record GroupStatus(
         String pendingChange,
         long backupIndex,
         long backupAge,
-        Optional<LibraftException> backupFailure) {
+        Optional<LibraftException> backupFailure,
+        boolean hasPredecessor) {
 
     static GroupStatus read(FlatReader reader) {
         return new GroupStatus(
@@ -113,6 +117,7 @@ public record GroupStatus(
                 reader.readText(),
                 reader.readLong(),
                 reader.readLong(),
-                reader.readOptional(LibraftException::read));
+                reader.readOptional(LibraftException::read),
+                reader.readBoolean());
     }
 }

@@ -10,7 +10,8 @@ package io.libraft;
  * ErrorCode#INSECURE_ADDRESS}, {@link ErrorCode#UNSUPPORTED}, {@link ErrorCode#GROUP_NOT_FOUND},
  * {@link ErrorCode#GROUP_EXISTS}, {@link ErrorCode#MEMBERSHIP_INVALID}, {@link
  * ErrorCode#UNKNOWN_MEMBER}, {@link ErrorCode#INITIAL_MEMBERS_CONFLICT}, {@link
- * ErrorCode#NOT_FOUND}, {@link ErrorCode#ADDRESS_INVALID}.
+ * ErrorCode#NOT_FOUND}, {@link ErrorCode#ADDRESS_INVALID}, {@link ErrorCode#COMPACTED}, {@link
+ * ErrorCode#FUTURE_REVISION}, {@link ErrorCode#LEASE_LOST}, {@link ErrorCode#IDEMPOTENCY_CONFLICT}.
  */
 public final class UsageException extends LibraftException {
     private static final long serialVersionUID = 1L;

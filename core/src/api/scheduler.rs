@@ -1,0 +1,243 @@
+//! The clock, the timers and the tasks of a node, for code that is built on the library.
+
+use std::cell::RefCell;
+use std::collections::VecDeque;
+use std::fmt;
+use std::future::Future;
+use std::mem::ManuallyDrop;
+use std::panic::{catch_unwind, AssertUnwindSafe};
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll};
+use std::time::{Duration, Instant};
+
+use async_task::Runnable;
+
+use super::pending::{Blocking, Pending};
+use crate::runtime::{Callback, TimerId, Timers};
+use crate::types::error::{Code, Error, Result};
+
+/// Long enough to mean forever, and short enough that a deadline never overflows the clock.
+const SLEEP_MAX: Duration = Duration::from_secs(100 * 365 * 86_400);
+
+/// A clock, timers and an executor for short tasks: see
+/// [`Node::scheduler`](crate::Node::scheduler). Code that takes its time and its threads only from
+/// here runs unchanged in the library's simulator. The [store](crate::store) is built on it.
+///
+/// ```
+/// # use std::time::Duration;
+/// let scheduler = libraft::Scheduler::new()?;
+/// let nap = scheduler.sleep(Duration::from_millis(5));
+/// let task = async move { nap.await.map(|()| "awake") };
+/// assert_eq!(scheduler.close_after(task).wait()?, "awake");
+/// # Ok::<(), libraft::Error>(())
+/// ```
+///
+/// **Threads**: every method may be called from any thread, and none blocks. All clones refer to
+/// the same scheduler.
+#[derive(Clone)]
+pub struct Scheduler(pub(super) Arc<Timers>);
+
+impl Scheduler {
+    /// A scheduler for a process without a node. Its two threads run until
+    /// [`close_after`](Scheduler::close_after).
+    ///
+    /// **Errors**: `ResourceExhausted`.
+    pub fn new() -> Result<Scheduler> {
+        Timers::standalone().map(Scheduler)
+    }
+
+    /// The monotonic time that timers use. It may stand still while the host is suspended.
+    pub fn now(&self) -> Instant {
+        self.0.system.now()
+    }
+
+    /// A monotonic time that also advances while the host is suspended. Use it to decide whether
+    /// something that another host has granted has expired.
+    pub fn uptime(&self) -> Duration {
+        self.0.system.uptime()
+    }
+
+    /// The time since the Unix epoch. It may jump in either direction.
+    pub fn unix_time(&self) -> Duration {
+        self.0.system.unix_time()
+    }
+
+    /// Whether this process is a forked child, which has none of the scheduler's threads. Its tasks
+    /// then fail with `Forked`.
+    pub fn is_forked(&self) -> bool {
+        self.0.is_forked()
+    }
+
+    /// A timer that fires `length` from now. Dropping it cancels it.
+    ///
+    /// A task that has awaited it continues on the thread `libraft-clock`, even if `length` is
+    /// zero. No callback of the program runs there, except quick ones.
+    ///
+    /// **Errors**: `Closed`, as soon as the node or the scheduler closes; `Forked`.
+    pub fn sleep(&self, length: Duration) -> Sleep {
+        Sleep { timers: self.0.clone(), deadline: self.now() + length.min(SLEEP_MAX), id: None }
+    }
+
+    /// Runs `future` as a task, once the call is submitted.
+    ///
+    /// The task runs on whichever thread submits or wakes it, often the node's event loop. So it
+    /// must never block, and take only microseconds between two awaits. After a
+    /// [`sleep`](Scheduler::sleep), it may take milliseconds.
+    ///
+    /// **Errors**: those of `future`; `Panicked`; `Forked`.
+    pub fn spawn<T: Send + 'static>(
+        &self,
+        future: impl Future<Output = Result<T>> + Send + 'static,
+    ) -> Pending<'static, T> {
+        let timers = self.0.clone();
+        Pending::new(move |callback| {
+            timers.check_process()?;
+            let mut task = TaskEnd { timers, callback: Some(callback) };
+            let (runnable, handle) =
+                async_task::spawn(async move { task.complete(future.await) }, run);
+            handle.detach();
+            run(runnable);
+            Ok(())
+        })
+    }
+
+    /// Runs `work`, which may block, on a new thread. Closing waits for that thread.
+    ///
+    /// **Errors**: those of `work`; `ResourceExhausted`; `Panicked`; `Forked`.
+    pub fn spawn_blocking<T: Send + 'static>(
+        &self,
+        work: impl FnOnce() -> Result<T> + Send + 'static,
+    ) -> Pending<'static, T> {
+        let timers = self.0.clone();
+        Pending::new(move |callback| {
+            timers.check_process()?;
+            // If no thread starts, the callback must be dropped without being called.
+            let system = timers.system.clone();
+            let body = move || {
+                let mut task = TaskEnd { timers, callback: Some(callback) };
+                let _ = catch_unwind(AssertUnwindSafe(move || task.complete(work())));
+            };
+            system.spawn("libraft-task", Box::new(body))
+        })
+    }
+
+    /// Like [`spawn`](Scheduler::spawn), and then closes a scheduler from [`Scheduler::new`]: its
+    /// timers fail, and its threads exit. `wait` also joins them, so first drop the scheduler's
+    /// [`ControlClient`](crate::ControlClient)s. That of a node closes only with the node.
+    pub fn close_after<T: Send + 'static>(
+        &self,
+        future: impl Future<Output = Result<T>> + Send + 'static,
+    ) -> Pending<'_, T> {
+        if !self.0.is_standalone {
+            return self.spawn(future).blocking(Blocking::Stop);
+        }
+        let timers = self.0.clone();
+        let closing = self.spawn(async move {
+            let result = future.await;
+            timers.close();
+            result
+        });
+        closing.blocking(Blocking::Join(&self.0))
+    }
+}
+
+impl fmt::Debug for Scheduler {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Scheduler").finish_non_exhaustive()
+    }
+}
+
+/// A timer: see [`Scheduler::sleep`].
+#[must_use = "a timer does nothing until it is awaited"]
+pub struct Sleep {
+    timers: Arc<Timers>,
+    deadline: Instant,
+    id: Option<TimerId>,
+}
+
+impl Future for Sleep {
+    type Output = Result<()>;
+
+    fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Result<()>> {
+        self.timers.check_process()?;
+        match self.id {
+            None => self.id = Some(self.timers.set(self.deadline, context.waker().clone())?),
+            Some(id) if self.timers.has_fired(id, context.waker())? => return Poll::Ready(Ok(())),
+            Some(_) => {}
+        }
+        Poll::Pending
+    }
+}
+
+impl Drop for Sleep {
+    fn drop(&mut self) {
+        if let Some(id) = self.id.filter(|_| !self.timers.is_forked()) {
+            self.timers.cancel(id);
+        }
+    }
+}
+
+impl fmt::Debug for Sleep {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Sleep").field("deadline", &self.deadline).finish_non_exhaustive()
+    }
+}
+
+/// Completes the call of a task, even if the task is dropped before its end.
+struct TaskEnd<T: Send + 'static> {
+    timers: Arc<Timers>,
+    callback: Option<Callback<T>>,
+}
+
+impl<T: Send + 'static> TaskEnd<T> {
+    fn complete(&mut self, result: Result<T>) {
+        if let Some(callback) = self.callback.take() {
+            self.timers.complete(callback, result);
+        }
+    }
+}
+
+impl<T: Send + 'static> Drop for TaskEnd<T> {
+    fn drop(&mut self) {
+        if self.callback.is_some() {
+            let error = match std::thread::panicking() {
+                true => Error::unknown(Code::Panicked, "the task panicked"),
+                false => Error::unknown(Code::Closed, "what the task waited for was dropped"),
+            };
+            self.complete(Err(error));
+        }
+    }
+}
+
+thread_local! {
+    /// The tasks that the running task has woken; `None` while none runs. It has no destructor,
+    /// which would keep the library from being unloaded.
+    static WOKEN: RefCell<ManuallyDrop<Option<VecDeque<Runnable>>>> =
+        const { RefCell::new(ManuallyDrop::new(None)) };
+}
+
+/// Runs a task on this thread, after the one that is running. So tasks never nest: the stack stays
+/// flat, and a task may wake another while it holds a lock.
+fn run(runnable: Runnable) {
+    let mut next = WOKEN.with_borrow_mut(|woken| match &mut **woken {
+        Some(queue) => {
+            queue.push_back(runnable);
+            None
+        }
+        idle => {
+            *idle = Some(VecDeque::new());
+            Some(runnable)
+        }
+    });
+    while let Some(runnable) = next {
+        if catch_unwind(|| runnable.run()).is_err() {
+            tracing::error!("a task panicked");
+        }
+        next = WOKEN.with_borrow_mut(|woken| {
+            let next = woken.as_mut().and_then(VecDeque::pop_front);
+            woken.take_if(|_| next.is_none());
+            next
+        });
+    }
+}

@@ -1,0 +1,78 @@
+//! The handlers that the program has added to a node, for its control socket and its metrics.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use bytes::Bytes;
+
+use super::calls::completions::Callback;
+use crate::diagnostics::metrics::Metric;
+use crate::os::lock::Mutex;
+use crate::types::error::{Code, Error, Result};
+
+/// Begins to answer a request. If it returns an error, it has dropped the callback.
+pub(crate) type ControlHandler = Arc<dyn Fn(Bytes, Callback<Bytes>) -> Result<()> + Send + Sync>;
+pub(crate) type MetricsHandler = Arc<dyn Fn() -> Vec<Metric> + Send + Sync>;
+
+/// See the module. A handler is the program's code, so it is neither called nor dropped under the
+/// lock.
+#[derive(Default)]
+pub(crate) struct Handlers(Mutex<Table>);
+
+#[derive(Default)]
+struct Table {
+    handlers: BTreeMap<u64, Handler>,
+    next_number: u64,
+}
+
+pub(crate) enum Handler {
+    Control { name: String, handler: ControlHandler },
+    Metrics(MetricsHandler),
+}
+
+impl Table {
+    fn control(&self, wanted: &str) -> Option<&ControlHandler> {
+        self.handlers.values().find_map(|handler| match handler {
+            Handler::Control { name, handler } if name == wanted => Some(handler),
+            _ => None,
+        })
+    }
+}
+
+impl Handlers {
+    /// Returns the number of the handler. **Errors**: `InvalidArgument` if its name is taken.
+    pub(crate) fn add(&self, handler: Handler) -> Result<u64> {
+        let mut table = self.0.lock();
+        if let Handler::Control { name, .. } = &handler {
+            if table.control(name).is_some() {
+                let message = format!("this node already has a control handler named '{name}'");
+                return Err(Error::rejected(Code::InvalidArgument, message));
+            }
+        }
+        table.next_number += 1;
+        let number = table.next_number;
+        table.handlers.insert(number, handler);
+        Ok(number)
+    }
+
+    pub(crate) fn remove(&self, number: u64) {
+        let removed = self.0.lock().handlers.remove(&number);
+        drop(removed);
+    }
+
+    /// **Errors**: `NotFound`.
+    pub(crate) fn control(&self, name: &str) -> Result<ControlHandler> {
+        self.0.lock().control(name).cloned().ok_or_else(|| {
+            Error::rejected(Code::NotFound, format!("the node has no handler named '{name:.128}'"))
+        })
+    }
+
+    pub(super) fn metrics(&self) -> Vec<Metric> {
+        let of_metrics = |handler: &Handler| match handler {
+            Handler::Metrics(handler) => Some(handler.clone()),
+            Handler::Control { .. } => None,
+        };
+        let handlers: Vec<_> = self.0.lock().handlers.values().filter_map(of_metrics).collect();
+        handlers.iter().flat_map(|handler| handler()).collect()
+    }
+}

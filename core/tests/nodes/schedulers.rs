@@ -1,0 +1,96 @@
+//! The node's clock and timers, and the program's handlers for the control socket and for metrics.
+
+use std::sync::mpsc;
+use std::time::Duration;
+
+use libraft::{Bytes, Code, ControlClient, Error, Metric, Node, Outcome, Result, Scheduler};
+
+use crate::support::{node_options, Folder, TIMEOUT};
+
+fn open(folder: &Folder) -> (Node, Scheduler) {
+    let node = Node::open(node_options(folder, 1)).unwrap();
+    let scheduler = node.scheduler().unwrap();
+    (node, scheduler)
+}
+
+#[test]
+fn timers_fire_and_never_early() {
+    let folder = Folder::new();
+    let (_node, scheduler) = open(&folder);
+    let (sender, fired) = mpsc::channel();
+    let start = scheduler.now();
+    for length in [30, 20, 10].map(Duration::from_millis) {
+        let (clock, sender) = (scheduler.clone(), sender.clone());
+        let task = async move { clock.sleep(length).await.map(|()| clock.now() - start) };
+        let report = move |slept: Result<_>| sender.send((length, slept.unwrap())).unwrap();
+        scheduler.spawn(task).on_complete(report).unwrap();
+    }
+    assert!(fired.iter().take(3).all(|(length, slept)| slept >= length));
+}
+
+#[test]
+fn closing_the_node_ends_its_timers() {
+    let folder = Folder::new();
+    let (node, scheduler) = open(&folder);
+    let sleeping = scheduler.spawn(scheduler.sleep(Duration::MAX)).submit().unwrap();
+    node.close().wait().unwrap();
+    assert_eq!(sleeping.wait().unwrap_err().code, Code::Closed);
+}
+
+#[test]
+fn a_task_that_panics_fails_only_its_own_call() {
+    let folder = Folder::new();
+    let (_node, scheduler) = open(&folder);
+    let nap = scheduler.sleep(Duration::ZERO);
+    let panicking = scheduler.spawn::<()>(async move { nap.await.map(|()| panic!("on purpose")) });
+    assert_eq!(panicking.wait().unwrap_err().code, Code::Panicked);
+    scheduler.spawn(scheduler.sleep(Duration::ZERO)).wait().unwrap();
+}
+
+#[test]
+fn a_control_handler_answers_out_of_order_and_with_its_errors() {
+    let folder = Folder::new();
+    let (node, scheduler) = open(&folder);
+    let tasks = scheduler.clone();
+    let handler = move |request: Bytes| {
+        let never = tasks.sleep(Duration::MAX);
+        tasks.spawn(async move {
+            match &request[..] {
+                b"hang" => never.await.map(|()| request),
+                b"fail" => Err(Error::rejected(Code::NoSpace, "no room")),
+                _ => Ok(request),
+            }
+        })
+    };
+    let _registration = node.add_control_handler("echo", handler).unwrap();
+    let own = Scheduler::new().unwrap();
+    let connect = |name| ControlClient::connect(&own, &folder.node(1), name, TIMEOUT);
+    assert_eq!(connect("other").unwrap_err().code, Code::NotFound);
+
+    let client = connect("echo").unwrap();
+    let hanging = client.call(b"hang").submit().unwrap();
+    let large = vec![7; 3 << 20];
+    assert_eq!(client.call(&large).wait().unwrap(), large);
+    let error = client.call(b"fail").wait().unwrap_err();
+    assert_eq!((error.code, error.outcome), (Code::NoSpace, Outcome::Rejected));
+    assert_eq!(error.message, "no room");
+
+    node.close().wait().unwrap();
+    client.closed().wait().unwrap();
+    hanging.wait().unwrap_err();
+    assert_eq!(client.call(b"late").wait().unwrap_err().outcome, Outcome::Rejected);
+    assert_eq!(connect("echo").unwrap_err().code, Code::Unreachable);
+    own.close_after(async { Ok(()) }).wait().unwrap();
+}
+
+#[test]
+fn the_metrics_have_the_programs_values_while_its_handler_is_registered() {
+    let folder = Folder::new();
+    let (node, _) = open(&folder);
+    let jobs = |queue| move || vec![Metric::gauge("jobs", "Jobs.", 3.0).with_label("queue", queue)];
+    let registrations = ["a", "b\""].map(|queue| node.add_metrics_handler(jobs(queue)).unwrap());
+    let lines = "# TYPE jobs gauge\njobs{queue=\"a\"} 3\njobs{queue=\"b\\\"\"} 3\n";
+    assert!(node.metrics().unwrap().contains(lines), "{}", node.metrics().unwrap());
+    drop(registrations);
+    assert!(!node.metrics().unwrap().contains("jobs"));
+}
