@@ -15,6 +15,7 @@ pub mod machine;
 mod options;
 mod os;
 pub mod stopped;
+pub mod store;
 mod types;
 
 pub use api::control::ControlClient;
@@ -31,6 +32,7 @@ pub use machine::{ConcurrentStateMachine, Machine, OnDiskStateMachine, StateMach
 pub use options::{GroupOptions, InitialMember, NodeOptions};
 pub use security::{generate_cluster_key, Credentials};
 pub use snapshot::DirectoryStorage;
+pub use store::Store;
 pub use types::cancellation::Cancellation;
 pub use types::change::{Change, ChangeKind};
 pub use types::checkpoint_store::CheckpointStore;

@@ -30,4 +30,5 @@ mod schedulers;
 mod snapshots;
 mod stopping;
 mod storages;
+mod store;
 mod supplied_connections;

@@ -1,0 +1,256 @@
+//! A store as one process sees it. Its requests go to the member, which runs in this process or in
+//! another, and are repeated where that is safe.
+
+mod renewals;
+mod route;
+mod site;
+
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use futures_channel::oneshot;
+
+pub(super) use self::site::Site;
+
+use self::renewals::Renewals;
+use self::route::{Backend, Route};
+use super::member::Member;
+use super::request::{content, Answer, Freshness, Request, WriteKind};
+use super::waiting::{detach, unless, Deadline, Latch};
+use super::{Changes, Command, KeyRange, Page, Query, Response, Revision, StoreStatus};
+use super::{Txn, TxnResult};
+use crate::os::lock::Mutex;
+use crate::{Code, Error, Group, Outcome, Result, Scheduler};
+
+const FIRST_PAUSE: Duration = Duration::from_millis(2);
+const PAUSE_MAX: Duration = Duration::from_millis(100);
+/// A long wait for changes is renewed this often. A member does not notice that a client has gone.
+const WAIT_MAX: Duration = Duration::from_secs(15);
+/// How long a close waits for the locks that are being released.
+const RELEASE_TIMEOUT: Duration = Duration::from_secs(1);
+
+pub(super) struct Client {
+    pub scheduler: Scheduler,
+    /// That of a call, including its retries.
+    pub timeout: Duration,
+    /// Once it is set, calls are refused, waits end, and leases are lost.
+    pub closing: Latch,
+    route: Route,
+    renewals: Renewals,
+    unfinished: Weak<Unfinished>,
+    closed: Latch,
+    close_error: Mutex<Option<Error>>,
+}
+
+/// A close waits briefly for all of these to be dropped.
+pub(super) struct Unfinished(#[allow(dead_code)] oneshot::Sender<()>);
+
+/// Closes a client, when that is asked for.
+struct Closer {
+    client: Arc<Client>,
+    unfinished: Arc<Unfinished>,
+    finished: oneshot::Receiver<()>,
+}
+
+impl Client {
+    /// A client of a member in this process. Closing it stops the member.
+    pub fn of_member(scheduler: Scheduler, timeout: Duration, member: Arc<Member>) -> Arc<Client> {
+        let (client, closer) = Client::new(scheduler, timeout);
+        client.route.set(Backend::Local(member.clone()));
+        let closing = client.clone();
+        detach(&client.scheduler, async move {
+            closer.wait().await;
+            closing.finish_close(member.stop().await);
+        });
+        client
+    }
+
+    fn new(scheduler: Scheduler, timeout: Duration) -> (Arc<Client>, Closer) {
+        let (sender, finished) = oneshot::channel();
+        let unfinished = Arc::new(Unfinished(sender));
+        let client = Arc::new(Client {
+            scheduler,
+            timeout,
+            closing: Latch::default(),
+            route: Route::default(),
+            renewals: Renewals::default(),
+            unfinished: Arc::downgrade(&unfinished),
+            closed: Latch::default(),
+            close_error: Mutex::default(),
+        });
+        (client.clone(), Closer { client, unfinished, finished })
+    }
+
+    pub async fn close(self: Arc<Client>) -> Result<()> {
+        self.closing.set();
+        self.closed.wait().await;
+        self.close_error.lock().take().map_or(Ok(()), Err)
+    }
+
+    fn finish_close(&self, result: Result<()>) {
+        self.route.close();
+        *self.close_error.lock() = result.err();
+        self.closed.set();
+    }
+
+    pub fn unfinished(&self) -> Option<Arc<Unfinished>> {
+        self.unfinished.upgrade()
+    }
+
+    /// `None` unless the member runs in this process.
+    pub fn group(&self) -> Option<Group> {
+        match self.route.backend()? {
+            Backend::Local(member) => Some(member.group().clone()),
+            Backend::Remote(_) => None,
+        }
+    }
+
+    pub fn deadline(&self) -> Deadline<'_> {
+        Deadline::after(&self.scheduler, self.timeout)
+    }
+
+    pub async fn txn(&self, txn: Txn) -> Result<TxnResult> {
+        let (deadline, is_keyed) = (self.deadline(), txn.idempotency_key.is_some());
+        let mut applied_index = 0;
+        if is_keyed {
+            txn.check()?;
+            applied_index = self.status(Freshness::CaughtUp, deadline).await?.applied_index;
+        }
+        let is_repeatable = is_keyed || txn.is_read_only();
+        let kind = if is_repeatable { WriteKind::Repeatable } else { WriteKind::Once };
+        content!(
+            self.write(Command::Txn { txn, applied_index }, kind, deadline).await,
+            Response::Txn
+        )
+    }
+
+    pub async fn range(&self, query: Query) -> Result<Page> {
+        query.range.check()?;
+        content!(self.call(&Request::Range(query), self.deadline()).await, Answer::Range)
+    }
+
+    pub async fn changes(
+        &self,
+        range: &KeyRange,
+        after: Revision,
+        wait: Duration,
+    ) -> Result<Changes> {
+        range.check()?;
+        let (end, mut after) = (Deadline::after(&self.scheduler, wait), after);
+        loop {
+            let wait = end.left().min(WAIT_MAX);
+            let request = Request::Changes { range: range.clone(), after, wait };
+            let changes = content!(self.call(&request, self.deadline()).await, Answer::Changes)?;
+            if !changes.events.is_empty() || end.has_passed() {
+                return Ok(changes);
+            }
+            after = changes.revision;
+        }
+    }
+
+    pub async fn status(&self, freshness: Freshness, end: Deadline<'_>) -> Result<StoreStatus> {
+        content!(self.call(&Request::Status(freshness), end).await, Answer::Status)
+    }
+
+    pub async fn write(
+        &self,
+        command: Command,
+        kind: WriteKind,
+        end: Deadline<'_>,
+    ) -> Result<Response> {
+        let request = Request::Write { command: command.encode()?, kind };
+        drop(command);
+        let decode = |answer| Response::decode(&content!(Ok::<_, Error>(answer), Answer::Write)?);
+        self.repeat(&request, end, decode).await
+    }
+
+    pub async fn call(&self, request: &Request, deadline: Deadline<'_>) -> Result<Answer> {
+        self.repeat(request, deadline, Ok).await
+    }
+
+    async fn repeat<T>(
+        &self,
+        request: &Request,
+        mut deadline: Deadline<'_>,
+        decode: impl Fn(Answer) -> Result<T>,
+    ) -> Result<T> {
+        let (mut pauses, mut may_have_effect) = (Pauses::new(&self.scheduler), false);
+        let mut has_waited = !request.wait().is_zero();
+        let mut error = loop {
+            let error = match self.route.send(&self.scheduler, request, deadline).await {
+                Ok(answer) => match decode(answer) {
+                    Ok(decoded) => return Ok(decoded),
+                    Err(refusal) => break refusal,
+                },
+                Err(error) => error,
+            };
+            may_have_effect |= error.outcome == Outcome::Unknown && request.is_write();
+            if std::mem::take(&mut has_waited) && error.code == Code::Unreachable {
+                // The connection broke during the wait, which does not count toward the timeout.
+                deadline = self.deadline();
+            }
+            let is_safe = !may_have_effect || request.is_repeatable();
+            // A watcher is told that its member is cut off, so that it can move to another.
+            let is_cut_off =
+                matches!((request, error.code), (Request::Changes { .. }, Code::NoLeader));
+            if !is_safe || is_cut_off || !is_transient(&error) || !pauses.next(deadline).await {
+                break error;
+            }
+        };
+        // An attempt whose outcome is unknown may still be applied after one that was refused.
+        if may_have_effect {
+            error.outcome = Outcome::Unknown;
+        } else if !request.is_write() {
+            error.outcome = Outcome::Rejected;
+        }
+        Err(error)
+    }
+}
+
+impl Closer {
+    /// Completes when the member may be stopped.
+    async fn wait(self) {
+        let Closer { client, unfinished, finished } = self;
+        client.closing.wait().await;
+        drop(unfinished);
+        // Without a release, a lock expires.
+        let _ = Deadline::after(&client.scheduler, RELEASE_TIMEOUT).limit(finished).await;
+    }
+}
+
+/// Whether the error may be over after a change of leader, or of the process that runs the node.
+fn is_transient(error: &Error) -> bool {
+    use Code::{NoLeader, NotLeader, OutcomeLost, Overwritten, Timeout, Unreachable};
+    matches!(error.code, NoLeader | NotLeader | Overwritten | OutcomeLost | Timeout | Unreachable)
+}
+
+/// The growing pauses between attempts.
+pub(super) struct Pauses<'a> {
+    scheduler: &'a Scheduler,
+    next: Duration,
+}
+
+impl<'a> Pauses<'a> {
+    pub fn new(scheduler: &'a Scheduler) -> Pauses<'a> {
+        Pauses { scheduler, next: FIRST_PAUSE }
+    }
+
+    /// Returns false if there is no time for another attempt, or the scheduler is closed.
+    pub async fn next(&mut self, deadline: Deadline<'_>) -> bool {
+        let pause = self.next;
+        self.next = (2 * pause).min(PAUSE_MAX);
+        pause < deadline.left() && self.scheduler.sleep(pause).await.is_ok()
+    }
+}
+
+pub(super) fn closed() -> Error {
+    Error::rejected(Code::Closed, "the store is closed")
+}
+
+/// Ends `work` when the client begins to close.
+pub(super) async fn while_open<T>(
+    client: &Client,
+    work: impl std::future::Future<Output = Result<T>>,
+) -> Result<T> {
+    unless(client.closing.wait(), work).await.unwrap_or_else(|()| Err(closed()))
+}

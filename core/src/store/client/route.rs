@@ -1,0 +1,95 @@
+//! Where a client's requests go at present.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::closed;
+use crate::os::lock::Mutex;
+use crate::store::command::{decode, encode, unexpected_answer};
+use crate::store::member::Member;
+use crate::store::request::{Answer, Request};
+use crate::store::waiting::Deadline;
+use crate::{Code, ControlClient, Error, Result, Scheduler};
+
+/// How much longer than its own timeout the process that runs the node may take to answer.
+const ANSWER_MARGIN: Duration = Duration::from_secs(1);
+
+#[derive(Clone)]
+pub(super) enum Backend {
+    Local(Arc<Member>),
+    Remote(Arc<ControlClient>),
+}
+
+pub(super) struct Route(Mutex<Result<Backend>>);
+
+impl Default for Route {
+    fn default() -> Route {
+        Route(Mutex::new(Err(unreachable("it is being looked for"))))
+    }
+}
+
+impl Route {
+    pub fn backend(&self) -> Option<Backend> {
+        self.0.lock().as_ref().ok().cloned()
+    }
+
+    pub fn set(&self, backend: Backend) {
+        self.replace(Ok(backend));
+    }
+
+    /// Requests fail with this reason, and are retried, until there is a backend again.
+    pub fn interrupt(&self, reason: &str) {
+        self.replace(Err(unreachable(reason)));
+    }
+
+    pub fn close(&self) {
+        self.replace(Err(closed()));
+    }
+
+    fn replace(&self, route: Result<Backend>) {
+        let replaced = std::mem::replace(&mut *self.0.lock(), route);
+        drop(replaced);
+    }
+
+    /// Makes one attempt.
+    pub async fn send(
+        &self,
+        scheduler: &Scheduler,
+        request: &Request,
+        deadline: Deadline<'_>,
+    ) -> Result<Answer> {
+        let backend = self.0.lock().clone()?;
+        match backend {
+            Backend::Local(member) => member.serve(request, deadline.left()).await,
+            Backend::Remote(control) => call(&control, scheduler, request, deadline.left()).await,
+        }
+    }
+}
+
+/// Sends a request to the process that runs the node.
+pub(super) async fn call(
+    control: &ControlClient,
+    scheduler: &Scheduler,
+    request: &Request,
+    timeout: Duration,
+) -> Result<Answer> {
+    let sent = control.call(&encode(&(request, timeout))).submit()?;
+    let patience = timeout.saturating_add(request.wait()).saturating_add(ANSWER_MARGIN);
+    let silent = "the process that runs the node has not answered: it may be stopped or overloaded";
+    match Deadline::after(scheduler, patience).limit(sent).await {
+        Ok(Some(Ok(answer))) => decode(&answer).ok_or_else(unexpected_answer),
+        Ok(Some(Err(mut error))) => {
+            // That process is closing the store, and another will take over.
+            if let Code::Closed | Code::Stopped = error.code {
+                error.code = Code::Unreachable;
+            }
+            Err(error)
+        }
+        Ok(None) => Err(Error::unknown(Code::Timeout, silent)),
+        Err(closed) => Err(Error::unknown(closed.code, closed.message)),
+    }
+}
+
+fn unreachable(reason: &str) -> Error {
+    Error::rejected(Code::Unreachable, format!("no process serves the store: {reason}"))
+}

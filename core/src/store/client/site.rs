@@ -1,0 +1,225 @@
+//! A store in a data directory that several processes share. The one that holds the directory's
+//! lock runs the node, and the others connect to its socket. When the connection ends, each tries
+//! to take the lock.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::route::{call, Backend};
+use super::{Client, Closer, Pauses};
+use crate::store::invalid;
+use crate::store::member::Member;
+use crate::store::request::{content, handler_name, Answer, Identity, Request};
+use crate::store::waiting::{detach, unless, Latch};
+use crate::{
+    Code, ControlClient, Error, GroupId, GroupOptions, Machine, Node, NodeOptions, Result,
+    Scheduler,
+};
+
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+/// The pause after another process has won the directory, and does not serve yet.
+const RACE_PAUSE: Duration = Duration::from_millis(20);
+/// The pause after the node has failed to open, which may have been expensive.
+const FAILURE_PAUSE: Duration = Duration::from_secs(1);
+
+pub(in crate::store) struct Site {
+    directory: PathBuf,
+    group_id: GroupId,
+    /// `None` for a process that never runs the node.
+    options: Option<(NodeOptions, GroupOptions)>,
+}
+
+impl Site {
+    pub fn shared(mut node: NodeOptions, group: GroupOptions) -> Result<Site> {
+        node.check()?;
+        // The process may change its working directory before it takes over.
+        let others = [&mut node.snapshot_directory, &mut node.log_directory];
+        for directory in others.into_iter().flatten().chain([&mut node.directory]) {
+            *directory = absolute(directory.clone())?;
+        }
+        let own = group.initial_members.iter().find(|member| member.node_id == node.node_id);
+        let is_unset = node.listen_address == NodeOptions::default().listen_address
+            && node.advertised_address.is_empty();
+        if let Some(own) = own.filter(|_| is_unset) {
+            node.listen_address = own.address.clone();
+            if !has_any_port(&own.address) {
+                node.advertised_address = own.address.clone();
+            }
+        }
+        let (directory, group_id) = (node.directory.clone(), group.group_id);
+        Ok(Site { directory, group_id, options: Some((node, group)) })
+    }
+
+    pub fn attached(directory: PathBuf, group_id: GroupId) -> Result<Site> {
+        Ok(Site { directory: absolute(directory)?, group_id, options: None })
+    }
+
+    /// A client that has reached the member. Blocks.
+    pub fn open(self: &Arc<Site>) -> Result<Arc<Client>> {
+        let (client, closer) = self.new_client()?;
+        let (site, opening) = (self.clone(), client.clone());
+        let opened = client.scheduler.spawn(async move {
+            let backend = site.reach_first(&opening).await?;
+            opening.route.set(backend);
+            detach(&opening.scheduler, site.supervise(closer));
+            Ok(())
+        });
+        if let Err(error) = opened.wait() {
+            // On a thread of the library, this only begins to close.
+            let _ = client.scheduler.close_after(async { Ok(()) }).wait();
+            return Err(error);
+        }
+        Ok(client)
+    }
+
+    /// For a forked child: a client whose calls wait until it has reached the member.
+    pub fn reopen(self: &Arc<Site>, is_closing: bool) -> Result<Arc<Client>> {
+        let (client, closer) = self.new_client()?;
+        if is_closing {
+            client.closing.set();
+        }
+        detach(&client.scheduler, self.clone().supervise(closer));
+        Ok(client)
+    }
+
+    fn new_client(&self) -> Result<(Arc<Client>, Closer)> {
+        let defaults = GroupOptions::default();
+        let group = self.options.as_ref().map_or(&defaults, |(_, group)| group);
+        Ok(Client::new(Scheduler::new()?, Duration::from_millis(group.proposal_timeout_ms)))
+    }
+
+    async fn reach_first(self: &Arc<Site>, client: &Client) -> Result<Backend> {
+        let (deadline, mut pauses) = (client.deadline(), Pauses::new(&client.scheduler));
+        loop {
+            match self.reach(&client.scheduler).await {
+                Err(error) if self.is_race(&error) && pauses.next(deadline).await => {}
+                reached => return reached,
+            }
+        }
+    }
+
+    /// Keeps the client connected, until it closes.
+    async fn supervise(self: Arc<Site>, closer: Closer) {
+        let (client, stop) = (closer.client.clone(), Arc::new(Latch::default()));
+        let stopping = stop.clone();
+        detach(&client.scheduler, async move {
+            closer.wait().await;
+            stopping.set();
+        });
+        let result = loop {
+            match client.route.backend() {
+                Some(Backend::Local(member)) => {
+                    stop.wait().await;
+                    break member.stop().await;
+                }
+                Some(Backend::Remote(control)) => {
+                    let _ = unless(stop.wait(), async { control.closed().await }).await;
+                    control.close();
+                    client.route.interrupt("the process that ran the node has ended");
+                }
+                None if client.closing.is_set() => break Ok(()),
+                None => self.reach_again(&client).await,
+            }
+        };
+        client.finish_close(result);
+    }
+
+    async fn reach_again(self: &Arc<Site>, client: &Client) {
+        let error = match self.reach(&client.scheduler).await {
+            Ok(backend) => return client.route.set(backend),
+            Err(error) => error,
+        };
+        client.route.interrupt(&error.message);
+        let is_cheap = self.is_race(&error) || self.options.is_none();
+        if !is_cheap {
+            tracing::warn!(%error, "this process cannot take over the store's node");
+        }
+        let pause = client.scheduler.sleep(if is_cheap { RACE_PAUSE } else { FAILURE_PAUSE });
+        let _ = unless(client.closing.wait(), pause).await;
+    }
+
+    /// Whether another process is opening or closing the node, or must do so: the child of a
+    /// process that has run a node cannot open one.
+    fn is_race(&self, error: &Error) -> bool {
+        use Code::{DirectoryInUse, Forked, Timeout, Unreachable};
+        self.options.is_some()
+            && matches!(error.code, DirectoryInUse | Forked | Timeout | Unreachable)
+    }
+
+    async fn reach(self: &Arc<Site>, scheduler: &Scheduler) -> Result<Backend> {
+        let (site, connecting) = (self.clone(), scheduler.clone());
+        let backend = scheduler.spawn_blocking(move || site.connect_or_run(&connecting)).await?;
+        if let Backend::Remote(control) = &backend {
+            let answer = call(control, scheduler, &Request::Identify, CONNECT_TIMEOUT).await;
+            self.check_identity(content!(answer, Answer::Identify)?)?;
+        }
+        Ok(backend)
+    }
+
+    fn connect_or_run(&self, scheduler: &Scheduler) -> Result<Backend> {
+        let name = handler_name(self.group_id);
+        let error = match ControlClient::connect(scheduler, &self.directory, &name, CONNECT_TIMEOUT)
+        {
+            Ok(control) => return Ok(Backend::Remote(Arc::new(control))),
+            Err(error) => error,
+        };
+        let no_store = |code| {
+            let (directory, group_id) = (self.directory.display(), self.group_id);
+            let message = format!(
+                "the node in {directory} runs no store as group {group_id}: check the group's id; \
+                 a directory that processes share holds one store"
+            );
+            Error::rejected(code, message)
+        };
+        match (error.code, &self.options) {
+            (Code::Unreachable, Some((node, group))) => run(node, group).map(Backend::Local),
+            (Code::NotFound, Some(_)) => Err(no_store(Code::DirectoryInUse)),
+            (Code::NotFound, None) => Err(no_store(Code::GroupNotFound)),
+            _ => Err(error),
+        }
+    }
+
+    fn check_identity(&self, Identity { cluster, node_id, is_shared }: Identity) -> Result<()> {
+        let Some((wanted, _)) = &self.options else { return Ok(()) };
+        let directory = self.directory.display();
+        if (&cluster, node_id) != (&wanted.cluster, wanted.node_id) {
+            let message = format!(
+                "{directory} belongs to node {node_id} of the cluster '{cluster}', not to node {} \
+                 of '{}': give each node a directory of its own",
+                wanted.node_id, wanted.cluster
+            );
+            return Err(Error::rejected(Code::WrongIdentity, message));
+        }
+        if !is_shared {
+            return Err(invalid(format!(
+                "the program that runs the node in {directory} has opened it itself, and may run \
+                 other groups on it, so this process could not take it over: attach instead"
+            )));
+        }
+        Ok(())
+    }
+}
+
+/// Opens the node, and starts the member.
+fn run(options: &NodeOptions, group: &GroupOptions) -> Result<Arc<Member>> {
+    let (node, mut group) = (Node::open(options.clone())?, group.clone());
+    if let [only] = &mut group.initial_members[..] {
+        if only.node_id == options.node_id && has_any_port(&only.address) {
+            only.address = node.status()?.address;
+        }
+    }
+    let member = Member::start(&node, group, true, Machine::concurrent)?;
+    tracing::info!(process = std::process::id(), "this process runs the store's node");
+    Ok(member)
+}
+
+fn has_any_port(address: &str) -> bool {
+    address.ends_with(":0")
+}
+
+fn absolute(directory: PathBuf) -> Result<PathBuf> {
+    std::path::absolute(&directory).map_err(|error| {
+        Error::from_io("resolve", format_args!("'{}'", directory.display()), &error)
+    })
+}

@@ -1,0 +1,169 @@
+//! The entries of a store's log, and their results. `docs/format.md` has the bytes.
+
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+use super::status::check_ttl;
+use super::{invalid, LeaseId, Limits, Revision, Txn, TxnResult, TXN_BYTES_MAX};
+use crate::{Bytes, Code, Error, Index, Outcome, Result};
+
+/// Begins every command. The first byte occurs in no UTF-8 text, and the second is the format.
+const MAGIC: [u8; 2] = [0xF7, 1];
+
+/// An entry of a store's log. Programs need this type only to inspect the log: see
+/// [`Store::start_with`](super::Store::start_with).
+///
+/// The library may propose a deposed leader's entries again, much later. So each command that a
+/// leader decides on names the state that justified it, and is harmless once that has changed.
+// The position of a variant is its number in the log: add new ones at the end.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum Command {
+    /// Executes a transaction.
+    Txn {
+        /// The transaction.
+        txn: Txn,
+        /// For one with an idempotency key: an index that its proposer had applied before the
+        /// first attempt. No attempt can have been applied up to there.
+        applied_index: Index,
+    },
+    /// Creates a lease.
+    Grant {
+        /// Its TTL.
+        ttl_ms: u64,
+        /// Whether it belongs to a lock.
+        is_lock: bool,
+    },
+    /// Renews leases.
+    Renew(Vec<LeaseId>),
+    /// Ends a lease, and deletes its keys.
+    Revoke(LeaseId),
+    /// Ends each of these leases, if its last renewal is still the entry at that index.
+    Expire(Vec<(LeaseId, Index)>),
+    /// Forgets the oldest idempotency keys that were recorded up to this index.
+    ExpireKeys(Index),
+    /// Drops the history before this revision.
+    Compact(Revision),
+    /// Replaces the limits.
+    SetLimits(Limits),
+    /// Begins service under a formation of the group, unless that has already happened.
+    Form {
+        /// See [`GroupStatus::formation`](crate::GroupStatus::formation).
+        formation: [u8; 16],
+        /// See [`GroupStatus::has_predecessor`](crate::GroupStatus::has_predecessor).
+        has_predecessor: bool,
+        /// The proposer's clock.
+        unix_time_us: u64,
+    },
+}
+
+/// The result of a [`Command`] that was not refused.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub enum Response {
+    /// Of `Txn`.
+    Txn(TxnResult),
+    /// Of `Grant`: the new lease.
+    Granted(LeaseId),
+    /// Of `Renew`: the TTL of each lease in milliseconds, or 0 if it has ended.
+    Renewed(Vec<u64>),
+    /// Of the others: the revision afterwards.
+    Done(Revision),
+}
+
+/// The encoded form of an [`Error`].
+#[derive(Serialize, Deserialize)]
+struct Refusal {
+    code: i32,
+    is_outcome_unknown: bool,
+    message: String,
+}
+
+impl Command {
+    /// Reads the data of an entry.
+    ///
+    /// **Errors**: `InvalidArgument` or `TooLarge`, if it is not a valid command. The store answers
+    /// such an entry with this error, and changes nothing.
+    pub fn decode(data: &[u8]) -> Result<Command> {
+        check_size(data.len())?;
+        let command: Command = data.strip_prefix(&MAGIC).and_then(decode).ok_or_else(|| {
+            invalid("the entry is not a command of the store: do not propose to its group directly")
+        })?;
+        command.check().map(|()| command)
+    }
+
+    /// The data of its entry.
+    ///
+    /// **Errors**: `InvalidArgument` or `TooLarge`, if the command is invalid in any state.
+    pub fn encode(&self) -> Result<Bytes> {
+        self.check()?;
+        let data = encode_after(&MAGIC, self);
+        check_size(data.len()).map(|()| data)
+    }
+
+    fn check(&self) -> Result<()> {
+        match self {
+            Command::Txn { txn, .. } => txn.check(),
+            Command::Grant { ttl_ms, .. } => check_ttl(*ttl_ms),
+            Command::SetLimits(limits) => limits.check(),
+            _ => Ok(()),
+        }
+    }
+}
+
+impl Response {
+    /// Reads the result of an entry.
+    ///
+    /// **Errors**: the reason why the command was refused.
+    pub fn decode(result: &[u8]) -> Result<Response> {
+        let decoded: Result<Response, Refusal> = decode(result).ok_or_else(unexpected_answer)?;
+        decoded.map_err(|Refusal { code, is_outcome_unknown, message }| {
+            let error = if is_outcome_unknown { Error::unknown } else { Error::rejected };
+            error(Code::from_number(code).unwrap_or(Code::Internal), message)
+        })
+    }
+
+    pub(super) fn encode(response: Result<Response>) -> Bytes {
+        encode(&response.map_err(|error| Refusal {
+            code: error.code.number(),
+            is_outcome_unknown: error.outcome == Outcome::Unknown,
+            message: error.message,
+        }))
+    }
+}
+
+pub(super) fn unexpected_answer() -> Error {
+    let message = "the answer is not one of this version of the store: all processes that share \
+                   a node need the same version of libraft";
+    Error::unknown(Code::NewerFormat, message)
+}
+
+fn check_size(bytes: usize) -> Result<()> {
+    if bytes <= TXN_BYTES_MAX {
+        return Ok(());
+    }
+    let message =
+        format!("the transaction has {bytes} bytes, and may have {TXN_BYTES_MAX}: split it");
+    Err(Error::rejected(Code::TooLarge, message))
+}
+
+pub(super) fn encode(value: &impl Serialize) -> Bytes {
+    encode_after(&[], value)
+}
+
+/// Allocates the exact size, since commands and results may be kept for a long time.
+fn encode_after(prefix: &[u8], value: &impl Serialize) -> Bytes {
+    const INFALLIBLE: &str = "the store's types have known lengths, and a Vec accepts any";
+    let size = postcard::ser_flavors::Size::default();
+    let size: usize = postcard::serialize_with_flavor(value, size).expect(INFALLIBLE);
+    let mut bytes = vec![0; prefix.len() + size];
+    bytes[..prefix.len()].copy_from_slice(prefix);
+    postcard::to_slice(value, &mut bytes[prefix.len()..]).expect(INFALLIBLE);
+    bytes.into()
+}
+
+/// `None` unless `bytes` are exactly one value.
+pub(super) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
+    let (value, rest) = postcard::take_from_bytes(bytes).ok()?;
+    rest.is_empty().then_some(value)
+}

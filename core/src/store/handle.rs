@@ -1,0 +1,499 @@
+//! The store, as a program holds it.
+
+use std::fmt;
+use std::future::Future;
+use std::path::PathBuf;
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use super::client::{closed, while_open, Client, Site};
+use super::command::unexpected_answer;
+use super::lock::{holder, Contender};
+use super::member::Member;
+use super::request::{content, Answer, Freshness, Request, WriteKind};
+use super::state::lease_ended;
+use super::waiting::{unless, Deadline, Latch};
+use super::{copied, Changes, Command, Item, KeyRange, Lease, LeaseId, LeaseInfo, Limits, Lock};
+use super::{LockOptions, Operation, OperationResult, Page, Query, Renewal, Response, Revision};
+use super::{StoreMachine, StoreStatus, Txn, TxnResult, Watch};
+use crate::{
+    Code, Error, Group, GroupId, GroupOptions, Health, Machine, Node, NodeOptions, Pending, Result,
+};
+
+/// A replicated key-value store: see [the module](super). All clones refer to the same store. When
+/// the last clone is dropped, with its leases, locks and watches, the store begins to close.
+///
+/// **Threads**: every method may be called from any thread. Only `open` and `attach` block. Calls
+/// that are in flight together take effect in any order.
+///
+/// **Errors**: a call waits through elections, and retries where that is safe, for up to
+/// `proposal_timeout_ms`. Then it fails with `Timeout`, or `Unreachable` if no process runs the
+/// node. A write without an idempotency key may end with an unknown outcome. Any call may also fail
+/// with `InvalidArgument`, `TooLarge`, `Busy`, `Closed`, or the failure of the group.
+#[derive(Clone)]
+pub struct Store {
+    owner: Arc<Owner>,
+    cancelled: Vec<Arc<Latch>>,
+}
+
+/// Closes the client when the last handle is dropped.
+struct Owner {
+    client: Arc<Client>,
+    /// `None` for a store on the program's own node.
+    site: Option<Arc<Site>>,
+    /// In a forked child, the client's threads are gone and its locks may be held. This one
+    /// replaces it.
+    forked: OnceLock<Box<Owner>>,
+}
+
+/// Ends the waits of one handle: see [`Store::cancellable`]. Dropping it cancels them too.
+#[must_use = "dropping it cancels the waits"]
+pub struct Canceller {
+    cancelled: Arc<Latch>,
+    process_id: u32,
+}
+
+// Opening and closing.
+impl Store {
+    /// Opens a node that runs this store and nothing else. Blocks until the node is open, not until
+    /// the group has a leader.
+    ///
+    /// Several processes of one host may open the same directory, with the same options. The first
+    /// runs the node, and the others reach it through its socket. When it ends, another takes over.
+    /// In a forked child, the store attaches anew at its first call, and holds no lease or lock.
+    /// A child of the process that runs the node cannot take over: see `Forked` in [`Node::open`].
+    ///
+    /// Unless `listen_address` or `advertised_address` is set, the node listens on its address in
+    /// `initial_members`. A single member may have port 0 there.
+    ///
+    /// **Errors**: those of [`Node::open`] and [`Node::start_group`].
+    pub fn open(node: NodeOptions, group: GroupOptions) -> Result<Store> {
+        Store::of_site(Site::shared(node, group)?)
+    }
+
+    /// Uses a store that another process of this host runs, and never runs its node. Blocks until
+    /// it is connected. If that process ends, calls wait for its successor.
+    ///
+    /// **Errors**: `Unreachable`, `GroupNotFound`, `PermissionDenied`.
+    pub fn attach(directory: impl Into<PathBuf>, group_id: GroupId) -> Result<Store> {
+        Store::of_site(Site::attached(directory.into(), group_id)?)
+    }
+
+    /// Starts a store as a group of the program's own node, beside any other groups. Returns at
+    /// once. Other processes can [attach](Store::attach) to it.
+    ///
+    /// **Errors**: those of [`Node::start_group`].
+    pub fn start(node: &Node, options: GroupOptions) -> Result<Store> {
+        Store::start_with(node, options, Machine::concurrent)
+    }
+
+    /// Like [`Store::start`], but `wrap` puts a state machine of the program around the store's,
+    /// for example to record its entries. It must pass on every call.
+    pub fn start_with(
+        node: &Node,
+        options: GroupOptions,
+        wrap: impl FnOnce(StoreMachine) -> Machine,
+    ) -> Result<Store> {
+        let timeout = Duration::from_millis(options.proposal_timeout_ms);
+        let scheduler = node.scheduler()?;
+        let member = Member::start(node, options, false, wrap)?;
+        Ok(Store::new(Client::of_member(scheduler, timeout, member), None))
+    }
+
+    /// Completes when this member has caught up with the leader, and serves.
+    pub fn wait_ready(&self, timeout: Duration) -> Pending<'static, ()> {
+        self.run(move |client| async move {
+            let deadline = Deadline::after(&client.scheduler, timeout);
+            client.status(Freshness::Linearizable, deadline).await.map(drop)
+        })
+    }
+
+    /// Closes the store in this process: stops its group, or closes the node that `open` has
+    /// opened. Waits end with `Closed`. Leases and locks that are still held count as lost, and
+    /// expire: they are not revoked, since another thread may still rely on them.
+    ///
+    /// **Errors**: those of [`Node::close`].
+    pub fn close(&self) -> Pending<'_, ()> {
+        let client = self.owner.client(true);
+        client.scheduler.close_after(client.clone().close())
+    }
+
+    /// Another handle to this store, whose waits can be cancelled: `changes`, watches and `lock`
+    /// then fail with `Stopped`. Other calls complete as usual.
+    pub fn cancellable(&self) -> (Store, Canceller) {
+        let (mut store, cancelled) = (self.clone(), Arc::new(Latch::default()));
+        store.cancelled.push(cancelled.clone());
+        (store, Canceller { cancelled, process_id: std::process::id() })
+    }
+}
+
+// Keys.
+impl Store {
+    /// A linearizable read of one key.
+    pub fn get(&self, key: impl AsRef<[u8]>) -> Pending<'static, Option<Item>> {
+        let query = Query::new(KeyRange::key(key));
+        self.run(|client| async move { Ok(client.range(query).await?.items.pop()) })
+    }
+
+    /// Reads a [`KeyRange`] or a [`Query`]. All items belong to one revision.
+    ///
+    /// **Errors**: `Compacted`, `FutureRevision`.
+    pub fn range(&self, query: impl Into<Query>) -> Pending<'static, Page> {
+        let query = query.into();
+        self.run(|client| async move { client.range(query).await })
+    }
+
+    /// Executes a [`Txn`], or a single [`Operation`].
+    ///
+    /// **Errors**: `QuotaExceeded`; `LeaseLost` if a put names a lease that has ended;
+    /// `IdempotencyConflict`; `Compacted` and `FutureRevision` for its reads. Then nothing changes.
+    pub fn txn(&self, txn: impl Into<Txn>) -> Pending<'static, TxnResult> {
+        self.transact(txn.into(), Ok)
+    }
+
+    /// Creates or replaces a key, without a lease. Returns the revision of the change.
+    pub fn put(
+        &self,
+        key: impl AsRef<[u8]>,
+        value: impl AsRef<[u8]>,
+    ) -> Pending<'static, Revision> {
+        self.put_with_lease(key, value, 0)
+    }
+
+    /// Like [`Store::put`], but the key is deleted when `lease` ends.
+    pub fn put_with_lease(
+        &self,
+        key: impl AsRef<[u8]>,
+        value: impl AsRef<[u8]>,
+        lease: LeaseId,
+    ) -> Pending<'static, Revision> {
+        self.transact(Operation::put_with_lease(key, value, lease).into(), |done| Ok(done.revision))
+    }
+
+    /// Deletes a key. Returns whether it existed.
+    pub fn delete(&self, key: impl AsRef<[u8]>) -> Pending<'static, bool> {
+        self.transact(Operation::delete(key).into(), |done| Ok(deleted(done)? > 0))
+    }
+
+    /// Deletes a range. Returns how many keys it had.
+    pub fn delete_range(&self, range: KeyRange) -> Pending<'static, u64> {
+        self.transact(Operation::Delete(range).into(), deleted)
+    }
+
+    /// Executes [`Txn::compare_and_set`]. Returns whether the key was put.
+    pub fn compare_and_set(
+        &self,
+        key: impl AsRef<[u8]>,
+        expected: Option<&[u8]>,
+        value: impl AsRef<[u8]>,
+    ) -> Pending<'static, bool> {
+        self.transact(Txn::compare_and_set(key, expected, value), |done| Ok(done.succeeded))
+    }
+
+    /// Executes [`Operation::Increment`]. Returns the new value.
+    pub fn increment(&self, key: impl AsRef<[u8]>, amount: i64) -> Pending<'static, i64> {
+        self.transact(Operation::increment(key, amount).into(), |mut done| {
+            content!(done.results.pop().ok_or_else(unexpected_answer), OperationResult::Increment)
+        })
+    }
+}
+
+// History.
+impl Store {
+    /// The current revision, read linearizably.
+    pub fn revision(&self) -> Pending<'static, Revision> {
+        self.run(|client| async move { current_revision(&client).await })
+    }
+
+    /// Watches the changes of `range` that follow this call.
+    pub fn watch(&self, range: KeyRange) -> Pending<'static, Watch> {
+        let store = self.clone();
+        self.run(|client| async move {
+            range.check()?;
+            Ok(store.watch_after(range, current_revision(&client).await?))
+        })
+    }
+
+    /// Watches the changes of `range` after `revision`, such as that of a [`Page`].
+    pub fn watch_after(&self, range: KeyRange, revision: Revision) -> Watch {
+        Watch::new(self, range, revision)
+    }
+
+    /// The next changes of `range` after the revision `after`. Waits for up to `timeout` if there
+    /// are none, and then returns no events. A member that has not reached `after` waits too.
+    ///
+    /// **Errors**: `Compacted`; `NoLeader` if this member has lost contact with its group.
+    pub fn changes(
+        &self,
+        range: KeyRange,
+        after: Revision,
+        timeout: Duration,
+    ) -> Pending<'static, Changes> {
+        self.run_wait(move |client| async move { client.changes(&range, after, timeout).await })
+    }
+
+    /// Drops the history before `revision`. This also happens automatically: see [`Limits`].
+    ///
+    /// **Errors**: `Compacted` if that has already happened; `FutureRevision`.
+    pub fn compact(&self, revision: Revision) -> Pending<'static, ()> {
+        self.command(Command::Compact(revision))
+    }
+}
+
+// Leases and locks.
+impl Store {
+    /// Takes a lease that ends when it has not been renewed for `ttl`, which is rounded down to
+    /// milliseconds and lies between [`TTL_MIN`](super::TTL_MIN) and [`TTL_MAX`](super::TTL_MAX).
+    ///
+    /// **Errors**: `QuotaExceeded`.
+    pub fn lease(&self, ttl: Duration, renewal: Renewal) -> Pending<'static, Lease> {
+        let store = self.clone();
+        self.run(
+            move |client| async move { Lease::grant(store, &client, (ttl, renewal), false).await },
+        )
+    }
+
+    /// Renews a lease for a holder elsewhere, such as a client of this program. Returns its TTL.
+    ///
+    /// **Errors**: `LeaseLost`.
+    pub fn renew_lease(&self, id: LeaseId) -> Pending<'static, Duration> {
+        self.run(
+            move |client| async move { client.renew(id).await?.ok_or_else(|| lease_ended(id)) },
+        )
+    }
+
+    /// Ends any lease, and deletes its keys. Returns the revision afterwards. Its holder may count
+    /// it as valid until its next renewal.
+    ///
+    /// **Errors**: `LeaseLost`.
+    pub fn revoke_lease(&self, id: LeaseId) -> Pending<'static, Revision> {
+        self.run(move |client| async move {
+            let revoked = client.write(Command::Revoke(id), WriteKind::Once, client.deadline());
+            content!(revoked.await, Response::Done)
+        })
+    }
+
+    /// The status of a lease, read linearizably; `None` if it has ended.
+    pub fn lease_info(&self, id: LeaseId) -> Pending<'static, Option<LeaseInfo>> {
+        self.ask(Request::Lease(id), |answer| content!(answer, Answer::Lease))
+    }
+
+    /// The ids of all leases in ascending order, read linearizably.
+    pub fn leases(&self) -> Pending<'static, Vec<LeaseId>> {
+        self.ask(Request::Leases, |answer| content!(answer, Answer::Leases))
+    }
+
+    /// Waits until this call holds the lock `name`, also through elections and outages. Waiters
+    /// acquire it in the order of their arrival. A lock is not reentrant, and `a` and `a/b` are
+    /// unrelated locks.
+    ///
+    /// **Errors**: `Timeout`, `QuotaExceeded`. The call then leaves the queue.
+    pub fn lock(&self, name: impl AsRef<[u8]>, options: LockOptions) -> Pending<'static, Lock> {
+        let (store, name) = (self.clone(), copied(name));
+        self.run_wait(
+            |client| async move { Contender { store, client, name, options }.lock().await },
+        )
+    }
+
+    /// Like [`Store::lock`], but returns `None` if the lock has another holder.
+    ///
+    /// **Errors**: also `Busy`, while no lock is granted after a restore or a recovery.
+    pub fn try_lock(
+        &self,
+        name: impl AsRef<[u8]>,
+        options: LockOptions,
+    ) -> Pending<'static, Option<Lock>> {
+        let (store, name) = (self.clone(), copied(name));
+        self.run(
+            |client| async move { Contender { store, client, name, options }.try_lock().await },
+        )
+    }
+
+    /// The key that holds the lock `name`, read linearizably. Its value is that of the holder's
+    /// [`LockOptions`], and its `create_revision` the token.
+    pub fn holder(&self, name: impl AsRef<[u8]>) -> Pending<'static, Option<Item>> {
+        let name = copied(name);
+        self.run(|client| async move { holder(&client, &name).await })
+    }
+}
+
+// Operation.
+impl Store {
+    /// The store's group: its members, status, snapshots and backups. Do not propose to it.
+    ///
+    /// **Errors**: `NotFound` if another process runs the node.
+    pub fn group(&self) -> Result<Group> {
+        let client = self.owner.client(false);
+        if client.scheduler.is_forked() || client.closing.is_set() {
+            return Err(closed());
+        }
+        let message = "another process runs the store's node: use `raftctl` on its directory";
+        client.group().ok_or_else(|| Error::rejected(Code::NotFound, message))
+    }
+
+    /// The status of the store, as this member has applied it.
+    pub fn status(&self) -> Pending<'static, StoreStatus> {
+        self.ask(Request::Status(Freshness::Any), |answer| content!(answer, Answer::Status))
+    }
+
+    /// Replaces the limits on all members. Keys, leases and locks that exceed them stay.
+    pub fn set_limits(&self, limits: Limits) -> Pending<'static, ()> {
+        self.command(Command::SetLimits(limits))
+    }
+
+    /// [`Node::health`], from whichever process runs the node.
+    pub fn health(&self) -> Pending<'static, Health> {
+        self.ask(Request::Health, |answer| {
+            let Answer::Health { healthy, can_stop, problems } = answer? else {
+                return Err(unexpected_answer());
+            };
+            let mut health = Health::default();
+            (health.healthy, health.can_stop, health.problems) = (healthy, can_stop, problems);
+            Ok(health)
+        })
+    }
+
+    /// [`Node::metrics`], from whichever process runs the node.
+    pub fn metrics(&self) -> Pending<'static, String> {
+        self.ask(Request::Metrics, |answer| content!(answer, Answer::Metrics))
+    }
+}
+
+impl Store {
+    fn of_site(site: Site) -> Result<Store> {
+        let site = Arc::new(site);
+        Ok(Store::new(site.open()?, Some(site)))
+    }
+
+    fn new(client: Arc<Client>, site: Option<Arc<Site>>) -> Store {
+        let owner = Owner { client, site, forked: OnceLock::new() };
+        Store { owner: Arc::new(owner), cancelled: Vec::new() }
+    }
+
+    fn run<T: Send + 'static, F>(
+        &self,
+        call: impl FnOnce(Arc<Client>) -> F + Send + 'static,
+    ) -> Pending<'static, T>
+    where
+        F: Future<Output = Result<T>> + Send,
+    {
+        let client = self.owner.client(false);
+        let calling = client.clone();
+        client.scheduler.spawn(async move {
+            if calling.closing.is_set() {
+                return Err(closed());
+            }
+            call(calling).await
+        })
+    }
+
+    /// Runs a call that can be abandoned at any point.
+    fn run_wait<T: Send + 'static, F>(
+        &self,
+        call: impl FnOnce(Arc<Client>) -> F + Send + 'static,
+    ) -> Pending<'static, T>
+    where
+        F: Future<Output = Result<T>> + Send,
+    {
+        let cancelled = self.cancelled.clone();
+        self.run(|client| async move {
+            let _unfinished = client.unfinished();
+            let stopped = || Error::rejected(Code::Stopped, "the wait was cancelled");
+            if cancelled.iter().any(|latch| latch.is_set()) {
+                return Err(stopped());
+            }
+            let waiting = while_open(&client, call(client.clone()));
+            unless(Latch::wait_for_any(&cancelled), waiting)
+                .await
+                .unwrap_or_else(|()| Err(stopped()))
+        })
+    }
+
+    fn transact<T: Send + 'static>(
+        &self,
+        txn: Txn,
+        extract: fn(TxnResult) -> Result<T>,
+    ) -> Pending<'static, T> {
+        self.run(move |client| async move { extract(client.txn(txn).await?) })
+    }
+
+    fn command(&self, command: Command) -> Pending<'static, ()> {
+        self.run(|client| async move {
+            client.write(command, WriteKind::Once, client.deadline()).await.map(drop)
+        })
+    }
+
+    fn ask<T: Send + 'static>(
+        &self,
+        request: Request,
+        extract: fn(Result<Answer>) -> Result<T>,
+    ) -> Pending<'static, T> {
+        self.run(
+            move |client| async move { extract(client.call(&request, client.deadline()).await) },
+        )
+    }
+}
+
+impl fmt::Debug for Store {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Store").finish_non_exhaustive()
+    }
+}
+
+impl Owner {
+    /// The client of this process. If there can be none, calls fail with `Forked`.
+    fn client(&self, is_closing: bool) -> &Arc<Client> {
+        let Some(site) = self.site.as_ref().filter(|_| self.client.scheduler.is_forked()) else {
+            return &self.client;
+        };
+        if self.forked.get().is_none() {
+            if let Ok(client) = site.reopen(is_closing || self.client.closing.is_set()) {
+                let owner = Owner { client, site: Some(site.clone()), forked: OnceLock::new() };
+                // If another thread was faster, this one closes.
+                let _ = self.forked.set(Box::new(owner));
+            }
+        }
+        self.forked.get().map_or(&self.client, |owner| owner.client(is_closing))
+    }
+}
+
+impl Drop for Owner {
+    fn drop(&mut self) {
+        if self.client.scheduler.is_forked() {
+            return std::mem::forget(self.client.clone());
+        }
+        let closing = self.client.scheduler.close_after(self.client.clone().close());
+        // It is refused only in a forked child.
+        let _ = closing.on_complete_quick(drop);
+    }
+}
+
+impl Canceller {
+    /// Ends the waits in progress, and all later ones.
+    pub fn cancel(&self) {
+        // In a forked child, the waits are those of the parent.
+        if self.process_id == std::process::id() {
+            self.cancelled.set();
+        }
+    }
+}
+
+impl Drop for Canceller {
+    fn drop(&mut self) {
+        self.cancel();
+    }
+}
+
+impl fmt::Debug for Canceller {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Canceller").finish_non_exhaustive()
+    }
+}
+
+async fn current_revision(client: &Client) -> Result<Revision> {
+    Ok(client.status(Freshness::Linearizable, client.deadline()).await?.revision)
+}
+
+fn deleted(mut done: TxnResult) -> Result<u64> {
+    content!(done.results.pop().ok_or_else(unexpected_answer), OperationResult::Delete)
+}

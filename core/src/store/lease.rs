@@ -1,0 +1,256 @@
+//! A lease, as its holder sees it.
+//!
+//! A member ends a lease no earlier than its TTL after it applied the last renewal. The holder
+//! counts from when it sent that renewal, which was earlier, and subtracts a tenth for the drift of
+//! clocks. So it learns of the loss first, and without the network.
+
+use std::fmt;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::client::{Client, Pauses};
+use super::request::{content, WriteKind};
+use super::state::lease_ended;
+use super::waiting::{detach, unless, Deadline, Latch};
+use super::{Command, LeaseId, Response, Store};
+use crate::os::lock::Mutex;
+use crate::{Code, Error, Pending, Result};
+
+/// A holder looks at the clock at least this often, since timers stand still during a suspension.
+const CHECK_INTERVAL_MAX: Duration = Duration::from_secs(1);
+
+/// Who renews a lease.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Renewal {
+    /// The library, on its own thread, whenever a quarter of the TTL has passed.
+    #[default]
+    Automatic,
+    /// The program, with [`Lease::renew`]. A program that hangs then loses the lease.
+    Manual,
+}
+
+/// A lease that this process holds. Keys that are put with its id are deleted when it ends.
+///
+/// Dropping it stops the renewals, so the lease expires. A forked child does not hold it.
+///
+/// **Threads**: every method may be called from any thread, and none blocks.
+#[must_use = "dropping it lets the lease expire"]
+pub struct Lease {
+    pub(super) holder: Arc<Holder>,
+    /// Keeps the store open.
+    _store: Store,
+}
+
+pub(super) struct Holder {
+    pub client: Arc<Client>,
+    pub id: LeaseId,
+    ttl: Duration,
+    /// The uptime before the last successful renewal was sent; `None` once the lease is given up.
+    renewed_at: Mutex<Option<Duration>>,
+    pub lost: Latch,
+    is_revoked: AtomicBool,
+}
+
+impl Lease {
+    /// The id, for [`Operation::put_with_lease`](super::Operation::put_with_lease).
+    pub fn id(&self) -> LeaseId {
+        self.holder.id
+    }
+
+    /// The TTL that was granted.
+    pub fn ttl(&self) -> Duration {
+        self.holder.ttl
+    }
+
+    /// How much longer the lease is certain to exist, unless it is revoked, or the group is
+    /// restored or recovered. Zero once it is lost, and from then on. Makes no call.
+    pub fn valid_for(&self) -> Duration {
+        self.holder.valid_for()
+    }
+
+    /// Renews the lease, and so extends [`Lease::valid_for`].
+    ///
+    /// **Errors**: `LeaseLost`, also if the renewal came too late; `Timeout`.
+    pub fn renew(&self) -> Pending<'static, ()> {
+        let holder = self.holder.clone();
+        self.holder.client.scheduler.spawn(async move {
+            let sent_at = holder.client.scheduler.uptime();
+            if holder.valid_for().is_zero() {
+                return Err(holder.lost_error());
+            }
+            match unless(holder.lost.wait(), holder.client.renew(holder.id)).await {
+                Ok(renewed) => holder.on_renewal(sent_at, renewed?.is_some()),
+                Err(()) => Err(holder.lost_error()),
+            }
+        })
+    }
+
+    /// Ends the lease, and deletes its keys. It counts as lost from the start of the call. Revoking
+    /// a lease that has ended does nothing.
+    ///
+    /// **Errors**: `Timeout`, `Closed`. The lease then expires.
+    pub fn revoke(&self) -> Pending<'static, ()> {
+        let holder = self.holder.clone();
+        self.holder.client.scheduler.spawn(async move { holder.revoke().await })
+    }
+
+    /// Completes when [`Lease::valid_for`] has become zero, for whatever reason.
+    pub fn lost(&self) -> Pending<'static, ()> {
+        self.holder.wait_lost()
+    }
+
+    pub(super) async fn grant(
+        store: Store,
+        client: &Arc<Client>,
+        (ttl, renewal): (Duration, Renewal),
+        is_lock: bool,
+    ) -> Result<Lease> {
+        let ttl_ms = ttl.as_millis().try_into().unwrap_or(u64::MAX);
+        let (ttl, deadline) = (Duration::from_millis(ttl_ms), client.deadline());
+        let mut pauses = Pauses::new(&client.scheduler);
+        loop {
+            // A lease that is granted twice has no keys, and expires.
+            let (grant, sent_at) = (Command::Grant { ttl_ms, is_lock }, client.scheduler.uptime());
+            let granted = client.write(grant, WriteKind::Repeatable, deadline).await;
+            let id = content!(granted.map_err(without_effect), Response::Granted)?;
+            let renewed_at = Mutex::new(Some(sent_at));
+            let (lost, is_revoked) = Default::default();
+            let holder = Holder { client: client.clone(), id, ttl, renewed_at, lost, is_revoked };
+            // After an election, too little of it may be left.
+            if holder.valid_for() >= ttl / 2 {
+                let holder = Arc::new(holder);
+                detach(&client.scheduler, holder.clone().keep(renewal));
+                return Ok(Lease { holder, _store: store });
+            }
+            if !pauses.next(deadline).await {
+                let message = format!(
+                    "each grant of the lease took about half of its TTL of {ttl_ms} ms, or more: \
+                     choose a longer TTL"
+                );
+                return Err(Error::rejected(Code::Timeout, message));
+            }
+        }
+    }
+}
+
+impl Drop for Lease {
+    fn drop(&mut self) {
+        self.holder.give_up();
+    }
+}
+
+impl fmt::Debug for Lease {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut debug = f.debug_struct("Lease");
+        debug.field("id", &self.id()).field("valid_for", &self.valid_for()).finish_non_exhaustive()
+    }
+}
+
+impl Holder {
+    pub fn valid_for(&self) -> Duration {
+        if self.client.scheduler.is_forked() {
+            return Duration::ZERO;
+        }
+        let renewed_at = self.renewed_at.lock();
+        self.left_since(*renewed_at)
+    }
+
+    /// Reads the clock, so call it under the lock: once it has returned zero, no renewal counts.
+    fn left_since(&self, renewed_at: Option<Duration>) -> Duration {
+        let end = renewed_at.map_or(Duration::ZERO, |at| at + self.ttl - self.ttl / 10);
+        end.saturating_sub(self.client.scheduler.uptime())
+    }
+
+    pub fn give_up(&self) {
+        if !self.client.scheduler.is_forked() {
+            *self.renewed_at.lock() = None;
+            self.lost.set();
+        }
+    }
+
+    pub fn wait_lost(self: &Arc<Holder>) -> Pending<'static, ()> {
+        let holder = self.clone();
+        self.client.scheduler.spawn(async move {
+            holder.lost.wait().await;
+            Ok(())
+        })
+    }
+
+    /// Whether a revocation has begun.
+    pub fn is_revoked(&self) -> bool {
+        self.is_revoked.load(Ordering::Relaxed)
+    }
+
+    pub async fn revoke(&self) -> Result<()> {
+        let _unfinished = self.client.unfinished();
+        self.is_revoked.store(true, Ordering::Relaxed);
+        self.give_up();
+        let (client, revoke) = (&self.client, Command::Revoke(self.id));
+        match client.write(revoke, WriteKind::Urgent, client.deadline()).await {
+            Err(error) if error.code != Code::LeaseLost => Err(error),
+            _ => Ok(()),
+        }
+    }
+
+    /// Renews the lease if that is its task, and reports its loss.
+    async fn keep(self: Arc<Holder>, renewal: Renewal) {
+        let (client, scheduler) = (&self.client, &self.client.scheduler);
+        let interval = (self.ttl / 8).min(CHECK_INTERVAL_MAX);
+        let keeping = async {
+            loop {
+                // Leases with similar TTLs wake together, and share an entry.
+                let past = scheduler.uptime().as_nanos() % interval.as_nanos();
+                let pause = (interval - Duration::from_nanos(past as u64)).min(self.valid_for());
+                let check = Deadline::after(scheduler, pause).limit(self.lost.wait()).await;
+                let left = self.valid_for();
+                if check.is_err() || left.is_zero() {
+                    return check.is_ok_and(|lost| lost.is_none());
+                }
+                // An earlier attempt may be lost with a leader, so this one does not wait for it.
+                if renewal == Renewal::Automatic && left <= self.ttl * 13 / 20 {
+                    detach(scheduler, self.clone().renew_once());
+                }
+            }
+        };
+        if unless(client.closing.wait(), keeping).await == Ok(true) {
+            tracing::warn!(lease = self.id, ttl = ?self.ttl, "a lease was not renewed in time");
+        }
+        self.give_up();
+    }
+
+    async fn renew_once(self: Arc<Holder>) {
+        let sent_at = self.client.scheduler.uptime();
+        if let Ok(renewed) = self.client.renew_once(self.id).await {
+            // The keeper reports a loss.
+            let _ = self.on_renewal(sent_at, renewed.is_some());
+        }
+    }
+
+    fn on_renewal(&self, sent_at: Duration, exists: bool) -> Result<()> {
+        if !exists {
+            self.give_up();
+            return Err(lease_ended(self.id));
+        }
+        let mut renewed_at = self.renewed_at.lock();
+        if self.left_since(*renewed_at).is_zero() {
+            return Err(self.lost_error());
+        }
+        *renewed_at = Some(sent_at).max(*renewed_at);
+        Ok(())
+    }
+
+    fn lost_error(&self) -> Error {
+        let message = format!(
+            "lease {} was given up, or not renewed within its TTL of {} ms: take a new one",
+            self.id,
+            self.ttl.as_millis()
+        );
+        Error::rejected(Code::LeaseLost, message)
+    }
+}
+
+/// For a call whose only possible effect is undone by the expiry of a lease that no one holds.
+pub(super) fn without_effect(error: Error) -> Error {
+    Error::rejected(error.code, error.message)
+}

@@ -1,0 +1,316 @@
+//! Locks with fencing tokens.
+//!
+//! Each waiter puts the key `<name>/<its lease id in hexadecimal>`, as etcd's clients do. The key
+//! with the lowest `create_revision` holds the lock, and that revision is its token. A waiter
+//! watches only the key before its own, so a release wakes one waiter.
+
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::client::{Client, Pauses};
+use super::lease::{without_effect, Holder, Lease, Renewal};
+use super::range::{check_length, KEY_BYTES_MAX};
+use super::request::{content, WriteKind};
+use super::txn::check_value;
+use super::waiting::{detach, unless, Deadline};
+use super::{copied, invalid, quoted, Command, Compare, EventKind, Item, KeyRange, LeaseId};
+use super::{Operation, OperationResult, Page, Query, Relation, Response, Revision, Store};
+use super::{Target, Txn};
+use crate::{Bytes, Code, Error, ErrorKind, Pending, Result};
+
+/// Leaves room in a key for a slash and a lease id.
+const NAME_BYTES_MAX: usize = KEY_BYTES_MAX - 17;
+
+/// How to take a lock.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct LockOptions {
+    /// How long the lock outlives a holder that has crashed or is cut off. 10 seconds by default;
+    /// at most [`Limits::lock_ttl_ms_max`](super::Limits).
+    pub ttl: Duration,
+    /// What [`Store::holder`] shows to others, such as the address of an elected leader.
+    pub value: Bytes,
+    /// How long [`Store::lock`] waits. By default there is no limit.
+    pub timeout: Duration,
+}
+
+impl Default for LockOptions {
+    fn default() -> LockOptions {
+        LockOptions { ttl: Duration::from_secs(10), value: Bytes::new(), timeout: Duration::MAX }
+    }
+}
+
+impl LockOptions {
+    /// Sets `ttl`.
+    pub fn with_ttl(self, ttl: Duration) -> LockOptions {
+        LockOptions { ttl, ..self }
+    }
+
+    /// Sets `value`.
+    pub fn with_value(self, value: impl AsRef<[u8]>) -> LockOptions {
+        LockOptions { value: copied(value), ..self }
+    }
+
+    /// Sets `timeout`.
+    pub fn with_timeout(self, timeout: Duration) -> LockOptions {
+        LockOptions { timeout, ..self }
+    }
+}
+
+/// A lock that this process has acquired. The library renews it until it is unlocked or dropped.
+///
+/// **A holder can lose the lock at any time**, for example while it is paused. So guard writes to
+/// the store with [`Lock::guard`], and let any other resource refuse a [`Lock::token`] that is
+/// lower than one it has seen. Nothing else protects an outside resource.
+///
+/// **Threads**: every method may be called from any thread, and none blocks.
+#[must_use = "dropping it unlocks"]
+pub struct Lock {
+    claim: Claim,
+    token: Revision,
+}
+
+/// A lease and the key that it may have. Dropping it revokes the lease.
+struct Claim {
+    lease: Lease,
+    key: Bytes,
+}
+
+impl Lock {
+    /// The fencing token. Every later holder of this lock has a higher one.
+    pub fn token(&self) -> Revision {
+        self.token
+    }
+
+    /// The holder's key in the store.
+    pub fn key(&self) -> &[u8] {
+        &self.claim.key
+    }
+
+    /// The lock's lease. Keys that are put with it are deleted when the lock is released or lost.
+    pub fn lease_id(&self) -> LeaseId {
+        self.claim.lease.id()
+    }
+
+    /// A comparison that holds as long as the store counts this holder as the current one.
+    pub fn guard(&self) -> Compare {
+        Compare::new(self.key(), Relation::Equal, Target::CreateRevision(self.token))
+    }
+
+    /// How much longer no one else can acquire the lock, unless its lease is revoked or its key
+    /// deleted. Zero once it is lost, and from then on. Makes no call.
+    pub fn valid_for(&self) -> Duration {
+        self.claim.lease.valid_for()
+    }
+
+    /// Completes when [`Lock::valid_for`] has become zero, also by an unlock.
+    pub fn lost(&self) -> Pending<'static, ()> {
+        self.claim.lease.lost()
+    }
+
+    /// Releases the lock; never that of a later holder. Returns whether it was still valid when the
+    /// call began.
+    ///
+    /// **Errors**: `Timeout`, `Closed`. The lock then expires.
+    pub fn unlock(&self) -> Pending<'static, bool> {
+        let holder = self.claim.lease.holder.clone();
+        self.claim.lease.holder.client.scheduler.spawn(async move {
+            let was_valid = !holder.valid_for().is_zero();
+            holder.revoke().await.map(|()| was_valid)
+        })
+    }
+}
+
+impl fmt::Debug for Lock {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut debug = f.debug_struct("Lock");
+        debug.field("token", &self.token).field("valid_for", &self.valid_for());
+        debug.finish_non_exhaustive()
+    }
+}
+
+impl Drop for Claim {
+    fn drop(&mut self) {
+        let (holder, scheduler) = (self.lease.holder.clone(), &self.lease.holder.client.scheduler);
+        if !holder.is_revoked() && !scheduler.is_forked() {
+            let unfinished = holder.client.unfinished();
+            detach(scheduler, async move {
+                // If it fails, the lease expires.
+                let _ = holder.revoke().await;
+                drop(unfinished);
+            });
+        }
+    }
+}
+
+/// One call that asks for a lock.
+pub(super) struct Contender {
+    pub store: Store,
+    pub client: Arc<Client>,
+    pub name: Bytes,
+    pub options: LockOptions,
+}
+
+impl Contender {
+    /// Waits through outages, and takes a new place in the queue if it loses its own.
+    pub async fn lock(&self) -> Result<Lock> {
+        self.check()?;
+        let deadline = Deadline::after(&self.client.scheduler, self.options.timeout);
+        let (mut pauses, mut obstacle) = (Pauses::new(&self.client.scheduler), None);
+        let attempts = async {
+            loop {
+                match self.queue().await {
+                    Err(error) if is_passing(&error) => obstacle = Some(error.message),
+                    queued => return queued,
+                }
+                pauses.next(Deadline::after(&self.client.scheduler, Duration::MAX)).await;
+            }
+        };
+        deadline.limit(attempts).await?.unwrap_or_else(|| {
+            let (name, ms) = (quoted(&self.name), self.options.timeout.as_millis());
+            let cause = obstacle.map(|cause| format!(": {cause}")).unwrap_or_default();
+            let message = format!("the lock {name} was not acquired within {ms} ms{cause}");
+            Err(Error::rejected(Code::Timeout, message))
+        })
+    }
+
+    pub async fn try_lock(&self) -> Result<Option<Lock>> {
+        self.check()?;
+        if holder(&self.client, &self.name).await?.is_some() {
+            return Ok(None);
+        }
+        let lock = self.enqueue().await?;
+        if self.predecessor(&lock).await?.is_some() {
+            // If that fails, the claim expires.
+            let _ = lock.claim.lease.holder.revoke().await;
+            return Ok(None);
+        }
+        Ok(Some(lock))
+    }
+
+    fn check(&self) -> Result<()> {
+        check_name(&self.name).and(check_value(&self.name, &self.options.value))
+    }
+
+    async fn queue(&self) -> Result<Lock> {
+        let lock = self.enqueue().await?;
+        let holder = &lock.claim.lease.holder;
+        let waiting = async {
+            while let Some((key, revision)) = self.predecessor(&lock).await? {
+                wait_for_deletion(&self.client, key, revision).await;
+            }
+            Ok(())
+        };
+        unless(holder.lost.wait(), waiting).await.unwrap_or_else(|()| Err(place_lost()))?;
+        Ok(lock)
+    }
+
+    /// Returns a lock that is not acquired yet.
+    async fn enqueue(&self) -> Result<Lock> {
+        let (client, lease) = (&self.client, (self.options.ttl, Renewal::Automatic));
+        let lease = Lease::grant(self.store.clone(), client, lease, true).await?;
+        let key = Bytes::from([&self.name[..], suffix(lease.id()).as_bytes()].concat());
+        let claim = Claim { lease, key };
+
+        let (key, value) = (&claim.key, &self.options.value);
+        let get = Operation::Get(Query::new(KeyRange::Key(key.clone())).with_keys_only(true));
+        let put = Operation::put_with_lease(key, value, claim.lease.id());
+        let txn = Txn::new().when([Compare::absent(key)]).then([put, get.clone()]).otherwise([get]);
+        let command = Command::Txn { txn, applied_index: 0 };
+        let written = client.write(command, WriteKind::Repeatable, client.deadline()).await;
+        let mut result = content!(written.map_err(without_effect), Response::Txn)?;
+        let Some(OperationResult::Get(Page { items, .. })) = result.results.pop() else {
+            return Err(place_lost());
+        };
+        let token = items.first().ok_or_else(place_lost)?.create_revision;
+        let holder = claim.lease.holder.clone();
+        detach(&client.scheduler, watch_own_key(holder, claim.key.clone(), result.revision));
+        Ok(Lock { claim, token })
+    }
+
+    /// The key before that of `lock`, and a revision at which it exists. `None` if the lock is
+    /// acquired.
+    async fn predecessor(&self, lock: &Lock) -> Result<Option<(Bytes, Revision)>> {
+        // Any revision since the token will do: no earlier waiter can appear after it.
+        let query = Query::new(waiters(&self.name)).with_keys_only(true);
+        let mut page = self.client.range(query.clone().with_local(true)).await?;
+        if page.revision < lock.token {
+            page = self.client.range(query).await?;
+        }
+        // The key may have been deleted during the wait (etcd #11456).
+        let is_own = |item: &Item| item.key == lock.key() && item.create_revision == lock.token;
+        if !page.items.iter().any(is_own) || lock.valid_for().is_zero() {
+            return Err(place_lost());
+        }
+        let others = page.items.into_iter().filter(|item| is_waiter(&self.name, item));
+        let earlier = others.filter(|item| item.create_revision < lock.token);
+        Ok(earlier.max_by_key(|item| item.create_revision).map(|item| (item.key, page.revision)))
+    }
+}
+
+pub(super) async fn holder(client: &Client, name: &[u8]) -> Result<Option<Item>> {
+    check_name(name)?;
+    let items = client.range(waiters(name).into()).await?.items.into_iter();
+    Ok(items.filter(|item| is_waiter(name, item)).min_by_key(|item| item.create_revision))
+}
+
+/// Reports the loss of a lock whose lease is revoked or whose key is deleted by someone else.
+async fn watch_own_key(holder: Arc<Holder>, key: Bytes, revision: Revision) {
+    if unless(holder.lost.wait(), wait_for_deletion(&holder.client, key, revision)).await.is_ok() {
+        holder.give_up();
+    }
+}
+
+/// Completes when a key that exists at `revision` has been deleted. It waits through outages.
+async fn wait_for_deletion(client: &Client, key: Bytes, mut revision: Revision) {
+    let (range, mut pauses) = (KeyRange::Key(key), Pauses::new(&client.scheduler));
+    loop {
+        match client.changes(&range, revision, Duration::MAX).await {
+            Ok(changes) if changes.events.iter().any(|it| it.kind == EventKind::Delete) => return,
+            Ok(changes) => revision = changes.revision,
+            Err(error) if error.code == Code::Compacted => {
+                match client.range(Query::new(range.clone()).with_keys_only(true)).await {
+                    Ok(page) if page.items.is_empty() => return,
+                    Ok(page) => revision = page.revision,
+                    Err(_) => {}
+                }
+            }
+            Err(_) => {}
+        }
+        if !pauses.next(Deadline::after(&client.scheduler, Duration::MAX)).await {
+            return;
+        }
+    }
+}
+
+fn is_passing(error: &Error) -> bool {
+    let is_unavailable = matches!(error.kind(), ErrorKind::Unavailable | ErrorKind::NotLeader);
+    let needs_operator = matches!(error.code, Code::QuotaExceeded | Code::NoSpace);
+    (is_unavailable && !needs_operator) || matches!(error.code, Code::LeaseLost | Code::OutcomeLost)
+}
+
+fn waiters(name: &[u8]) -> KeyRange {
+    KeyRange::Prefix([name, b"/"].concat().into())
+}
+
+/// Other keys with the same prefix, such as those of the lock `<name>/other`, are not waiters.
+fn is_waiter(name: &[u8], item: &Item) -> bool {
+    item.lease != 0 && item.key.strip_prefix(name) == Some(suffix(item.lease).as_bytes())
+}
+
+fn suffix(lease: LeaseId) -> String {
+    format!("/{lease:x}")
+}
+
+fn check_name(name: &[u8]) -> Result<()> {
+    if name.is_empty() {
+        return Err(invalid("the name of the lock is empty: a name needs at least one byte"));
+    }
+    check_length("the name of a lock", name, NAME_BYTES_MAX)
+}
+
+fn place_lost() -> Error {
+    let message = "the waiter's lease ended, or its key was deleted, before it acquired the lock";
+    Error::rejected(Code::LeaseLost, message)
+}

@@ -1,0 +1,279 @@
+//! A store's member in the process that runs its node. It answers [`Request`]s, from this process
+//! and from the control socket alike. It makes one attempt for each: the client decides on retries.
+
+mod admission;
+mod expiry;
+mod machine;
+mod maintenance;
+mod metrics;
+mod reads;
+mod watchers;
+
+use std::sync::{Arc, OnceLock, Weak};
+use std::time::Duration;
+
+use futures_channel::oneshot;
+
+pub use self::machine::{StoreMachine, StoreSnapshot};
+
+use self::admission::Admission;
+use self::expiry::LeaseDeadlines;
+use self::machine::Applied;
+use self::maintenance::Maintenance;
+use super::command::{decode, encode, unexpected_answer};
+use super::request::{handler_name, Answer, Freshness, Identity, Request, WriteKind};
+use super::state::State;
+use super::waiting::{detach, unless, Deadline, Latch};
+use super::{Command, LeaseId, LeaseInfo, Response};
+use crate::os::lock::Mutex;
+use crate::{
+    Bytes, Code, Error, Group, GroupOptions, GroupStatus, Index, Machine, Node, Outcome,
+    Registration, Result, Scheduler,
+};
+
+pub(super) struct Member {
+    node: Node,
+    group: Group,
+    scheduler: Scheduler,
+    timeout: Duration,
+    election_timeout: Duration,
+    is_shared: bool,
+    applied: Arc<Applied>,
+    admission: Arc<Admission>,
+    lease_deadlines: Mutex<LeaseDeadlines>,
+    /// The commit index that the member knew at its start.
+    start_index: OnceLock<Index>,
+    /// The state belongs to the group's formation, and is not in the middle of a replay of the log.
+    /// Local reads and watches wait for this.
+    replayed: Latch,
+    /// In addition, a linearizable read has succeeded. All other requests wait for this.
+    caught_up: Latch,
+    handlers: Mutex<Vec<Registration>>,
+}
+
+impl Member {
+    /// `is_shared` says that the node runs nothing else. **Errors**: those of
+    /// [`Node::start_group`].
+    pub fn start(
+        node: &Node,
+        options: GroupOptions,
+        is_shared: bool,
+        wrap: impl FnOnce(StoreMachine) -> Machine,
+    ) -> Result<Arc<Member>> {
+        let (scheduler, applied) = (node.scheduler()?, Arc::new(Applied::new()));
+        let member = Arc::new(Member {
+            node: node.clone(),
+            scheduler,
+            timeout: Duration::from_millis(options.proposal_timeout_ms),
+            election_timeout: node.election_timeout(),
+            is_shared,
+            admission: Arc::new(Admission::new(&options)),
+            group: node.start_group(options, wrap(StoreMachine(applied.clone())))?,
+            applied,
+            lease_deadlines: Mutex::default(),
+            start_index: OnceLock::new(),
+            replayed: Latch::default(),
+            caught_up: Latch::default(),
+            handlers: Mutex::default(),
+        });
+        match member.add_handlers() {
+            Ok(handlers) => *member.handlers.lock() = handlers,
+            Err(error) => return member.group.stop().on_complete_quick(drop).and(Err(error)),
+        }
+        detach(&member.scheduler, Maintenance::run(member.clone()));
+        Ok(member)
+    }
+
+    pub fn group(&self) -> &Group {
+        &self.group
+    }
+
+    /// Stops the group, and closes a node that runs nothing else.
+    pub async fn stop(&self) -> Result<()> {
+        let stopped = if self.is_shared { self.node.close() } else { self.group.stop() }.await;
+        let handlers = std::mem::take(&mut *self.handlers.lock());
+        drop(handlers);
+        stopped
+    }
+
+    /// Answers within `timeout`, plus the wait that the request asks for.
+    pub async fn serve(&self, request: &Request, timeout: Duration) -> Result<Answer> {
+        let deadline = Deadline::after(&self.scheduler, timeout);
+        Ok(match request {
+            Request::Write { command, kind } => {
+                self.reach(Freshness::CaughtUp, deadline).await?;
+                Answer::Write(self.propose(command, *kind, deadline).await?)
+            }
+            Request::Range(query) => {
+                match query.local {
+                    true => self.wait_replayed(deadline).await?,
+                    false => self.reach(Freshness::Linearizable, deadline).await?,
+                }
+                Answer::Range(reads::range(&self.applied, &self.scheduler, query).await?)
+            }
+            Request::Changes { range, after, wait } => {
+                let end = Deadline::after(&self.scheduler, *wait);
+                self.wait_replayed(deadline).await?;
+                let (applied, scheduler) = (&self.applied, &self.scheduler);
+                Answer::Changes(reads::changes(applied, scheduler, range, *after, end).await?)
+            }
+            Request::Status(freshness) => {
+                self.reach(*freshness, deadline).await?;
+                Answer::Status(self.applied.status())
+            }
+            Request::Lease(id) => {
+                Answer::Lease(self.inspect(deadline, |state| self.lease_info(state, *id)).await?)
+            }
+            Request::Leases => {
+                let ids = |state: &State| state.leases.iter().map(|(id, _)| id).collect();
+                Answer::Leases(self.inspect(deadline, ids).await?)
+            }
+            Request::Identify => {
+                let (status, is_shared) = (self.node.status()?, self.is_shared);
+                let (cluster, node_id) = (status.cluster, status.node_id);
+                Answer::Identify(Identity { cluster, node_id, is_shared })
+            }
+            Request::Health => {
+                let health = self.node.health()?;
+                let (healthy, can_stop) = (health.healthy, health.can_stop);
+                Answer::Health { healthy, can_stop, problems: health.problems }
+            }
+            Request::Metrics => Answer::Metrics(self.node.metrics()?),
+        })
+    }
+
+    fn add_handlers(self: &Arc<Member>) -> Result<Vec<Registration>> {
+        let (member, scheduler) = (Arc::downgrade(self), self.scheduler.clone());
+        let serve = move |request| scheduler.spawn(Member::serve_encoded(member.clone(), request));
+        let (applied, group_id) = (self.applied.clone(), self.group.group_id());
+        Ok(vec![
+            self.node.add_control_handler(&handler_name(group_id), serve)?,
+            self.node.add_metrics_handler(move || metrics::of(group_id, applied.status()))?,
+        ])
+    }
+
+    async fn serve_encoded(member: Weak<Member>, request: Bytes) -> Result<Bytes> {
+        let stopped = || Error::rejected(Code::Stopped, "the store is closed");
+        let unknown = || Error::rejected(Code::NewerFormat, unexpected_answer().message);
+        let member = member.upgrade().ok_or_else(stopped)?;
+        let (request, timeout): (Request, Duration) = decode(&request).ok_or_else(unknown)?;
+        member.serve(&request, timeout).await.map(|answer| encode(&answer))
+    }
+
+    /// Returns the encoded response.
+    async fn propose(&self, command: &[u8], kind: WriteKind, end: Deadline<'_>) -> Result<Bytes> {
+        let permit = match kind {
+            WriteKind::Urgent => None,
+            WriteKind::Once | WriteKind::Repeatable => {
+                let permit = end.limit(self.admission.admit(command.len() as u64)).await?;
+                let waited = "the write waited too long for earlier ones to complete";
+                Some(permit.ok_or_else(|| self.timed_out(Outcome::Rejected, waited))??)
+            }
+        };
+        let (sender, completed) = oneshot::channel();
+        self.group.propose(command).on_complete_quick(move |completion| {
+            drop(permit);
+            // The call may have timed out.
+            let _ = sender.send(completion);
+        })?;
+        // A proposal can be lost with a leader. One that may be repeated need not wait for long.
+        let end = if kind == WriteKind::Once { end } else { end.at_most(self.attempt_timeout()) };
+        match end.limit(completed).await {
+            Ok(Some(Ok(completion))) => completion.map(|completion| completion.result),
+            Ok(_) => Err(self.timed_out(Outcome::Unknown, "the write was not applied in time")),
+            Err(closed) => Err(Error::unknown(closed.code, closed.message)),
+        }
+    }
+
+    async fn reach(&self, freshness: Freshness, deadline: Deadline<'_>) -> Result<()> {
+        match freshness {
+            Freshness::Any => Ok(()),
+            _ if !self.caught_up.is_set() => Box::pin(self.catch_up(deadline)).await,
+            Freshness::CaughtUp => Ok(()),
+            Freshness::Linearizable => self.read_index(deadline).await,
+        }
+    }
+
+    async fn read_index(&self, deadline: Deadline<'_>) -> Result<()> {
+        self.group.read_index_within(deadline.left()).await.map(drop)
+    }
+
+    /// A linearizable read, after which the store serves under the group's formation.
+    async fn catch_up(&self, deadline: Deadline<'_>) -> Result<()> {
+        self.read_index(deadline).await?;
+        let mut group = self.group.status()?;
+        // The status may be published after the read has completed.
+        while group.formation.is_nil() || group.applied_index == 0 {
+            self.scheduler.sleep(Duration::from_millis(1)).await?;
+            self.read_index(deadline).await?;
+            group = self.group.status()?;
+        }
+        if self.applied.formation() != group.formation.0 {
+            let form = Command::Form {
+                formation: group.formation.0,
+                has_predecessor: group.has_predecessor,
+                unix_time_us: self.scheduler.unix_time().as_micros().try_into().unwrap_or(u64::MAX),
+            };
+            let result = self.propose(&form.encode()?, WriteKind::Urgent, deadline).await;
+            // The request that waits for this has had no effect.
+            Response::decode(&result.map_err(|error| Error::rejected(error.code, error.message))?)?;
+        }
+        self.caught_up.set();
+        self.replayed.set();
+        Ok(())
+    }
+
+    /// A member that restarts without a quorum can still serve local reads.
+    async fn wait_replayed(&self, deadline: Deadline<'_>) -> Result<()> {
+        if self.replayed.is_set() {
+            return Ok(());
+        }
+        unless(self.replayed.wait(), Box::pin(self.catch_up(deadline))).await.unwrap_or(Ok(()))
+    }
+
+    fn check_replayed(&self, group: &GroupStatus) {
+        if !group.formation.is_nil() && group.commit_index > 0 {
+            let start_index = *self.start_index.get_or_init(|| group.commit_index);
+            if group.applied_index >= start_index && self.applied.formation() == group.formation.0 {
+                self.replayed.set();
+            }
+        }
+    }
+
+    /// A linearizable read that may take milliseconds.
+    async fn inspect<T>(&self, end: Deadline<'_>, read: impl FnOnce(&State) -> T) -> Result<T> {
+        self.reach(Freshness::Linearizable, end).await?;
+        self.scheduler.sleep(Duration::ZERO).await?;
+        let state = self.applied.state();
+        let found = read(&state.read());
+        Ok(found)
+    }
+
+    fn lease_info(&self, state: &State, id: LeaseId) -> Option<LeaseInfo> {
+        state.leases.get(id).map(|grant| LeaseInfo {
+            id,
+            ttl: Duration::from_millis(grant.ttl_ms),
+            remaining: self.lease_deadlines.lock().remaining(id, grant),
+            keys: state.keyspace.keys_of(id).map(Bytes::copy_from_slice).collect(),
+        })
+    }
+
+    fn deadline(&self) -> Deadline<'_> {
+        Deadline::after(&self.scheduler, self.timeout)
+    }
+
+    /// Long enough for an election.
+    fn attempt_timeout(&self) -> Duration {
+        3 * self.election_timeout
+    }
+
+    fn timed_out(&self, outcome: Outcome, what: &str) -> Error {
+        let problems = self.node.health().map(|health| health.problems).unwrap_or_default();
+        let mut error = match problems.is_empty() {
+            true => Error::rejected(Code::Timeout, what),
+            false => Error::rejected(Code::Timeout, format!("{what}: {}", problems.join("; "))),
+        };
+        error.outcome = outcome;
+        error
+    }
+}

@@ -1,0 +1,191 @@
+//! The watchers that have read all of the history, and wait for more.
+//!
+//! A watcher has no queue. It is told the revision up to which nothing in its range has changed,
+//! and reads the history from there. So it spends no time on the changes of other keys, and their
+//! compaction does not fail it.
+
+use std::collections::BTreeMap;
+use std::ops::Bound;
+
+use futures_channel::oneshot;
+
+use crate::os::lock::Mutex;
+use crate::store::range::common_prefix;
+use crate::store::{KeyRange, Revision};
+use crate::{Code, Error, Result};
+
+const WATCHERS_MAX: u64 = 1 << 20;
+
+pub(super) struct Watchers(Mutex<Table>);
+
+#[derive(Default)]
+struct Table {
+    /// By the common prefix of their ranges, and then by their numbers. None is empty.
+    buckets: BTreeMap<Box<[u8]>, BTreeMap<u64, Watcher>>,
+    count: u64,
+    last_number: u64,
+    /// The changes up to here have been matched against all watchers.
+    revision: Revision,
+    /// Why this member may be missing changes.
+    outage: Option<Error>,
+    was_used: bool,
+}
+
+struct Watcher {
+    range: KeyRange,
+    after: Revision,
+    sender: Sender,
+}
+
+type Sender = oneshot::Sender<Result<Revision>>;
+
+/// A place among the watchers. Dropping it gives it up.
+pub(super) struct Waiting<'a> {
+    watchers: &'a Watchers,
+    range: &'a KeyRange,
+    number: u64,
+    /// Yields the revision after which to read the history.
+    pub woken: oneshot::Receiver<Result<Revision>>,
+}
+
+/// Watchers to wake. They run at once and read the state, so release its lock first.
+#[must_use]
+#[derive(Default)]
+pub(super) struct Wakeups(Vec<(Sender, Result<Revision>)>);
+
+impl Wakeups {
+    pub fn send(self) {
+        for (sender, after) in self.0 {
+            // The watcher may have just given up.
+            let _ = sender.send(after);
+        }
+    }
+}
+
+impl Watchers {
+    pub fn new(revision: Revision) -> Watchers {
+        Watchers(Mutex::new(Table { revision, ..Table::default() }))
+    }
+
+    pub fn count(&self) -> u64 {
+        self.0.lock().count
+    }
+
+    /// Waits for a change in `range` after the revision `after`. `None` if later revisions have
+    /// already been applied: read those first. **Errors**: that of an outage; `Busy`.
+    pub fn wait<'a>(&'a self, range: &'a KeyRange, after: Revision) -> Result<Option<Waiting<'a>>> {
+        let mut table = self.0.lock();
+        table.was_used = true;
+        if after < table.revision {
+            return Ok(None);
+        }
+        if let Some(error) = &table.outage {
+            return Err(error.clone());
+        }
+        if table.count == WATCHERS_MAX {
+            let message = format!("{WATCHERS_MAX} watchers are waiting: watch a prefix instead");
+            return Err(Error::rejected(Code::Busy, message));
+        }
+        table.count += 1;
+        table.last_number += 1;
+        let (number, (sender, woken)) = (table.last_number, oneshot::channel());
+        let bucket = table.buckets.entry(range.common_prefix().into()).or_default();
+        bucket.insert(number, Watcher { range: range.clone(), after, sender });
+        Ok(Some(Waiting { watchers: self, range, number, woken }))
+    }
+
+    /// These keys have changed, in the order of their revisions, and the store is at `revision`.
+    pub fn advance<'a>(
+        &self,
+        changes: impl Iterator<Item = (Revision, &'a [u8])>,
+        revision: Revision,
+    ) -> Wakeups {
+        let (mut table, mut wakeups) = (self.0.lock(), Wakeups::default());
+        for (revision, key) in changes {
+            for (prefix, number) in table.matching(revision, key) {
+                let watcher = table.remove(prefix, number);
+                wakeups.0.extend(watcher.map(|watcher| (watcher.sender, Ok(revision - 1))));
+            }
+        }
+        table.revision = revision;
+        wakeups
+    }
+
+    /// The store is at `revision`, and what has changed on the way is not known here.
+    pub fn jump(&self, revision: Revision) -> Wakeups {
+        let mut table = self.0.lock();
+        let before = std::mem::replace(&mut table.revision, revision);
+        table.remove_all(|watcher| Ok(watcher.after.max(before)))
+    }
+
+    /// While there is an outage, every wait fails with its error.
+    pub fn set_outage(&self, outage: Option<Error>) {
+        let mut table = self.0.lock();
+        let wakeups = outage.as_ref().map(|error| table.remove_all(|_| Err(error.clone())));
+        table.outage = outage;
+        drop(table);
+        wakeups.unwrap_or_default().send();
+    }
+
+    /// Whether a watcher has depended on this member since the last call, or an outage lasts.
+    pub fn take_demand(&self) -> bool {
+        let mut table = self.0.lock();
+        std::mem::take(&mut table.was_used) || table.count > 0 || table.outage.is_some()
+    }
+}
+
+impl Table {
+    /// The buckets and numbers of the watchers that a change concerns. Each step finds a bucket
+    /// that is a prefix of the key, or shortens the longest prefix that can be one.
+    fn matching<'a>(&self, revision: Revision, key: &'a [u8]) -> Vec<(&'a [u8], u64)> {
+        let (mut found, mut longest) = (Vec::new(), key);
+        let up_to = |prefix| (Bound::Unbounded, Bound::Included(prefix));
+        while let Some((name, bucket)) = self.buckets.range::<[u8], _>(up_to(longest)).next_back() {
+            longest = common_prefix(key, name);
+            if longest.len() == name.len() {
+                let concerned = |it: &Watcher| revision > it.after && it.range.contains(key);
+                let numbers = bucket.iter().filter(|(_, watcher)| concerned(watcher));
+                found.extend(numbers.map(|(number, _)| (longest, *number)));
+                let Some((_, shorter)) = longest.split_last() else { break };
+                longest = shorter;
+            }
+        }
+        found
+    }
+
+    fn remove(&mut self, prefix: &[u8], number: u64) -> Option<Watcher> {
+        let bucket = self.buckets.get_mut(prefix)?;
+        let watcher = bucket.remove(&number)?;
+        if bucket.is_empty() {
+            self.buckets.remove(prefix);
+        }
+        self.count -= 1;
+        Some(watcher)
+    }
+
+    fn remove_all(&mut self, answer: impl Fn(&Watcher) -> Result<Revision>) -> Wakeups {
+        self.count = 0;
+        let all = std::mem::take(&mut self.buckets).into_values().flat_map(BTreeMap::into_values);
+        Wakeups(all.map(|it| (answer(&it), it.sender)).map(|(after, to)| (to, after)).collect())
+    }
+}
+
+impl Waiting<'_> {
+    /// Stops waiting. Returns the revision through which the range has not changed; `None` if the
+    /// watcher is being woken.
+    pub fn give_up(&self) -> Option<Revision> {
+        let mut table = self.watchers.0.lock();
+        let watcher = table.remove(self.range.common_prefix(), self.number);
+        let revision = table.revision;
+        // Dropping its sender wakes the task.
+        drop(table);
+        watcher.map(|watcher| watcher.after.max(revision))
+    }
+}
+
+impl Drop for Waiting<'_> {
+    fn drop(&mut self) {
+        self.woken.close();
+        self.give_up();
+    }
+}

@@ -1,0 +1,163 @@
+//! Ranges of keys, and reads of them.
+
+use serde::{Deserialize, Serialize};
+
+use super::{copied, invalid, quoted, Revision};
+use crate::{Bytes, Code, Error, Result};
+
+/// The maximum length of a key, and of an idempotency key.
+pub const KEY_BYTES_MAX: usize = 8 << 10;
+
+/// A set of adjacent keys. Keys are compared as bytes.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum KeyRange {
+    /// Exactly this key.
+    Key(Bytes),
+    /// The keys that start with this prefix. An empty prefix selects all keys.
+    Prefix(Bytes),
+    /// The keys from the first, inclusive, to the second, exclusive.
+    Between(Bytes, Bytes),
+    /// This key and all greater ones.
+    From(Bytes),
+}
+
+impl KeyRange {
+    /// Exactly this key.
+    pub fn key(key: impl AsRef<[u8]>) -> KeyRange {
+        KeyRange::Key(copied(key))
+    }
+
+    /// The keys that start with `prefix`.
+    pub fn prefix(prefix: impl AsRef<[u8]>) -> KeyRange {
+        KeyRange::Prefix(copied(prefix))
+    }
+
+    /// The keys from `start`, inclusive, to `end`, exclusive.
+    pub fn between(start: impl AsRef<[u8]>, end: impl AsRef<[u8]>) -> KeyRange {
+        KeyRange::Between(copied(start), copied(end))
+    }
+
+    /// `start` and all greater keys.
+    pub fn starting_at(start: impl AsRef<[u8]>) -> KeyRange {
+        KeyRange::From(copied(start))
+    }
+
+    /// All keys.
+    pub fn all() -> KeyRange {
+        KeyRange::Prefix(Bytes::new())
+    }
+
+    /// Whether `key` is in the range.
+    pub fn contains(&self, key: &[u8]) -> bool {
+        match self {
+            KeyRange::Key(only) => key == only,
+            KeyRange::Prefix(prefix) => key.starts_with(prefix),
+            KeyRange::Between(start, end) => &start[..] <= key && key < &end[..],
+            KeyRange::From(start) => &start[..] <= key,
+        }
+    }
+
+    /// No key of the range is smaller.
+    pub fn start(&self) -> &[u8] {
+        let (KeyRange::Key(start)
+        | KeyRange::Prefix(start)
+        | KeyRange::Between(start, _)
+        | KeyRange::From(start)) = self;
+        start
+    }
+
+    /// A prefix of every key of the range.
+    pub(super) fn common_prefix(&self) -> &[u8] {
+        match self {
+            KeyRange::Key(prefix) | KeyRange::Prefix(prefix) => prefix,
+            KeyRange::Between(start, end) => common_prefix(start, end),
+            KeyRange::From(_) => &[],
+        }
+    }
+
+    pub(super) fn check(&self) -> Result<()> {
+        // A page continues at its last key followed by a zero byte.
+        let check_bound = |bound: &[u8]| check_length("a bound", bound, KEY_BYTES_MAX + 1);
+        match self {
+            KeyRange::Key(key) => check_key(key),
+            KeyRange::Prefix(bound) | KeyRange::From(bound) => check_bound(bound),
+            KeyRange::Between(start, end) if start > end => Err(invalid(format!(
+                "the range starts at {}, after its end {}: swap them",
+                quoted(start),
+                quoted(end)
+            ))),
+            KeyRange::Between(start, end) => check_bound(start).and(check_bound(end)),
+        }
+    }
+}
+
+/// A read of a range. By default it is linearizable, and returns every item with its value.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Query {
+    /// The keys to read.
+    pub range: KeyRange,
+    /// Reads the keys as they were at this revision. 0 means the current one.
+    pub revision: Revision,
+    /// Returns at most this many items. 0 means no limit.
+    pub limit: u64,
+    /// Omits the values.
+    pub keys_only: bool,
+    /// Reads what this member has applied, without asking the leader. The result may be stale, and
+    /// after a restart older than an earlier one. Ignored within a transaction.
+    pub local: bool,
+}
+
+impl Query {
+    /// A linearizable read of all items in `range`.
+    pub fn new(range: KeyRange) -> Query {
+        Query { range, revision: 0, limit: 0, keys_only: false, local: false }
+    }
+
+    /// Sets `revision`.
+    pub fn with_revision(self, revision: Revision) -> Query {
+        Query { revision, ..self }
+    }
+
+    /// Sets `limit`.
+    pub fn with_limit(self, limit: u64) -> Query {
+        Query { limit, ..self }
+    }
+
+    /// Sets `keys_only`.
+    pub fn with_keys_only(self, keys_only: bool) -> Query {
+        Query { keys_only, ..self }
+    }
+
+    /// Sets `local`.
+    pub fn with_local(self, local: bool) -> Query {
+        Query { local, ..self }
+    }
+}
+
+impl From<KeyRange> for Query {
+    fn from(range: KeyRange) -> Query {
+        Query::new(range)
+    }
+}
+
+pub(super) fn common_prefix<'a>(one: &'a [u8], other: &[u8]) -> &'a [u8] {
+    &one[..one.iter().zip(other).take_while(|(one, other)| one == other).count()]
+}
+
+pub(super) fn check_key(key: &[u8]) -> Result<()> {
+    if key.is_empty() {
+        return Err(invalid("the key is empty: a key needs at least one byte"));
+    }
+    check_length("a key", key, KEY_BYTES_MAX)
+}
+
+/// `what` has its article, as in "a key".
+pub(super) fn check_length(what: &str, key: &[u8], bytes_max: usize) -> Result<()> {
+    if key.len() <= bytes_max {
+        return Ok(());
+    }
+    let (key, bytes) = (quoted(key), key.len());
+    let message = format!("{key} has {bytes} bytes, and {what} may have {bytes_max}: shorten it");
+    Err(Error::rejected(Code::TooLarge, message))
+}

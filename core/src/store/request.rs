@@ -1,0 +1,104 @@
+//! What a client asks of a member. Within a process these are passed as they are; between processes
+//! they are encoded, and travel over the control socket.
+
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use super::{Changes, KeyRange, LeaseId, LeaseInfo, Page, Query, Revision, StoreStatus};
+use crate::{Bytes, GroupId, NodeId};
+
+/// The name of a store's control handler. Its number rises when a request changes its meaning.
+pub(super) fn handler_name(group_id: GroupId) -> String {
+    format!("store-1/{group_id}")
+}
+
+// Add new variants at the end: during a reload, the processes may have different versions.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) enum Request {
+    Identify,
+    Write { command: Bytes, kind: WriteKind },
+    Range(Query),
+    Changes { range: KeyRange, after: Revision, wait: Duration },
+    Status(Freshness),
+    Lease(LeaseId),
+    Leases,
+    Health,
+    Metrics,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum WriteKind {
+    /// A second application would have an effect.
+    Once,
+    /// It may be sent again when its outcome is unknown.
+    Repeatable,
+    /// Repeatable, and goes ahead of the writes that wait.
+    Urgent,
+}
+
+/// How current an answer must be.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(super) enum Freshness {
+    /// Whatever the member has applied, even before it serves.
+    Any,
+    /// The member has caught up at least once since it started.
+    CaughtUp,
+    Linearizable,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) enum Answer {
+    Identify(Identity),
+    /// An encoded [`Response`](super::Response).
+    Write(Bytes),
+    Range(Page),
+    Changes(Changes),
+    Status(StoreStatus),
+    Lease(Option<LeaseInfo>),
+    Leases(Vec<LeaseId>),
+    Health {
+        healthy: bool,
+        can_stop: bool,
+        problems: Vec<String>,
+    },
+    Metrics(String),
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Identity {
+    pub cluster: String,
+    pub node_id: NodeId,
+    /// Whether the node runs nothing but this store, so that another process may take it over.
+    pub is_shared: bool,
+}
+
+impl Request {
+    /// Whether it may have an effect.
+    pub fn is_write(&self) -> bool {
+        matches!(self, Request::Write { .. })
+    }
+
+    pub fn is_repeatable(&self) -> bool {
+        !matches!(self, Request::Write { kind: WriteKind::Once, .. })
+    }
+
+    /// How long it is meant to wait, in addition to its timeout.
+    pub fn wait(&self) -> Duration {
+        match self {
+            Request::Changes { wait, .. } => *wait,
+            _ => Duration::ZERO,
+        }
+    }
+}
+
+/// The content of a result that must be this variant.
+macro_rules! content {
+    ($result:expr, $variant:path) => {
+        match $result? {
+            $variant(content) => Ok(content),
+            _ => Err($crate::store::command::unexpected_answer()),
+        }
+    };
+}
+pub(super) use content;

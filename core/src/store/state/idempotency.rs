@@ -1,0 +1,119 @@
+//! The results of the transactions that had an idempotency key.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use crate::{Bytes, Index};
+
+const CHUNK_RECEIPTS: usize = 1024;
+/// What a receipt costs besides its result. It decides results, so it is part of the format.
+const OVERHEAD_BYTES: u64 = 160;
+/// One command forgets at most this many keys, so that it does not delay the next for long.
+const EXPIRED_MAX: usize = 8192;
+
+/// The first 128 bits of a BLAKE3 hash.
+pub(super) type Digest = [u8; 16];
+
+pub(super) fn digest(bytes: &[u8]) -> Digest {
+    let mut digest = Digest::default();
+    digest.copy_from_slice(&blake3::hash(bytes).as_bytes()[..size_of::<Digest>()]);
+    digest
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+pub(super) struct Receipt {
+    /// That of the transaction's entry.
+    pub index: Index,
+    pub key: Digest,
+    pub txn: Digest,
+    pub result: Bytes,
+}
+
+/// In the order of their indexes. A clone shares the chunks, so a snapshot is prepared quickly.
+#[derive(Clone, Default)]
+pub(super) struct Receipts {
+    /// None is empty.
+    chunks: VecDeque<Arc<Vec<Receipt>>>,
+    /// The index of the newest receipt that has expired.
+    pub expired_through: Index,
+}
+
+#[derive(Default)]
+pub(in crate::store) struct IdempotencyTable {
+    receipts: Receipts,
+    indexes: BTreeMap<Digest, Index>,
+    bytes: u64,
+}
+
+impl Receipt {
+    pub fn cost_bytes(&self) -> u64 {
+        OVERHEAD_BYTES + self.result.len() as u64
+    }
+}
+
+impl Receipts {
+    pub fn iter(&self) -> impl Iterator<Item = &Receipt> {
+        self.chunks.iter().flat_map(|chunk| chunk.iter())
+    }
+
+    fn at(&self, index: Index) -> Option<&Receipt> {
+        let later = self.chunks.partition_point(|chunk| chunk[0].index <= index);
+        let chunk = &self.chunks[later.checked_sub(1)?];
+        chunk.binary_search_by_key(&index, |receipt| receipt.index).ok().map(|found| &chunk[found])
+    }
+}
+
+impl IdempotencyTable {
+    pub(super) fn new(expired_through: Index) -> IdempotencyTable {
+        let receipts = Receipts { expired_through, ..Receipts::default() };
+        IdempotencyTable { receipts, ..IdempotencyTable::default() }
+    }
+
+    pub fn count(&self) -> u64 {
+        self.indexes.len() as u64
+    }
+
+    pub fn bytes(&self) -> u64 {
+        self.bytes
+    }
+
+    pub fn oldest_index(&self) -> Option<Index> {
+        self.receipts.iter().next().map(|receipt| receipt.index)
+    }
+
+    pub(super) fn receipts(&self) -> &Receipts {
+        &self.receipts
+    }
+
+    pub(super) fn find(&self, key: &Digest) -> Option<&Receipt> {
+        self.receipts.at(*self.indexes.get(key)?)
+    }
+
+    pub(super) fn record(&mut self, receipt: Receipt) {
+        self.bytes += receipt.cost_bytes();
+        self.indexes.insert(receipt.key, receipt.index);
+        match self.receipts.chunks.back_mut().filter(|last| last.len() < CHUNK_RECEIPTS) {
+            Some(last) => Arc::make_mut(last).push(receipt),
+            None => self.receipts.chunks.push_back(Arc::new(vec![receipt])),
+        }
+    }
+
+    pub(super) fn expire_through(&mut self, index: Index) {
+        let mut expired_through = self.receipts.expired_through;
+        for receipt in self.receipts.iter().take_while(|old| old.index <= index).take(EXPIRED_MAX) {
+            self.bytes -= receipt.cost_bytes();
+            self.indexes.remove(&receipt.key);
+            expired_through = receipt.index;
+        }
+        self.receipts.expired_through = expired_through;
+        let chunks = &mut self.receipts.chunks;
+        chunks.drain(
+            ..chunks.partition_point(|chunk| chunk[chunk.len() - 1].index <= expired_through),
+        );
+        if let Some(first) = chunks.front_mut().filter(|first| first[0].index <= expired_through) {
+            Arc::make_mut(first).retain(|receipt| receipt.index > expired_through);
+        }
+    }
+}

@@ -1,0 +1,368 @@
+//! The keys, with all their versions since the last compaction.
+//!
+//! Compaction only moves a number. [`Keyspace::sweep`] frees the memory later, in small steps, and
+//! not while a reader has pinned it. No result depends on how far a member has swept.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound;
+use std::sync::{Arc, Weak};
+
+use super::history::{Change, History};
+use super::record::{Header, Record};
+use super::versions::Versions;
+use crate::os::lock::Mutex;
+use crate::store::{Changes, KeyRange, LeaseId, Page, Query, Revision};
+use crate::{Code, Error, Result};
+
+pub(in crate::store) struct Keyspace {
+    keys: BTreeMap<Box<[u8]>, Versions>,
+    history: History,
+    /// The keys that have a lease.
+    attached: BTreeSet<(LeaseId, Box<[u8]>)>,
+    /// That of the last commit.
+    revision: Revision,
+    /// How many changes were made since. They have the next revision.
+    uncommitted: u32,
+    compacted: Revision,
+    /// The history's total as of `compacted`.
+    compacted_bytes: u64,
+    live_keys: u64,
+    live_bytes: u64,
+    pins: Mutex<Vec<Weak<Revision>>>,
+}
+
+/// While it exists, what a read at its revision needs is not swept.
+pub(in crate::store) struct Pin(#[allow(dead_code)] Arc<Revision>);
+
+/// A read of a range, which may release the lock of the state between its steps.
+pub(in crate::store) struct Scan<'a> {
+    query: &'a Query,
+    revision: Revision,
+    /// The key at which the next step begins, after the first.
+    next: Option<Box<[u8]>>,
+    pub page: Page,
+}
+
+impl Default for Keyspace {
+    fn default() -> Keyspace {
+        Keyspace {
+            keys: BTreeMap::new(),
+            history: History::default(),
+            attached: BTreeSet::new(),
+            revision: 1,
+            uncommitted: 0,
+            compacted: 0,
+            compacted_bytes: 0,
+            live_keys: 0,
+            live_bytes: 0,
+            pins: Mutex::default(),
+        }
+    }
+}
+
+// Reads.
+impl Keyspace {
+    /// Includes uncommitted changes, as all reads do.
+    pub fn revision(&self) -> Revision {
+        self.revision + u64::from(self.uncommitted > 0)
+    }
+
+    pub fn compacted(&self) -> Revision {
+        self.compacted
+    }
+
+    pub fn live_keys(&self) -> u64 {
+        self.live_keys
+    }
+
+    pub fn live_bytes(&self) -> u64 {
+        self.live_bytes
+    }
+
+    pub fn history_bytes(&self) -> u64 {
+        self.history.total_bytes() - self.compacted_bytes
+    }
+
+    /// The revision to compact to, so that at most `bytes` of history remain.
+    pub fn revision_leaving(&self, bytes: u64) -> Option<Revision> {
+        self.history.revision_leaving(bytes)
+    }
+
+    pub fn get(&self, key: &[u8]) -> Option<&Record> {
+        self.keys.get(key)?.current()
+    }
+
+    /// The keys that have this lease, in order.
+    pub fn keys_of(&self, lease: LeaseId) -> impl Iterator<Item = &[u8]> {
+        let from = self.attached.range((lease, Box::default())..);
+        from.take_while(move |(holder, _)| *holder == lease).map(|(_, key)| &**key)
+    }
+
+    /// **Errors**: `Compacted`, `FutureRevision`.
+    pub fn begin_scan<'a>(&self, query: &'a Query) -> Result<Scan<'a>> {
+        let revision = match query.revision {
+            0 => self.revision(),
+            past if past < self.compacted => return Err(self.compacted_error(past)),
+            future if future > self.revision => return Err(self.future_error(future)),
+            revision => revision,
+        };
+        let page = Page { revision: self.revision(), ..Page::default() };
+        Ok(Scan { query, revision, next: None, page })
+    }
+
+    /// Examines up to `keys_max` further keys. Returns whether the scan is complete.
+    pub fn continue_scan(&self, scan: &mut Scan<'_>, keys_max: usize) -> bool {
+        let Query { range, limit, keys_only, .. } = scan.query;
+        let next = scan.next.take();
+        let mut keys = self.keys_in(range, next.as_deref().unwrap_or(range.start()));
+        for record in keys.by_ref().take(keys_max).filter_map(|(_, all)| all.at(scan.revision)) {
+            scan.page.count += 1;
+            scan.page.more = *limit != 0 && scan.page.count > *limit;
+            if !scan.page.more {
+                scan.page.items.push(record.to_item(*keys_only));
+            }
+        }
+        scan.next = keys.next().map(|(key, _)| key.into());
+        scan.next.is_none()
+    }
+
+    /// Keeps all that can be read now from being swept.
+    pub fn pin(&self) -> Pin {
+        let revision = Arc::new(self.compacted);
+        self.pins.lock().push(Arc::downgrade(&revision));
+        Pin(revision)
+    }
+
+    /// The events of `range` after the revision `after`, or the first of them. As in etcd, those of
+    /// the compacted revision itself are still there (etcd #18089). **Errors**: `Compacted`.
+    pub fn changes(
+        &self,
+        range: &KeyRange,
+        after: Revision,
+        examined_max: usize,
+    ) -> Result<Changes> {
+        if after.saturating_add(1) < self.compacted {
+            return Err(self.compacted_error(after + 1));
+        }
+        let mut changes = self.history.changes(range, after, examined_max);
+        if self.history.after(changes.revision).next().is_none() {
+            changes.revision = after.max(self.revision);
+        }
+        Ok(changes)
+    }
+
+    pub fn changes_after(&self, revision: Revision) -> impl Iterator<Item = &Change> {
+        self.history.after(revision)
+    }
+
+    /// For a snapshot: each key from `start` on, with its versions.
+    pub(super) fn versions_from(&self, start: &[u8]) -> impl Iterator<Item = (&[u8], &Versions)> {
+        let keys = self.keys.range::<[u8], _>((Bound::Included(start), Bound::Unbounded));
+        keys.map(|(key, versions)| (&**key, versions))
+    }
+
+    fn keys_in<'a>(
+        &'a self,
+        range: &'a KeyRange,
+        start: &[u8],
+    ) -> impl Iterator<Item = (&'a [u8], &'a Versions)> {
+        let keys = self.keys.range::<[u8], _>((Bound::Included(start), Bound::Unbounded));
+        keys.map(|(key, versions)| (&**key, versions)).take_while(|(key, _)| range.contains(key))
+    }
+
+    fn compacted_error(&self, revision: Revision) -> Error {
+        let message = format!(
+            "revision {revision} was compacted, and the oldest is now {}: read the current state, \
+             and continue from its revision",
+            self.compacted
+        );
+        Error::rejected(Code::Compacted, message)
+    }
+
+    fn future_error(&self, revision: Revision) -> Error {
+        let current = self.revision;
+        let message = format!("revision {revision} is in the future: the store is at {current}");
+        Error::rejected(Code::FutureRevision, message)
+    }
+}
+
+// Writes. Each key changes at most once between two commits.
+impl Keyspace {
+    pub(super) fn put(&mut self, key: &[u8], value: &[u8], lease: LeaseId) {
+        let header = self.next_header();
+        let (record, previous) = match self.keys.get_mut(key) {
+            Some(versions) => {
+                let previous = versions.current().cloned();
+                let record = successor(header, previous.as_ref(), key, value, lease);
+                versions.push(record.clone());
+                (record, previous)
+            }
+            None => {
+                let record = successor(header, None, key, value, lease);
+                self.keys.insert(key.into(), Versions::One(record.clone()));
+                (record, None)
+            }
+        };
+        self.note_change(record, previous);
+    }
+
+    /// Returns how many keys it has deleted.
+    pub(super) fn delete_range(&mut self, range: &KeyRange) -> u64 {
+        let live = self.keys_in(range, range.start()).filter_map(|(_, all)| all.current());
+        let doomed: Vec<Record> = live.cloned().collect();
+        doomed.into_iter().map(|record| self.delete(record)).count() as u64
+    }
+
+    pub(super) fn delete_keys_of(&mut self, lease: LeaseId) {
+        let doomed: Vec<Record> =
+            self.keys_of(lease).filter_map(|key| self.get(key)).cloned().collect();
+        doomed.into_iter().for_each(|record| self.delete(record));
+    }
+
+    pub(super) fn commit(&mut self) {
+        self.revision = self.revision();
+        self.uncommitted = 0;
+    }
+
+    pub(super) fn roll_back(&mut self) {
+        for _ in 0..std::mem::take(&mut self.uncommitted) {
+            let Some(Change { record, previous, .. }) = self.history.pop_newest() else { break };
+            if self.keys.get_mut(record.key()).is_some_and(|versions| !versions.pop()) {
+                self.keys.remove(record.key());
+            }
+            self.replace_live(Some(&record), previous.as_ref());
+        }
+    }
+
+    /// **Errors**: `Compacted`, also for the compacted revision itself; `FutureRevision`.
+    pub(super) fn compact(&mut self, revision: Revision) -> Result<()> {
+        if revision <= self.compacted {
+            let message = format!(
+                "there is nothing to compact before revision {revision}: the oldest is {}",
+                self.compacted
+            );
+            return Err(Error::rejected(Code::Compacted, message));
+        }
+        if revision > self.revision {
+            return Err(self.future_error(revision));
+        }
+        self.set_compacted(revision);
+        Ok(())
+    }
+
+    /// Raises the revision to at least `revision`, and compacts it, so that every watch fails.
+    pub(super) fn jump_to(&mut self, revision: Revision) {
+        self.revision = revision.max(self.revision + 2);
+        self.set_compacted(self.revision);
+    }
+
+    /// Frees what up to `changes_max` compacted changes have superseded.
+    pub fn sweep(&mut self, changes_max: usize) {
+        let mut floor = self.compacted;
+        self.pins
+            .lock()
+            .retain(|pin| pin.upgrade().inspect(|at| floor = floor.min(**at)).is_some());
+        for _ in 0..changes_max {
+            let Some(Change { record, previous, .. }) = self.history.pop_before(floor) else {
+                break;
+            };
+            if previous.is_none() {
+                continue;
+            }
+            let through = record.mod_revision() - u64::from(!record.is_tombstone());
+            if self.keys.get_mut(record.key()).is_some_and(|all| !all.remove_through(through)) {
+                self.keys.remove(record.key());
+            }
+        }
+    }
+
+    /// Rebuilds a keyspace from the records of a snapshot. `None` if they are not in the order of
+    /// their keys and revisions.
+    pub(super) fn restore(
+        revision: Revision,
+        compacted: Revision,
+        records: Vec<Record>,
+    ) -> Option<Keyspace> {
+        let is_ordered = records.is_sorted_by(|one, next| {
+            (one.key(), one.mod_revision()) < (next.key(), next.mod_revision())
+        });
+        if !is_ordered {
+            return None;
+        }
+        let mut keyspace = Keyspace { revision, ..Keyspace::default() };
+        let (mut keys, mut changes) = (Vec::<(Box<[u8]>, Versions)>::new(), Vec::new());
+        for record in records {
+            let mut previous = None;
+            match keys.last_mut().filter(|(key, _)| **key == *record.key()) {
+                Some((_, versions)) => {
+                    previous = versions.current().cloned();
+                    versions.push(record.clone());
+                }
+                None => keys.push((record.key().into(), Versions::One(record.clone()))),
+            }
+            keyspace.replace_live(previous.as_ref(), Some(&record));
+            if record.mod_revision() >= compacted {
+                changes.push((record, previous));
+            }
+        }
+        keyspace.keys = keys.into_iter().collect();
+        changes.sort_by_cached_key(|(record, _)| (record.mod_revision(), record.position()));
+        changes.into_iter().for_each(|(record, previous)| keyspace.history.push(record, previous));
+        keyspace.set_compacted(compacted);
+        Some(keyspace)
+    }
+
+    fn set_compacted(&mut self, revision: Revision) {
+        self.compacted = revision;
+        self.compacted_bytes = self.history.bytes_through(revision);
+    }
+
+    fn delete(&mut self, previous: Record) {
+        let tombstone = Record::new(self.next_header(), previous.key(), &[]);
+        if let Some(versions) = self.keys.get_mut(previous.key()) {
+            versions.push(tombstone.clone());
+        }
+        self.note_change(tombstone, Some(previous));
+    }
+
+    fn next_header(&self) -> Header {
+        Header { mod_revision: self.revision + 1, position: self.uncommitted, ..Header::default() }
+    }
+
+    fn note_change(&mut self, record: Record, previous: Option<Record>) {
+        debug_assert!(previous.as_ref().is_none_or(|old| old.mod_revision() <= self.revision));
+        self.replace_live(previous.as_ref(), Some(&record));
+        self.history.push(record, previous);
+        self.uncommitted += 1;
+    }
+
+    /// Accounts for the replacement of a key's current record.
+    fn replace_live(&mut self, old: Option<&Record>, new: Option<&Record>) {
+        if let Some(old) = old.filter(|old| !old.is_tombstone()) {
+            self.live_keys -= 1;
+            self.live_bytes -= old.cost_bytes();
+            if old.lease() != 0 {
+                self.attached.remove(&(old.lease(), old.key().into()));
+            }
+        }
+        if let Some(new) = new.filter(|new| !new.is_tombstone()) {
+            self.live_keys += 1;
+            self.live_bytes += new.cost_bytes();
+            if new.lease() != 0 {
+                self.attached.insert((new.lease(), new.key().into()));
+            }
+        }
+    }
+}
+
+fn successor(
+    header: Header,
+    previous: Option<&Record>,
+    key: &[u8],
+    value: &[u8],
+    lease: LeaseId,
+) -> Record {
+    let create_revision = previous.map_or(header.mod_revision, Record::create_revision);
+    let version = previous.map_or(0, Record::version) + 1;
+    Record::new(Header { create_revision, version, lease, ..header }, key, value)
+}

@@ -1,0 +1,78 @@
+//! The leases, as all members know them. When they expire is not replicated: see
+//! `member/expiry.rs`.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use crate::store::LeaseId;
+use crate::Index;
+
+/// What a lease counts toward the quota.
+pub(super) const LEASE_BYTES: u64 = 200;
+
+#[derive(Default)]
+pub(in crate::store) struct Leases {
+    table: BTreeMap<LeaseId, Grant>,
+    last_id: LeaseId,
+    /// The leases that were granted, renewed or ended since [`Leases::take_changed`]. Not
+    /// replicated.
+    changed: Vec<LeaseId>,
+}
+
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(in crate::store) struct Grant {
+    pub ttl_ms: u64,
+    /// The index of the last renewal, or else of the grant.
+    pub renewed_at: Index,
+    pub is_lock: bool,
+}
+
+impl Leases {
+    pub(super) fn restore(last_id: LeaseId, table: BTreeMap<LeaseId, Grant>) -> Leases {
+        Leases { changed: table.keys().copied().collect(), table, last_id }
+    }
+
+    pub fn get(&self, id: LeaseId) -> Option<Grant> {
+        self.table.get(&id).copied()
+    }
+
+    pub fn iter(&self) -> impl Iterator<Item = (LeaseId, Grant)> + '_ {
+        self.table.iter().map(|(id, grant)| (*id, *grant))
+    }
+
+    pub fn count(&self) -> u64 {
+        self.table.len() as u64
+    }
+
+    pub fn take_changed(&mut self) -> Vec<LeaseId> {
+        std::mem::take(&mut self.changed)
+    }
+
+    pub(super) fn last_id(&self) -> LeaseId {
+        self.last_id
+    }
+
+    pub(super) fn skip_ids_through(&mut self, id: LeaseId) {
+        self.last_id = self.last_id.max(id);
+    }
+
+    pub(super) fn grant(&mut self, grant: Grant) -> LeaseId {
+        self.last_id += 1;
+        self.table.insert(self.last_id, grant);
+        self.changed.push(self.last_id);
+        self.last_id
+    }
+
+    /// Returns the TTL in milliseconds; `None` if the lease has ended.
+    pub(super) fn renew(&mut self, id: LeaseId, index: Index) -> Option<u64> {
+        let grant = self.table.get_mut(&id)?;
+        grant.renewed_at = index;
+        self.changed.push(id);
+        Some(grant.ttl_ms)
+    }
+
+    pub(super) fn remove(&mut self, id: LeaseId) -> Option<Grant> {
+        self.table.remove(&id).inspect(|_| self.changed.push(id))
+    }
+}

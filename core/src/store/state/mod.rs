@@ -1,0 +1,227 @@
+//! The replicated state of a store, and what each command does to it. It is a function of the log:
+//! nothing here reads a clock, or an option of one member.
+
+mod history;
+mod idempotency;
+mod keyspace;
+mod leases;
+mod record;
+mod snapshot;
+mod transaction;
+mod versions;
+
+pub(super) use self::leases::Grant;
+pub(super) use self::snapshot::{restore, Snapshot};
+
+use self::idempotency::{digest, IdempotencyTable, Receipt};
+use self::keyspace::Keyspace;
+use self::leases::{Leases, LEASE_BYTES};
+use super::command::encode;
+use super::{invalid, quoted, Command, LeaseId, Limits, Response, StoreStatus, Txn};
+use crate::{Bytes, Code, Error, Index, Result};
+
+/// A clock that is absurdly wrong must not exhaust the revisions, which some languages hold in
+/// signed integers.
+const UNIX_TIME_US_MAX: u64 = 1 << 62;
+
+#[derive(Default)]
+pub(super) struct State {
+    pub keyspace: Keyspace,
+    pub leases: Leases,
+    pub idempotency: IdempotencyTable,
+    limits: Limits,
+    applied_index: Index,
+    /// The formation under which the store serves; zero before the first.
+    formation: [u8; 16],
+    /// While this lease exists, no lock is granted. It stands for the locks of earlier formations,
+    /// whose holders may be cut off and still count them as valid.
+    lock_barrier: LeaseId,
+}
+
+impl State {
+    /// Applies one entry, whatever its bytes. A command that is refused changes nothing.
+    pub fn apply(&mut self, index: Index, data: &[u8]) -> Bytes {
+        self.applied_index = index;
+        match Command::decode(data).and_then(|command| self.execute(command)) {
+            Ok(result) => {
+                self.keyspace.commit();
+                result
+            }
+            Err(error) => {
+                self.keyspace.roll_back();
+                Response::encode(Err(error))
+            }
+        }
+    }
+
+    pub fn formation(&self) -> [u8; 16] {
+        self.formation
+    }
+
+    /// All but the watchers, which are not part of the state.
+    pub fn status(&self) -> StoreStatus {
+        StoreStatus {
+            revision: self.keyspace.revision(),
+            compacted_revision: self.keyspace.compacted(),
+            applied_index: self.applied_index,
+            keys: self.keyspace.live_keys(),
+            used_bytes: self.used_bytes(),
+            history_bytes: self.keyspace.history_bytes(),
+            leases: self.leases.count(),
+            watchers: 0,
+            idempotency_keys: self.idempotency.count(),
+            idempotency_bytes: self.idempotency.bytes(),
+            limits: self.limits,
+        }
+    }
+
+    /// Returns the encoded response. After an error, only uncommitted keys have changed.
+    fn execute(&mut self, command: Command) -> Result<Bytes> {
+        let respond = |response| Ok(Response::encode(Ok(response)));
+        match command {
+            Command::Txn { txn, applied_index } => {
+                return match &txn.idempotency_key {
+                    Some(key) => self.transact_once(&txn, key, applied_index),
+                    None => self.transact(&txn),
+                };
+            }
+            Command::Grant { ttl_ms, is_lock } => {
+                return respond(Response::Granted(self.grant(ttl_ms, is_lock)?));
+            }
+            Command::Renew(ids) => {
+                let renew = |id| self.leases.renew(id, self.applied_index).unwrap_or(0);
+                return respond(Response::Renewed(ids.into_iter().map(renew).collect()));
+            }
+            Command::Revoke(id) => self.end_lease(id).ok_or_else(|| lease_ended(id))?,
+            Command::Expire(leases) => {
+                for (id, index) in leases {
+                    if self.leases.get(id).is_some_and(|grant| grant.renewed_at == index) {
+                        self.end_lease(id);
+                    }
+                }
+            }
+            Command::ExpireKeys(index) => self.idempotency.expire_through(index),
+            Command::Compact(revision) => self.keyspace.compact(revision)?,
+            Command::SetLimits(limits) => self.limits = limits,
+            Command::Form { formation, has_predecessor, unix_time_us } => {
+                self.form(formation, has_predecessor, unix_time_us.min(UNIX_TIME_US_MAX));
+            }
+        }
+        respond(Response::Done(self.keyspace.revision()))
+    }
+
+    fn transact(&mut self, txn: &Txn) -> Result<Bytes> {
+        let result = transaction::execute(txn, &mut self.keyspace, &self.leases)?;
+        let branch = if result.succeeded { &txn.then } else { &txn.otherwise };
+        if branch.iter().any(|operation| operation.put_key().is_some()) {
+            self.check_quota(0)?;
+        }
+        Ok(Response::encode(Ok(Response::Txn(result))))
+    }
+
+    fn transact_once(&mut self, txn: &Txn, key: &[u8], proposed_at: Index) -> Result<Bytes> {
+        let (key_digest, txn_digest) = (digest(key), digest(&encode(txn)));
+        if let Some(receipt) = self.idempotency.find(&key_digest) {
+            return (receipt.txn == txn_digest).then(|| receipt.result.clone()).ok_or_else(|| {
+                let message = format!(
+                    "the idempotency key {} was already used for a different transaction: give \
+                     each request a key of its own",
+                    quoted(key)
+                );
+                Error::rejected(Code::IdempotencyConflict, message)
+            });
+        }
+        if self.idempotency.receipts().expired_through > proposed_at {
+            let message = format!(
+                "the transaction with the idempotency key {} was delayed for longer than \
+                 `idempotency_window_ms`, so an earlier attempt may have been applied and forgotten",
+                quoted(key)
+            );
+            return Err(Error::unknown(Code::OutcomeLost, message));
+        }
+        let (index, result) = (self.applied_index, self.transact(txn)?);
+        let receipt = Receipt { index, key: key_digest, txn: txn_digest, result: result.clone() };
+        let (used, max) = (self.idempotency.bytes(), self.limits.idempotency_bytes_max);
+        if used + receipt.cost_bytes() > max {
+            let message = format!(
+                "the table of idempotency keys is full, with {used} of {max} bytes: wait until \
+                 keys expire, raise `idempotency_bytes_max`, or lower `idempotency_window_ms`"
+            );
+            return Err(Error::rejected(Code::QuotaExceeded, message));
+        }
+        self.idempotency.record(receipt);
+        Ok(result)
+    }
+
+    fn grant(&mut self, ttl_ms: u64, is_lock: bool) -> Result<LeaseId> {
+        let max = self.limits.lock_ttl_ms_max;
+        if is_lock && ttl_ms > max {
+            return Err(invalid(format!(
+                "the TTL of the lock is {ttl_ms} ms, and may be {max}: shorten it, since the lock \
+                 is renewed while it is held, or raise `lock_ttl_ms_max`"
+            )));
+        }
+        if let Some(barrier) = self.leases.get(self.lock_barrier).filter(|_| is_lock) {
+            let message = format!(
+                "the group was restored or recovered, and a holder from before may still count its \
+                 lock as valid: no lock is granted until {} ms have passed since then",
+                barrier.ttl_ms
+            );
+            return Err(Error::rejected(Code::Busy, message));
+        }
+        self.check_quota(LEASE_BYTES)?;
+        Ok(self.leases.grant(Grant { ttl_ms, renewed_at: self.applied_index, is_lock }))
+    }
+
+    /// The deletions get a revision of their own. `None` if the lease has already ended.
+    fn end_lease(&mut self, id: LeaseId) -> Option<()> {
+        self.leases.remove(id)?;
+        self.keyspace.delete_keys_of(id);
+        self.keyspace.commit();
+        Some(())
+    }
+
+    /// An earlier formation may have handed out revisions, leases and locks that this state lacks.
+    /// It cannot have used more than one number in each microsecond.
+    fn form(&mut self, formation: [u8; 16], has_predecessor: bool, unix_time_us: u64) {
+        let previous = std::mem::replace(&mut self.formation, formation);
+        if previous == formation {
+            return;
+        }
+        self.leases.skip_ids_through(unix_time_us);
+        if !has_predecessor && previous == [0; 16] {
+            return;
+        }
+        let mut ttl_ms = self.limits.lock_ttl_ms_max;
+        for (id, grant) in self.leases.iter().collect::<Vec<_>>() {
+            ttl_ms = ttl_ms.max(if grant.is_lock { grant.ttl_ms } else { 0 });
+            self.end_lease(id);
+        }
+        self.keyspace.jump_to(unix_time_us);
+        let barrier = Grant { ttl_ms, renewed_at: self.applied_index, is_lock: true };
+        self.lock_barrier = self.leases.grant(barrier);
+    }
+
+    fn used_bytes(&self) -> u64 {
+        let keys = self.keyspace.live_bytes() + self.keyspace.history_bytes();
+        keys + self.leases.count() * LEASE_BYTES
+    }
+
+    fn check_quota(&self, more_bytes: u64) -> Result<()> {
+        let (needed, quota) = (self.used_bytes() + more_bytes, self.limits.quota_bytes);
+        if needed <= quota {
+            return Ok(());
+        }
+        let message = format!(
+            "the store would take {needed} bytes, {} of them for history, and its quota is \
+             {quota}: delete keys, compact, or raise `quota_bytes`",
+            self.keyspace.history_bytes()
+        );
+        Err(Error::rejected(Code::QuotaExceeded, message))
+    }
+}
+
+pub(super) fn lease_ended(id: LeaseId) -> Error {
+    let message = format!("lease {id} has expired, was revoked, or never existed: take a new one");
+    Error::rejected(Code::LeaseLost, message)
+}

@@ -1,0 +1,119 @@
+//! One version of one key, in one allocation.
+
+use std::sync::Arc;
+
+use crate::store::{Item, LeaseId, Revision};
+use crate::Bytes;
+
+// The header, little-endian. The key and the value follow it. Snapshots have the same bytes.
+const CREATE_REVISION: usize = 0;
+const MOD_REVISION: usize = 8;
+const VERSION: usize = 16;
+const LEASE: usize = 24;
+const POSITION: usize = 32;
+const KEY_LENGTH: usize = 36;
+const HEADER_BYTES: usize = 40;
+
+/// What a version costs besides its bytes: its header, its allocations, and its places in the index
+/// and the history. It decides results, so it is part of the format.
+const OVERHEAD_BYTES: u64 = 200;
+
+/// An immutable version. The index, the history, snapshots and readers share it.
+#[derive(Clone)]
+pub(in crate::store) struct Record(Arc<[u8]>);
+
+/// The numbers of a record. Version 0 marks a deletion.
+#[derive(Default)]
+pub(super) struct Header {
+    pub create_revision: Revision,
+    pub mod_revision: Revision,
+    pub version: u64,
+    pub lease: LeaseId,
+    /// Orders the changes of one revision.
+    pub position: u32,
+}
+
+impl Record {
+    pub(super) fn new(header: Header, key: &[u8], value: &[u8]) -> Record {
+        let mut bytes = Vec::with_capacity(HEADER_BYTES + key.len() + value.len());
+        for number in [header.create_revision, header.mod_revision, header.version, header.lease] {
+            bytes.extend_from_slice(&number.to_le_bytes());
+        }
+        bytes.extend_from_slice(&header.position.to_le_bytes());
+        bytes.extend_from_slice(&(key.len() as u32).to_le_bytes());
+        bytes.extend_from_slice(key);
+        bytes.extend_from_slice(value);
+        Record(bytes.into())
+    }
+
+    /// `None` if `bytes` are not those of a record.
+    pub(super) fn from_bytes(bytes: &[u8]) -> Option<Record> {
+        let record = (bytes.len() > HEADER_BYTES).then(|| Record(bytes.into()))?;
+        (record.key_end() <= bytes.len()).then_some(record)
+    }
+
+    pub fn as_bytes(&self) -> &[u8] {
+        &self.0
+    }
+
+    pub fn key(&self) -> &[u8] {
+        &self.0[HEADER_BYTES..self.key_end()]
+    }
+
+    pub fn value(&self) -> &[u8] {
+        &self.0[self.key_end()..]
+    }
+
+    pub fn create_revision(&self) -> Revision {
+        u64::from_le_bytes(self.field(CREATE_REVISION))
+    }
+
+    pub fn mod_revision(&self) -> Revision {
+        u64::from_le_bytes(self.field(MOD_REVISION))
+    }
+
+    pub fn version(&self) -> u64 {
+        u64::from_le_bytes(self.field(VERSION))
+    }
+
+    pub fn lease(&self) -> LeaseId {
+        u64::from_le_bytes(self.field(LEASE))
+    }
+
+    pub fn position(&self) -> u32 {
+        u32::from_le_bytes(self.field(POSITION))
+    }
+
+    pub fn is_tombstone(&self) -> bool {
+        self.version() == 0
+    }
+
+    /// What it counts toward the quota. The index has a second copy of the key.
+    pub fn cost_bytes(&self) -> u64 {
+        OVERHEAD_BYTES + (2 * self.key().len() + self.value().len()) as u64
+    }
+
+    /// The key and the value are not copied.
+    pub fn to_item(&self, keys_only: bool) -> Item {
+        let mut key = Bytes::from_owner(self.0.clone()).slice(HEADER_BYTES..);
+        let value = key.split_off(self.key().len());
+        Item {
+            key,
+            value: if keys_only { Bytes::new() } else { value },
+            create_revision: self.create_revision(),
+            mod_revision: self.mod_revision(),
+            version: self.version(),
+            lease: self.lease(),
+        }
+    }
+
+    fn key_end(&self) -> usize {
+        HEADER_BYTES + u32::from_le_bytes(self.field(KEY_LENGTH)) as usize
+    }
+
+    fn field<const N: usize>(&self, offset: usize) -> [u8; N] {
+        let mut field = [0; N];
+        field.copy_from_slice(&self.0[offset..offset + N]);
+        field
+    }
+}

@@ -1,0 +1,83 @@
+//! Executes the comparisons and operations of a transaction.
+
+use super::keyspace::Keyspace;
+use super::lease_ended;
+use super::leases::Leases;
+use super::record::Record;
+use crate::store::{
+    invalid, quoted, Compare, Operation, OperationResult, Query, Target, Txn, TxnResult,
+    RESULT_BYTES_MAX,
+};
+use crate::{Code, Error, Result};
+
+/// What an item counts toward `RESULT_BYTES_MAX`, besides its key and its value.
+const ITEM_BYTES: usize = 48;
+/// A read checks the size of its result after this many keys.
+const STEP_KEYS: usize = 1024;
+
+/// Leaves its changes uncommitted, also after an error.
+pub(super) fn execute(txn: &Txn, keyspace: &mut Keyspace, leases: &Leases) -> Result<TxnResult> {
+    let succeeded = txn.compares.iter().all(|compare| holds(compare, keyspace.get(&compare.key)));
+    let branch = if succeeded { &txn.then } else { &txn.otherwise };
+    let (mut results, mut result_bytes) = (Vec::with_capacity(branch.len()), 0);
+    for operation in branch {
+        results.push(match operation {
+            Operation::Get(query) => get(keyspace, query, &mut result_bytes)?,
+            Operation::Put { lease, .. } if *lease != 0 && leases.get(*lease).is_none() => {
+                return Err(lease_ended(*lease));
+            }
+            Operation::Put { key, value, lease } => {
+                keyspace.put(key, value, *lease);
+                OperationResult::Put
+            }
+            Operation::Delete(range) => OperationResult::Delete(keyspace.delete_range(range)),
+            Operation::Increment { key, amount } => increment(keyspace, key, *amount)?,
+        });
+    }
+    Ok(TxnResult { succeeded, results, revision: keyspace.revision() })
+}
+
+fn holds(compare: &Compare, record: Option<&Record>) -> bool {
+    let number = |field: fn(&Record) -> u64, operand: &u64| record.map_or(0, field).cmp(operand);
+    compare.relation.holds(match (&compare.target, record) {
+        (Target::Value(_), None) => return false,
+        (Target::Value(value), Some(record)) => record.value().cmp(value),
+        (Target::Version(version), _) => number(Record::version, version),
+        (Target::CreateRevision(revision), _) => number(Record::create_revision, revision),
+        (Target::ModRevision(revision), _) => number(Record::mod_revision, revision),
+        (Target::Lease(lease), _) => number(Record::lease, lease),
+    })
+}
+
+fn get(keyspace: &Keyspace, query: &Query, result_bytes: &mut usize) -> Result<OperationResult> {
+    let mut scan = keyspace.begin_scan(query)?;
+    loop {
+        let counted = scan.page.items.len();
+        let is_complete = keyspace.continue_scan(&mut scan, STEP_KEYS);
+        let found = scan.page.items[counted..].iter();
+        *result_bytes += found.map(|it| ITEM_BYTES + it.key.len() + it.value.len()).sum::<usize>();
+        if *result_bytes > RESULT_BYTES_MAX {
+            let message = format!(
+                "the reads of the transaction return more than {RESULT_BYTES_MAX} bytes: limit \
+                 them, or read the range outside the transaction, at its revision"
+            );
+            return Err(Error::rejected(Code::TooLarge, message));
+        }
+        if is_complete {
+            return Ok(OperationResult::Get(scan.page));
+        }
+    }
+}
+
+fn increment(keyspace: &mut Keyspace, key: &[u8], amount: i64) -> Result<OperationResult> {
+    let (text, lease) = keyspace.get(key).map_or((&b"0"[..], 0), |old| (old.value(), old.lease()));
+    let Some(old) = std::str::from_utf8(text).ok().and_then(|text| text.parse::<i64>().ok()) else {
+        let (key, text) = (quoted(key), quoted(text));
+        return Err(invalid(format!("cannot increment {key}: {text} is not a decimal integer")));
+    };
+    let new = old.checked_add(amount).ok_or_else(|| {
+        invalid(format!("cannot increment {}: {old} plus {amount} exceeds 64 bits", quoted(key)))
+    })?;
+    keyspace.put(key, new.to_string().as_bytes(), lease);
+    Ok(OperationResult::Increment(new))
+}

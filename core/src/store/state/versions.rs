@@ -1,0 +1,85 @@
+//! The versions of one key.
+
+use std::collections::VecDeque;
+
+use super::record::Record;
+use crate::store::Revision;
+
+/// In ascending order of their revisions; never empty.
+pub(super) enum Versions {
+    /// Most keys have one version, which needs no further allocation.
+    One(Record),
+    #[allow(clippy::box_collection)] // Keeps the enum at two words.
+    Many(Box<VecDeque<Record>>),
+}
+
+impl Versions {
+    /// The record that a read at `revision` sees.
+    pub fn at(&self, revision: Revision) -> Option<&Record> {
+        let newest = self.get(self.count_through(revision).checked_sub(1)?);
+        newest.filter(|record| !record.is_tombstone())
+    }
+
+    /// The record that a read sees now.
+    pub fn current(&self) -> Option<&Record> {
+        self.get(self.len() - 1).filter(|record| !record.is_tombstone())
+    }
+
+    /// The records that reads from `oldest` through `newest` need, and the events of those
+    /// revisions with their previous items.
+    pub fn needed(&self, oldest: Revision, newest: Revision) -> impl Iterator<Item = &Record> {
+        let before = oldest.saturating_sub(1);
+        let later = self.count_through(before)..self.count_through(newest);
+        self.at(before).into_iter().chain(later.filter_map(|position| self.get(position)))
+    }
+
+    pub fn push(&mut self, record: Record) {
+        match self {
+            Versions::One(only) => *self = Versions::Many(Box::new([only.clone(), record].into())),
+            Versions::Many(records) => records.push_back(record),
+        }
+    }
+
+    /// Removes the newest record. Returns false if it is the only one: remove the key instead.
+    pub fn pop(&mut self) -> bool {
+        self.remove(VecDeque::pop_back)
+    }
+
+    /// Removes the records up to `revision`. Returns false if none would remain: remove the key
+    /// instead.
+    pub fn remove_through(&mut self, revision: Revision) -> bool {
+        (0..self.count_through(revision)).all(|_| self.remove(VecDeque::pop_front))
+    }
+
+    fn remove(&mut self, pop: fn(&mut VecDeque<Record>) -> Option<Record>) -> bool {
+        let Versions::Many(records) = self else { return false };
+        pop(records);
+        if records.len() == 1 {
+            *self = Versions::One(records[0].clone());
+        } else if records.len() < records.capacity() / 4 {
+            records.shrink_to(2 * records.len());
+        }
+        true
+    }
+
+    fn count_through(&self, revision: Revision) -> usize {
+        match self {
+            Versions::One(only) => usize::from(only.mod_revision() <= revision),
+            Versions::Many(all) => all.partition_point(|record| record.mod_revision() <= revision),
+        }
+    }
+
+    fn len(&self) -> usize {
+        match self {
+            Versions::One(_) => 1,
+            Versions::Many(records) => records.len(),
+        }
+    }
+
+    fn get(&self, position: usize) -> Option<&Record> {
+        match self {
+            Versions::One(only) => (position == 0).then_some(only),
+            Versions::Many(records) => records.get(position),
+        }
+    }
+}

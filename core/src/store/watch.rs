@@ -1,0 +1,108 @@
+//! A cursor over the changes of a range.
+
+use std::collections::VecDeque;
+use std::fmt;
+use std::future::Future;
+use std::pin::Pin;
+use std::task::{ready, Context, Poll};
+use std::time::Duration;
+
+use super::{Canceller, Changes, Event, KeyRange, Revision, Store};
+use crate::{InFlight, Result};
+
+/// The changes of a range, in order, each exactly once. It is a blocking [`Iterator`] and a
+/// [`Stream`](futures_core::Stream).
+///
+/// After an error that is [retriable](crate::Error::retriable), such as `NoLeader`, the watch can
+/// be continued without a gap. After any other it ends. `Compacted` means that it fell too far
+/// behind: read the range, and watch after the revision of that read.
+pub struct Watch {
+    store: Store,
+    /// Ends the wait when the watch is dropped.
+    _canceller: Canceller,
+    range: KeyRange,
+    /// The events through this revision have been received.
+    received: Revision,
+    events: VecDeque<Event>,
+    /// The call in flight, and the process that made it.
+    waiting: Option<(InFlight<Changes>, u32)>,
+    has_ended: bool,
+}
+
+impl Watch {
+    pub(super) fn new(store: &Store, range: KeyRange, after: Revision) -> Watch {
+        let ((store, _canceller), events) = (store.cancellable(), VecDeque::new());
+        Watch { store, _canceller, range, received: after, events, waiting: None, has_ended: false }
+    }
+
+    /// The revision through which all events have been returned. A watch after it, on any member,
+    /// continues without a gap. It repeats the events of a revision that was returned in part.
+    pub fn revision(&self) -> Revision {
+        self.events.front().map_or(self.received, |event| event.item.mod_revision - 1)
+    }
+
+    /// Like `next`, but returns `None` also if there is no event within `timeout`.
+    pub fn next_timeout(&mut self, timeout: Duration) -> Option<Result<Event>> {
+        if self.events.is_empty() && !self.has_ended {
+            let changes = match self.wait() {
+                Ok(waiting) => waiting.wait_timeout(timeout)?,
+                Err(error) => Err(error),
+            };
+            if let Err(error) = self.receive(changes) {
+                return Some(Err(error));
+            }
+        }
+        self.events.pop_front().map(Ok)
+    }
+
+    fn wait(&mut self) -> Result<&mut InFlight<Changes>> {
+        let process_id = std::process::id();
+        let waiting = match self.waiting.take() {
+            Some((waiting, caller)) if caller == process_id => waiting,
+            inherited => {
+                // In a forked child it would never complete.
+                std::mem::forget(inherited);
+                self.store.changes(self.range.clone(), self.received, Duration::MAX).submit()?
+            }
+        };
+        Ok(&mut self.waiting.insert((waiting, process_id)).0)
+    }
+
+    fn receive(&mut self, changes: Result<Changes>) -> Result<()> {
+        self.waiting = None;
+        let changes = changes.inspect_err(|error| self.has_ended = !error.retriable())?;
+        (self.events, self.received) = (changes.events.into(), changes.revision);
+        Ok(())
+    }
+}
+
+impl Iterator for Watch {
+    type Item = Result<Event>;
+
+    fn next(&mut self) -> Option<Result<Event>> {
+        self.next_timeout(Duration::MAX)
+    }
+}
+
+impl futures_core::Stream for Watch {
+    type Item = Result<Event>;
+
+    fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
+        if self.events.is_empty() && !self.has_ended {
+            let changes = match self.wait() {
+                Ok(waiting) => ready!(Pin::new(waiting).poll(context)),
+                Err(error) => Err(error),
+            };
+            self.receive(changes)?;
+        }
+        Poll::Ready(self.events.pop_front().map(Ok))
+    }
+}
+
+impl fmt::Debug for Watch {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut debug = f.debug_struct("Watch");
+        debug.field("range", &self.range).field("revision", &self.revision());
+        debug.finish_non_exhaustive()
+    }
+}

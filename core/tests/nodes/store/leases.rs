@@ -1,0 +1,66 @@
+use libraft::store::*;
+use libraft::Code;
+
+use super::*;
+
+const SHORT_TTL: Duration = Duration::from_secs(2);
+
+fn register(store: &Store, key: &str, ttl: Duration, renewal: Renewal) -> Lease {
+    let lease = store.lease(ttl, renewal).wait().unwrap();
+    store.put_with_lease(key, "here", lease.id()).wait().unwrap();
+    lease
+}
+
+#[test]
+fn a_lease_that_is_not_renewed_is_lost_before_its_keys_are_deleted() {
+    let folder = Folder::new();
+    folder.expect_elections();
+    let stores = three(&folder);
+    let lease = register(&stores[0], "service", SHORT_TTL, Renewal::Manual);
+    let mut watch = stores[1].watch_after(KeyRange::key("service"), 2);
+    let deleted = eventually("the expiry", || watch.next().unwrap().ok());
+    assert_eq!((deleted.kind, lease.valid_for()), (EventKind::Delete, Duration::ZERO));
+    lease.lost().wait().unwrap();
+    assert_eq!(lease.renew().wait().unwrap_err().code, Code::LeaseLost);
+}
+
+#[test]
+fn automatic_renewals_keep_a_lease_for_longer_than_one_that_was_dropped() {
+    let folder = Folder::new();
+    folder.expect_elections();
+    let store = alone(&folder);
+    let kept = register(&store, "kept", 2 * SHORT_TTL, Renewal::Automatic);
+    drop(register(&store, "dropped", 3 * SHORT_TTL, Renewal::Automatic));
+    eventually("the expiry", || text(&store, "dropped").is_none().then_some(()));
+    assert!(text(&store, "kept").is_some() && !kept.valid_for().is_zero());
+}
+
+#[test]
+fn a_revocation_deletes_all_keys_in_one_revision() {
+    let folder = Folder::new();
+    let store = alone(&folder);
+    let lease = register(&store, "b", LONG_TTL, Renewal::Manual);
+    store.put_with_lease("a", "", lease.id()).wait().unwrap();
+    store.put_with_lease("detached", "", lease.id()).wait().unwrap();
+    let before = put(&store, "detached", "");
+    lease.renew().wait().unwrap();
+    assert_eq!(store.renew_lease(lease.id()).wait().unwrap(), LONG_TTL);
+    assert_eq!(store.lease_info(lease.id()).wait().unwrap().unwrap().keys, ["a", "b"]);
+
+    lease.revoke().wait().unwrap();
+    lease.revoke().wait().unwrap();
+    let changes = store.changes(KeyRange::all(), before, TIMEOUT).wait().unwrap();
+    assert_eq!((changes.events.len(), changes.revision), (2, before + 1));
+    assert_eq!(store.renew_lease(lease.id()).wait().unwrap_err().code, Code::LeaseLost);
+    assert_eq!(store.leases().wait().unwrap(), []);
+}
+
+#[test]
+fn a_holder_that_is_cut_off_learns_of_the_loss_without_the_network() {
+    let folder = Folder::new();
+    let [one, two, three] = three(&folder);
+    let lease = one.lease(SHORT_TTL, Renewal::Automatic).wait().unwrap();
+    [two, three].iter().for_each(|store| store.close().wait().unwrap());
+    lease.lost().wait().unwrap();
+    assert_eq!(lease.valid_for(), Duration::ZERO);
+}

@@ -1,0 +1,115 @@
+use std::sync::Mutex;
+
+use libraft::store::*;
+use libraft::Code;
+
+use super::*;
+
+fn options() -> LockOptions {
+    LockOptions::default().with_ttl(LONG_TTL)
+}
+
+fn wait_for_keys(store: &Store, count: u64) {
+    let has_count = || store.range(KeyRange::all()).wait().unwrap().count == count;
+    eventually("the queue", || has_count().then_some(()));
+}
+
+#[test]
+fn contenders_on_three_members_never_overlap_and_their_tokens_rise() {
+    let folder = Folder::new();
+    let (stores, last_token) = (three(&folder), Mutex::new(0));
+    std::thread::scope(|scope| {
+        for store in stores.iter().chain(&stores) {
+            scope.spawn(|| {
+                for _ in 0..20 {
+                    let lock = store.lock("job", options()).wait().unwrap();
+                    let mut last = last_token.try_lock().expect("there is no other holder");
+                    assert!(std::mem::replace(&mut *last, lock.token()) < lock.token());
+                    let work = Txn::new().when([lock.guard()]).then([Operation::increment("n", 1)]);
+                    assert!(store.txn(work).wait().unwrap().succeeded);
+                    drop(last);
+                    assert!(lock.unlock().wait().unwrap());
+                }
+            });
+        }
+    });
+    assert_eq!(text(&stores[0], "n").unwrap(), "120");
+    assert_eq!(stores[0].leases().wait().unwrap(), []);
+}
+
+#[test]
+fn a_lock_is_an_election_and_its_name_does_not_nest() {
+    let folder = Folder::new();
+    let store = alone(&folder);
+    put(&store, "a/0", "not a waiter");
+    let _inner = store.lock("a/b", options()).wait().unwrap();
+    assert_eq!(store.holder("a").wait().unwrap(), None);
+    let lock = store.try_lock("a", options().with_value("me")).wait().unwrap().unwrap();
+    assert!(store.try_lock("a", options()).wait().unwrap().is_none());
+    let holder = store.holder("a").wait().unwrap().unwrap();
+    assert_eq!((holder.value, holder.create_revision), ("me".into(), lock.token()));
+    drop(lock);
+    store.lock("a", options().with_timeout(TIMEOUT / 2)).wait().unwrap().unlock().wait().unwrap();
+}
+
+#[test]
+fn a_call_that_times_out_or_is_cancelled_leaves_the_queue() {
+    let folder = Folder::new();
+    let store = alone(&folder);
+    let _held = store.lock("job", options()).wait().unwrap();
+    let (cancellable, canceller) = store.cancellable();
+    let cancelled = cancellable.lock("job", options()).submit().unwrap();
+    wait_for_keys(&store, 2);
+    let brief = options().with_timeout(Duration::from_millis(200));
+    assert_eq!(store.lock("job", brief).wait().unwrap_err().code, Code::Timeout);
+    drop(canceller);
+    assert_eq!(cancelled.wait().unwrap_err().code, Code::Stopped);
+    wait_for_keys(&store, 1);
+}
+
+/// etcd #11456.
+#[test]
+fn a_waiter_whose_key_is_deleted_queues_again_behind_the_others() {
+    let folder = Folder::new();
+    let store = alone(&folder);
+    let first = store.lock("job", options()).wait().unwrap();
+    let second = store.lock("job", options()).submit().unwrap();
+    wait_for_keys(&store, 2);
+    let key = store.range(KeyRange::all()).wait().unwrap().items.remove(1).key;
+    let third = store.lock("job", options()).submit().unwrap();
+    wait_for_keys(&store, 3);
+    store.delete(key).wait().unwrap();
+    first.unlock().wait().unwrap();
+    let third = third.wait().unwrap();
+    third.unlock().wait().unwrap();
+    assert!(second.wait().unwrap().token() > third.token());
+}
+
+#[test]
+fn a_deposed_holder_is_told_is_fenced_and_cannot_unlock_its_successor() {
+    let folder = Folder::new();
+    let store = alone(&folder);
+    let old = store.lock("job", options()).wait().unwrap();
+    store.revoke_lease(old.lease_id()).wait().unwrap();
+    let new = store.lock("job", options()).wait().unwrap();
+    old.lost().wait().unwrap();
+    assert!(!store.txn(Txn::new().when([old.guard()])).wait().unwrap().succeeded);
+    assert!(!old.unlock().wait().unwrap());
+    assert_eq!(store.holder("job").wait().unwrap().unwrap().create_revision, new.token());
+}
+
+#[test]
+fn a_close_finishes_a_release_but_does_not_release_what_is_held() {
+    let folder = Folder::new();
+    let store = alone(&folder);
+    let held = store.lock("held", options()).wait().unwrap();
+    drop(store.lock("dropped", options()).wait().unwrap());
+    store.close().wait().unwrap();
+    assert_eq!(held.valid_for(), Duration::ZERO);
+
+    let store = alone(&folder);
+    let is_held = |name| store.holder(name).wait().unwrap().is_some();
+    assert_eq!((is_held("held"), is_held("dropped")), (true, false));
+    let error = store.lock("long", options().with_ttl(2 * LONG_TTL)).wait().unwrap_err();
+    assert!(error.message.contains("`lock_ttl_ms_max`"), "{error}");
+}

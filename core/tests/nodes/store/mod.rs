@@ -1,0 +1,59 @@
+//! The store on real nodes. Its state machine has unit tests, and the simulator adds faults.
+
+mod keys;
+mod leases;
+mod locks;
+mod sharing;
+mod watches;
+
+use std::time::Duration;
+
+use libraft::store::{Limits, Revision};
+use libraft::{GroupOptions, Role, Store};
+
+use crate::support::{eventually, node_options, Folder, TIMEOUT};
+
+/// Long enough that a busy host does not cost a lease.
+const LONG_TTL: Duration = Duration::from_secs(60);
+
+fn options(folder: &Folder, count: u64) -> GroupOptions {
+    let members = (1..=count).map(|node_id| (node_id, folder.address(node_id)));
+    let proposal_timeout_ms = TIMEOUT.as_millis() as u64;
+    GroupOptions { proposal_timeout_ms, retained_entries: 0, ..GroupOptions::new(1) }
+        .with_initial_members(members)
+}
+
+fn open(folder: &Folder, node_id: u64, count: u64) -> Store {
+    Store::open(node_options(folder, node_id), options(folder, count)).unwrap()
+}
+
+fn alone(folder: &Folder) -> Store {
+    open(folder, 1, 1)
+}
+
+fn three(folder: &Folder) -> [Store; 3] {
+    let stores = [1, 2, 3].map(|node_id| open(folder, node_id, 3));
+    stores.iter().for_each(|store| store.wait_ready(TIMEOUT).wait().unwrap());
+    stores
+}
+
+/// The position of a leader.
+fn leader(stores: &[Store]) -> usize {
+    let leads = |store: &Store| store.group().unwrap().status().unwrap().role == Role::Leader;
+    eventually("an election", || stores.iter().position(leads))
+}
+
+fn put(store: &Store, key: &str, value: &str) -> Revision {
+    store.put(key, value).wait().unwrap()
+}
+
+fn text(store: &Store, key: &str) -> Option<String> {
+    let item = store.get(key).wait().unwrap();
+    item.map(|item| String::from_utf8(item.value.to_vec()).unwrap())
+}
+
+fn limit(store: &Store, limits: impl FnOnce(&mut Limits)) {
+    let mut changed = store.status().wait().unwrap().limits;
+    limits(&mut changed);
+    store.set_limits(changed).wait().unwrap();
+}

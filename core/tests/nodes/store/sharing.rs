@@ -1,0 +1,61 @@
+//! Several handles on one directory. The lock and the socket work within a process as they do
+//! between processes; the bindings' tests kill real ones.
+
+use libraft::store::*;
+use libraft::{Code, Node, NodeOptions};
+
+use super::*;
+
+#[test]
+fn when_the_owner_closes_another_takes_over_with_locks_watches_and_keyed_writes() {
+    let folder = Folder::new();
+    let (owner, worker, other) = (alone(&folder), alone(&folder), alone(&folder));
+    assert!(owner.group().is_ok());
+    assert_eq!(worker.group().unwrap_err().code, Code::NotFound);
+    let lock = worker.lock("job", LockOptions::default().with_ttl(LONG_TTL)).wait().unwrap();
+    let watch = other.watch(KeyRange::key("n")).wait().unwrap();
+
+    let add =
+        |number| Txn::from(Operation::increment("n", 1)).with_idempotency_key(format!("{number}"));
+    let calls: Vec<_> =
+        (0..2_000).map(|number| worker.txn(add(number)).submit().unwrap()).collect();
+    owner.close().wait().unwrap();
+    calls.into_iter().for_each(|call| drop(call.wait().unwrap()));
+
+    assert_eq!(text(&other, "n").unwrap(), "2000");
+    assert!(watch.map(|event| event.unwrap().item.version).take(2_000).eq(1..=2_000));
+    assert!(worker.group().is_ok() != other.group().is_ok());
+    assert!(lock.unlock().wait().unwrap());
+    eventually("health", || other.health().wait().unwrap().healthy.then_some(()));
+}
+
+#[test]
+fn a_directory_is_shared_only_as_the_same_node_and_the_same_store() {
+    let folder = Folder::new();
+    let attach = |group_id| Store::attach(folder.node(1), group_id);
+    assert_eq!(attach(1).unwrap_err().code, Code::Unreachable);
+    let _owner = alone(&folder);
+    let other = NodeOptions { directory: folder.node(1), ..node_options(&folder, 2) };
+    assert_eq!(Store::open(other, options(&folder, 2)).unwrap_err().code, Code::WrongIdentity);
+    assert_eq!(attach(2).unwrap_err().code, Code::GroupNotFound);
+}
+
+#[test]
+fn a_node_that_the_program_has_opened_can_be_attached_to_but_not_shared() {
+    let folder = Folder::new();
+    let node = Node::open(node_options(&folder, 1)).unwrap();
+    let store = Store::start(&node, options(&folder, 1)).unwrap();
+    let attached = Store::attach(folder.node(1), 1).unwrap();
+    put(&attached, "k", "v");
+    assert_eq!(text(&store, "k").unwrap(), "v");
+    let error = Store::open(node_options(&folder, 1), options(&folder, 1)).unwrap_err();
+    assert!(error.message.contains("attach instead"), "{error}");
+    attached.close().wait().unwrap();
+}
+
+#[test]
+fn dropping_the_last_handle_releases_the_directory() {
+    let folder = Folder::new();
+    put(&alone(&folder), "k", "v");
+    eventually("the release", || Node::open(node_options(&folder, 1)).ok());
+}
