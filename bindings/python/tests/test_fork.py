@@ -132,6 +132,7 @@ thread.start()
 children = 0
 while thread.is_alive() and children < 300:
     if os.fork() == 0:
+        os.close(1)
         os.read(0, 1)
         os._exit(0)
     children += 1
