@@ -21,8 +21,8 @@ fn what_one_member_writes_the_others_read_also_after_a_restart() {
     assert_eq!(stores[0].get("a").wait().unwrap_err().code, Code::Closed);
 
     folder.expect_elections();
-    for store in three(&folder) {
-        assert_eq!((text(&store, "a"), text(&store, "b")), (Some("42".into()), None));
+    for store in &three(&folder) {
+        assert_eq!((text(store, "a"), text(store, "b")), (Some("42".into()), None));
         let past = store.range(Query::new(KeyRange::all()).with_revision(4)).wait().unwrap();
         assert_eq!((past.count, past.revision), (2, 5));
     }
