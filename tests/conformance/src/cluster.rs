@@ -35,6 +35,8 @@ pub struct Cluster<'a> {
     processes: BTreeMap<u64, Process>,
     /// Nodes that were opened and are still held by their process.
     opened: BTreeSet<u64>,
+    /// The stores that may be open: the node whose process has each, and its own node id.
+    stores: BTreeSet<(u64, u64)>,
     occupied: Vec<TcpListener>,
 }
 
@@ -59,6 +61,7 @@ impl<'a> Cluster<'a> {
             places: BTreeMap::new(),
             processes: BTreeMap::new(),
             opened: BTreeSet::new(),
+            stores: BTreeSet::new(),
             occupied: Vec::new(),
         })
     }
@@ -135,11 +138,16 @@ impl<'a> Cluster<'a> {
         Ok(())
     }
 
+    pub fn note_store(&mut self, node: u64, node_id: u64) {
+        self.stores.insert((node, node_id));
+    }
+
     /// Kills the process with SIGKILL, like a crash.
     pub fn kill(&mut self, node: u64) {
         self.processes.remove(&self.key(node));
         let together = self.settings.together;
         self.opened.retain(|opened| !together && *opened != node);
+        self.stores.retain(|(opened, _)| !together && *opened != node);
     }
 
     pub fn wipe(&self, node: u64) -> Outcome<()> {
@@ -157,6 +165,9 @@ impl<'a> Cluster<'a> {
     /// processes to the pool.
     pub fn clear(mut self) -> Outcome<()> {
         let mut closing = Vec::new();
+        for (node, node_id) in std::mem::take(&mut self.stores) {
+            closing.push((node, self.ask(node, &format!("store_close node={node_id}"))?));
+        }
         for node in std::mem::take(&mut self.opened) {
             closing.push((node, self.ask(node, &format!("close node={node} how=wait"))?));
         }

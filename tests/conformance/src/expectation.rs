@@ -139,13 +139,15 @@ fn value_of(words: &Words, name: &str) -> Option<Result<String, String>> {
             Some(Ok(refused.collect::<Vec<String>>().join(",")))
         }
         // The results of a batch, as counts.
-        "results" => Some(
+        "results" if words.get("results").is_none() => Some(
             all("r")
                 .iter()
                 .map(|r| decode("result", r.rsplit(':').next().unwrap_or_default()))
                 .collect::<Result<Vec<String>, String>>()
                 .map(|results| results.join(",")),
         ),
+        // The value of an increment of the store, which is not hexadecimal.
+        "sum" => words.get("value").map(|value| Ok(value.to_string())),
         // The members and their roles.
         "members" => {
             let mut members: Vec<String> = all("m")

@@ -57,6 +57,10 @@ impl Runner<'_, '_> {
                 continue;
             }
             let line = self.request(node, call, round)?;
+            if matches!(call.command.as_str(), "store_open" | "store_start") {
+                let id = find(&call.arguments, "node").map_or(Ok(node), str::parse)?;
+                self.cluster.note_store(node, id);
+            }
             requests.push((node, self.cluster.ask(node, &line)?, line));
         }
         if let Some(label) = &call.label {
@@ -155,17 +159,29 @@ impl Runner<'_, '_> {
                 // Segments are preallocated, so a node with smaller ones opens faster.
                 defaults.push(("segment_bytes".to_string(), SEGMENT_BYTES.to_string()));
             }
+            "store_open" | "store_start" => {
+                add("members", self.all_members());
+                add("proposal_timeout_ms", TIMEOUT.as_millis().to_string());
+                if command == "store_start" {
+                    add("group", "1".to_string());
+                } else {
+                    add("cluster", "conformance".to_string());
+                    // A second process of a node names it with `node=`.
+                    let node = find(arguments, "node").map_or(Ok(node), str::parse)?;
+                    add("directory", self.cluster.directory(node).to_string_lossy().into_owned());
+                    defaults.extend(self.cluster.settings.open.iter().cloned());
+                }
+            }
+            _ if command.starts_with("store_") => {}
             _ => add("group", "1".to_string()),
         }
-        if command == "wait_ready" || command == "wait_for_room" {
+        if matches!(command, "wait_ready" | "wait_for_room" | "store_ready") {
             defaults.push(("timeout_ms".to_string(), TIMEOUT.as_millis().to_string()));
         }
         if command == "start_group" {
-            let members: Vec<String> =
-                (1..=self.cluster.settings.nodes).map(|node| node.to_string()).collect();
             let group = find(arguments, "group").unwrap_or("1").to_string();
             let state = self.cluster.state(node, &group)?.to_string_lossy().into_owned();
-            defaults.push(("members".to_string(), members.join(",")));
+            defaults.push(("members".to_string(), self.all_members()));
             defaults.push(("state".to_string(), state));
             defaults.extend(self.cluster.settings.group.iter().cloned());
             defaults.push(("machine".to_string(), "memory".to_string()));
@@ -177,6 +193,10 @@ impl Runner<'_, '_> {
             }
         }
         Ok(())
+    }
+
+    fn all_members(&self) -> String {
+        (1..=self.cluster.settings.nodes).map(|node| node.to_string()).collect::<Vec<_>>().join(",")
     }
 
     /// Adds the address to each node of a list that needs one.

@@ -16,7 +16,17 @@ const HEXADECIMAL: &[&str] = &[
     "address",
     "leader_address",
     "failure",
+    "prefix",
+    "start",
+    "end",
+    "expected",
+    "idempotency_key",
+    "lock",
 ];
+
+/// The lists of the store. The parts of their elements are separated by colons.
+const STORE_LISTS: &[&str] =
+    &["compares", "then", "otherwise", "item", "items", "previous", "results"];
 
 /// An argument as it is sent.
 pub fn encode(name: &str, value: &str) -> Result<String, String> {
@@ -27,12 +37,16 @@ pub fn encode(name: &str, value: &str) -> Result<String, String> {
             Ok(payloads?.join(","))
         }
         _ if HEXADECIMAL.contains(&name) => Ok(hex(value.as_bytes())),
+        _ if STORE_LISTS.contains(&name) => convert(name, value, |text| Ok(hex(text.as_bytes()))),
         _ => Ok(value.to_string()),
     }
 }
 
 /// A field of an answer as scenarios write it.
 pub fn decode(name: &str, value: &str) -> Result<String, String> {
+    if STORE_LISTS.contains(&name) && value != "-" {
+        return convert(name, value, |part| decode("key", part));
+    }
     if !HEXADECIMAL.contains(&name) {
         return Ok(value.to_string());
     }
@@ -42,6 +56,31 @@ pub fn decode(name: &str, value: &str) -> Result<String, String> {
         Ok(number) if name == "result" => Ok(format!("count({})", u64::from_le_bytes(number))),
         _ => Ok(String::from_utf8_lossy(&bytes).into_owned()),
     }
+}
+
+/// Converts the parts of one of the store's lists that are keys or values.
+fn convert(
+    name: &str,
+    list: &str,
+    bytes: impl Fn(&str) -> Result<String, String>,
+) -> Result<String, String> {
+    let element = |element: &str| {
+        let parts: Vec<&str> = element.split(':').collect();
+        let positions: &[usize] = match (name, &parts[..]) {
+            ("compares", [_, "value", ..]) => &[0, 3],
+            ("compares", _) => &[0],
+            ("then" | "otherwise", ["put", ..]) => &[1, 2],
+            ("then" | "otherwise", _) => &[1],
+            ("results", _) => &[2],
+            _ => &[0, 1],
+        };
+        let part = |(position, part): (usize, &&str)| match positions.contains(&position) {
+            true => bytes(part),
+            false => Ok(part.to_string()),
+        };
+        parts.iter().enumerate().map(part).collect::<Result<Vec<_>, _>>().map(|all| all.join(":"))
+    };
+    list.split(',').map(element).collect::<Result<Vec<_>, _>>().map(|all| all.join(","))
 }
 
 /// The bytes of a payload of the ledger.

@@ -14,6 +14,7 @@ use libraft_conformance::words::{hex, unhex, Words};
 use crate::line::{self, answer, node_at, number, outcome_name, Answer, Request};
 use crate::machine::{CloseInCallback, Form, LedgerMachine, Shared, DESTROYED};
 use crate::status;
+use crate::store::Stores;
 
 static LOGGED: AtomicU64 = AtomicU64::new(0);
 
@@ -21,6 +22,7 @@ static LOGGED: AtomicU64 = AtomicU64::new(0);
 pub struct Host {
     nodes: Mutex<HashMap<u64, Node>>,
     groups: Mutex<HashMap<(u64, u64), Started>>,
+    stores: Stores,
 }
 
 #[derive(Clone)]
@@ -49,6 +51,9 @@ impl Host {
                 host.started(request)?.group.stop().wait()?;
                 Ok(Words::default())
             }),
+            command if command.starts_with("store_") => {
+                spawn(request, move |request| host.stores.serve(request, host.node(request)))
+            }
             "close" => self.close(request),
             "propose" => self.propose(request),
             "propose_batch" => self.propose_batch(request),
@@ -387,6 +392,6 @@ fn set_log(level: &str) -> Result<(), line::Failure> {
     Ok(set_log_listener(level, Some(Arc::new(count)))?)
 }
 
-fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -5,6 +5,7 @@ mod host;
 mod line;
 mod machine;
 mod status;
+mod store;
 
 use std::io::BufRead;
 use std::os::unix::ffi::OsStrExt;
