@@ -6,6 +6,8 @@ use std::time::Duration;
 use clap::{Args, Parser, Subcommand, ValueEnum};
 use clap_complete::Shell;
 
+use crate::store::StoreCommand;
+
 /// Inspects and repairs libraft nodes, and benchmarks a host.
 ///
 /// Most commands connect to a running node: specify its data directory with --directory, or
@@ -26,7 +28,7 @@ pub struct Arguments {
     /// The default is 10 for status, health, members, metrics, events, and each screen of top.
     /// Changes, snapshots and backups run for as long as they make progress: the node applies its
     /// own timeouts, and raftctl gives up on a node that is silent for 30 s.
-    #[arg(long, global = true, env = "LIBRAFT_TIMEOUT", value_name = "SECONDS", value_parser = timeout)]
+    #[arg(long, global = true, env = "LIBRAFT_TIMEOUT", value_name = "SECONDS", value_parser = positive_seconds)]
     pub timeout: Option<Duration>,
 }
 
@@ -221,6 +223,8 @@ pub enum Command {
         #[arg(short, long)]
         follow: bool,
     },
+    #[command(flatten)]
+    OnStore(StoreCommand),
     /// Show the contents of a stopped node's directory
     Inspect(StoppedTarget),
     /// Read all entries and snapshots of a stopped node, and report any damage
@@ -416,7 +420,7 @@ fn seconds(text: &str) -> Result<f64, String> {
     allowed.ok_or_else(|| "must be from 0.01 to 3600".to_string())
 }
 
-fn timeout(text: &str) -> Result<Duration, String> {
+pub fn positive_seconds(text: &str) -> Result<Duration, String> {
     let length = text.parse().ok().and_then(|seconds| Duration::try_from_secs_f64(seconds).ok());
     length.filter(|length| !length.is_zero()).ok_or_else(|| "must be a number above 0".to_string())
 }

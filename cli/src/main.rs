@@ -18,6 +18,7 @@ mod owner;
 mod snapshot;
 mod status;
 mod stopped;
+mod store;
 mod text;
 mod timeout;
 mod top;
@@ -44,6 +45,7 @@ fn run(command: Command, timeout: Option<Duration>) -> Outcome<ExitCode> {
     match command {
         Command::Health { target, can_stop: false } => return status::health(&target),
         Command::Health { target, can_stop: true } => return status::can_stop(&target),
+        Command::OnStore(command) => return store::run(command, timeout),
         Command::Status(target) => status::show(&target),
         Command::Members(group) => members::show(&group),
         Command::Top { target, seconds, times } => top::run(&target, seconds, times, timeout),

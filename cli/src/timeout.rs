@@ -8,6 +8,7 @@ use std::time::Duration;
 use crate::arguments::{Command, GroupTarget};
 use crate::bench::Outcome;
 use crate::members::of_group;
+use crate::store::StoreCommand;
 use crate::text::text;
 
 /// For commands that only query a node.
@@ -47,6 +48,8 @@ impl Timeout {
         let (default, consequence) = match command {
             // `top` has a timeout for each screen.
             Command::Top { .. } => return Ok(None),
+            // It limits only the wait for the lock.
+            Command::OnStore(StoreCommand::Lock(_)) => return Ok(None),
             Command::Status(_)
             | Command::Health { .. }
             | Command::Members(_)
@@ -64,6 +67,7 @@ impl Timeout {
             Command::Transfer { .. }
             | Command::Skip { .. }
             | Command::Snapshot { command: None, .. }
+            | Command::OnStore(StoreCommand::Put { .. } | StoreCommand::Delete { .. })
             | Command::Backup { .. } => (None, ": the node may still do it"),
             _ => (None, ""),
         };

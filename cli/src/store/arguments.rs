@@ -1,0 +1,161 @@
+//! The arguments of the commands for a store, and their help texts.
+
+use std::ffi::OsString;
+use std::os::unix::ffi::OsStrExt;
+use std::time::Duration;
+
+use clap::{Args, Subcommand};
+use libraft::store::{KeyRange, Limits};
+
+use crate::arguments::{positive_seconds, GroupTarget};
+
+#[derive(Subcommand)]
+pub enum StoreCommand {
+    /// Print the value of a key in a store; exit with 1 if it does not exist
+    ///
+    /// With --prefix, prints one line for each key: the key, a tab and the value, with special
+    /// characters escaped.
+    #[command(
+        after_help = "Examples:\n  raftctl get flags/dark-mode\n  raftctl get --prefix flags/"
+    )]
+    Get {
+        #[command(flatten)]
+        group: GroupTarget,
+        #[command(flatten)]
+        keys: Keys,
+        /// Read the keys as they were at this revision
+        #[arg(long, default_value_t = 0, hide_default_value = true)]
+        revision: u64,
+        /// Print at most this many keys
+        #[arg(long, default_value_t = 0, hide_default_value = true, requires = "prefix")]
+        limit: u64,
+        /// Print no values
+        #[arg(long, requires = "prefix")]
+        keys_only: bool,
+        /// Read what this node has applied, which works without a leader and may be stale
+        #[arg(long)]
+        local: bool,
+    },
+    /// Create or replace a key in a store
+    #[command(
+        after_help = "Examples:\n  raftctl put flags/dark-mode on\n  raftctl put config < app.toml"
+    )]
+    Put {
+        #[command(flatten)]
+        group: GroupTarget,
+        key: OsString,
+        /// The value; by default, the standard input
+        #[arg(allow_negative_numbers = true)]
+        value: Option<OsString>,
+    },
+    /// Delete a key, or all keys with a prefix, from a store
+    Delete {
+        #[command(flatten)]
+        group: GroupTarget,
+        #[command(flatten)]
+        keys: Keys,
+        /// Do not ask for confirmation if the prefix is empty
+        #[arg(long)]
+        yes: bool,
+    },
+    /// Print the changes of a key, or of all keys with a prefix, until Ctrl-C
+    ///
+    /// Each line has the revision, `put` or `delete`, the key and the value, separated by tabs.
+    Watch {
+        #[command(flatten)]
+        group: GroupTarget,
+        #[command(flatten)]
+        keys: Keys,
+        /// Begin after this revision, instead of now
+        #[arg(long, value_name = "REVISION")]
+        after: Option<u64>,
+    },
+    /// Run a command while holding a lock of a store, and exit with its code
+    ///
+    /// The command gets the fencing token in LIBRAFT_LOCK_TOKEN. If the lock cannot be renewed, the
+    /// command gets SIGTERM a fifth of the TTL before it is lost, and then SIGKILL. Unless the
+    /// standard input is a terminal, these signals also reach its children. --timeout limits the
+    /// wait for the lock. The exit code is 75 if the lock was not acquired in time, or was lost.
+    #[command(
+        after_help = "Example, in the crontab of every node:\n  raftctl lock --no-wait report -- ./send-report"
+    )]
+    Lock(LockArguments),
+    /// Show the size and the limits of a store, or change its limits
+    #[command(after_help = "Example:\n  raftctl store --quota-bytes 4000000000")]
+    Store {
+        #[command(flatten)]
+        group: GroupTarget,
+        #[command(flatten)]
+        limits: NewLimits,
+    },
+}
+
+#[derive(Args)]
+pub struct Keys {
+    pub key: OsString,
+    /// Select all keys that start with KEY
+    #[arg(long)]
+    pub prefix: bool,
+}
+
+impl Keys {
+    pub fn range(&self) -> KeyRange {
+        match self.prefix {
+            true => KeyRange::prefix(self.key.as_bytes()),
+            false => KeyRange::key(self.key.as_bytes()),
+        }
+    }
+}
+
+#[derive(Args)]
+pub struct LockArguments {
+    #[command(flatten)]
+    pub group: GroupTarget,
+    /// The name of the lock
+    pub name: OsString,
+    /// How long the lock outlives a holder that has crashed or is cut off
+    #[arg(long, default_value = "10", value_name = "SECONDS", value_parser = positive_seconds)]
+    pub ttl: Duration,
+    /// What others see as the value of the lock's holder
+    #[arg(long, default_value = "", hide_default_value = true)]
+    pub value: OsString,
+    /// Do not wait if the lock has another holder
+    #[arg(long)]
+    pub no_wait: bool,
+    /// The command and its arguments
+    #[arg(last = true, required = true)]
+    pub command: Vec<OsString>,
+}
+
+#[derive(Args)]
+pub struct NewLimits {
+    /// The limit on the memory for keys, history and leases
+    #[arg(long, value_name = "BYTES")]
+    quota_bytes: Option<u64>,
+    /// How long history is kept; 0 means for as long as the quota allows
+    #[arg(long, value_name = "MS")]
+    history_ms: Option<u64>,
+    /// How long idempotency keys are kept
+    #[arg(long, value_name = "MS")]
+    idempotency_window_ms: Option<u64>,
+    /// The limit on the memory for idempotency keys and their results
+    #[arg(long, value_name = "BYTES")]
+    idempotency_bytes_max: Option<u64>,
+    /// The longest TTL of a lock
+    #[arg(long, value_name = "MS")]
+    lock_ttl_ms_max: Option<u64>,
+}
+
+impl NewLimits {
+    /// Returns whether any was given.
+    pub fn apply_to(&self, limits: &mut Limits) -> bool {
+        let all = [
+            (self.quota_bytes, &mut limits.quota_bytes),
+            (self.history_ms, &mut limits.history_ms),
+            (self.idempotency_window_ms, &mut limits.idempotency_window_ms),
+            (self.idempotency_bytes_max, &mut limits.idempotency_bytes_max),
+            (self.lock_ttl_ms_max, &mut limits.lock_ttl_ms_max),
+        ];
+        all.into_iter().filter_map(|(given, limit)| given.map(|given| *limit = given)).count() > 0
+    }
+}

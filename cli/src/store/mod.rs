@@ -1,0 +1,219 @@
+//! The commands for a store: `get`, `put`, `delete`, `watch`, `lock` and `store`.
+
+mod arguments;
+mod lock;
+
+use std::ffi::OsString;
+use std::io::{IsTerminal, Read, Write};
+use std::os::unix::ffi::{OsStrExt, OsStringExt};
+use std::process::ExitCode;
+use std::time::Duration;
+
+use libraft::store::{Event, EventKind, Item, Operation, OperationResult, Query, Txn, TxnResult};
+use libraft::store::{StoreStatus, VALUE_BYTES_MAX};
+use libraft::Store;
+use serde_json::{json, Value};
+
+pub use self::arguments::StoreCommand;
+
+use self::arguments::{Keys, NewLimits};
+use crate::arguments::GroupTarget;
+use crate::ask::group_id;
+use crate::bench::Outcome;
+use crate::text::{confirm, size};
+
+const OUTAGE_PAUSE: Duration = Duration::from_millis(200);
+
+/// `timeout` is that of the command line.
+pub fn run(command: StoreCommand, timeout: Option<Duration>) -> Outcome<ExitCode> {
+    match command {
+        StoreCommand::Get { group, keys, revision, limit, keys_only, local } => {
+            let query = Query::new(keys.range()).with_revision(revision).with_limit(limit);
+            return get(&group, &keys, query.with_keys_only(keys_only).with_local(local));
+        }
+        StoreCommand::Lock(arguments) => return lock::run(&arguments, timeout),
+        StoreCommand::Put { group, key, value } => put(&group, &key, value),
+        StoreCommand::Delete { group, keys, yes } => delete(&group, &keys, yes),
+        StoreCommand::Watch { group, keys, after } => watch(&group, &keys, after),
+        StoreCommand::Store { group, limits } => status(&group, &limits),
+    }?;
+    Ok(ExitCode::SUCCESS)
+}
+
+fn attach(group: &GroupTarget) -> Outcome<Store> {
+    Ok(Store::attach(&group.target.directory, group_id(group)?.parse()?)?)
+}
+
+fn get(group: &GroupTarget, keys: &Keys, query: Query) -> Outcome<ExitCode> {
+    let keys_only = query.keys_only;
+    let page = attach(group)?.range(query).wait()?;
+    let mut out = std::io::stdout().lock();
+    if group.target.json {
+        let items: Vec<Value> = page.items.iter().map(item_json).collect();
+        let (count, more, revision) = (page.count, page.more, page.revision);
+        let page = json!({ "items": items, "count": count, "more": more, "revision": revision });
+        writeln!(out, "{page}")?;
+    } else if keys.prefix {
+        for item in &page.items {
+            let value =
+                if keys_only { String::new() } else { format!("\t{}", escaped(&item.value)) };
+            writeln!(out, "{}{value}", escaped(&item.key))?;
+        }
+        if page.more {
+            eprintln!("raftctl: these are {} of {} keys", page.items.len(), page.count);
+        }
+    } else if let Some(item) = page.items.first() {
+        // A program gets the exact bytes, and a terminal no control characters.
+        match out.is_terminal() {
+            true => writeln!(out, "{}", escaped(&item.value))?,
+            false => out.write_all(&item.value)?,
+        }
+    } else {
+        eprintln!("raftctl: there is no key '{}'", escaped(keys.key.as_bytes()));
+    }
+    out.flush()?;
+    Ok(if page.count == 0 && !keys.prefix { ExitCode::FAILURE } else { ExitCode::SUCCESS })
+}
+
+fn put(group: &GroupTarget, key: &OsString, value: Option<OsString>) -> Outcome<()> {
+    let (store, mut input) = (attach(group)?, Vec::new());
+    if value.is_none() {
+        std::io::stdin().take(VALUE_BYTES_MAX as u64 + 1).read_to_end(&mut input)?;
+        if input.len() > VALUE_BYTES_MAX {
+            return Err(format!("the input exceeds the {VALUE_BYTES_MAX} bytes of a value").into());
+        }
+    }
+    let put = Operation::put(key.as_bytes(), value.map_or(input, OsString::into_vec));
+    let revision = write(&store, put)?.revision;
+    match group.target.json {
+        true => println!("{}", json!({ "revision": revision })),
+        false => println!("put at revision {revision}"),
+    }
+    Ok(())
+}
+
+fn delete(group: &GroupTarget, keys: &Keys, yes: bool) -> Outcome<()> {
+    let store = attach(group)?;
+    // Often a variable of a script that is not set.
+    if keys.prefix && keys.key.is_empty() && !yes {
+        eprintln!("An empty prefix deletes every key of the store.");
+        if !confirm("delete")? {
+            return Err("nothing was deleted".into());
+        }
+    }
+    let TxnResult { results, revision, .. } = write(&store, Operation::Delete(keys.range()))?;
+    let [OperationResult::Delete(count)] = results[..] else { return Err("no result".into()) };
+    match group.target.json {
+        true => println!("{}", json!({ "deleted": count, "revision": revision })),
+        false => println!("keys deleted: {count}; the revision is {revision}"),
+    }
+    Ok(())
+}
+
+/// Uses an idempotency key, so that the write survives a change of leader. If the table of those is
+/// full, an operator must still be able to write.
+fn write(store: &Store, operation: Operation) -> Outcome<TxnResult> {
+    let key = format!("raftctl/{}", libraft::generate_cluster_key()?);
+    match store.txn(Txn::from(operation.clone()).with_idempotency_key(key)).wait() {
+        Err(error) if error.code == libraft::Code::QuotaExceeded && error.retriable() => {
+            Ok(store.txn(operation).wait()?)
+        }
+        Err(error) if error.outcome == libraft::Outcome::Unknown => {
+            Err(format!("{error}. The write may still take effect").into())
+        }
+        written => Ok(written?),
+    }
+}
+
+fn watch(group: &GroupTarget, keys: &Keys, after: Option<u64>) -> Outcome<()> {
+    let store = attach(group)?;
+    let events = match after {
+        Some(revision) => store.watch_after(keys.range(), revision),
+        None => store.watch(keys.range()).wait()?,
+    };
+    eprintln!("raftctl: watching after revision {}", events.revision());
+    let mut reported = None;
+    for event in events {
+        match event {
+            Ok(event) => {
+                reported = None;
+                println!("{}", event_line(&event, group.target.json));
+            }
+            Err(error) if error.retriable() => {
+                if reported.replace(error.code) != Some(error.code) {
+                    eprintln!("raftctl: {error}. The watch continues without a gap");
+                }
+                std::thread::sleep(OUTAGE_PAUSE);
+            }
+            Err(error) => return Err(error.into()),
+        }
+    }
+    Ok(())
+}
+
+fn event_line(Event { kind, item, previous, .. }: &Event, is_json: bool) -> String {
+    let kind = if *kind == EventKind::Put { "put" } else { "delete" };
+    if is_json {
+        let (item, previous) = (item_json(item), previous.as_ref().map(item_json));
+        return json!({ "kind": kind, "item": item, "previous": previous }).to_string();
+    }
+    format!("{}\t{kind}\t{}\t{}", item.mod_revision, escaped(&item.key), escaped(&item.value))
+}
+
+fn status(group: &GroupTarget, changes: &NewLimits) -> Outcome<()> {
+    let store = attach(group)?;
+    if changes.apply_to(&mut Default::default()) {
+        // The other limits must be the current ones.
+        store.revision().wait()?;
+        let mut limits = store.status().wait()?.limits;
+        changes.apply_to(&mut limits);
+        store.set_limits(limits).wait()?;
+    }
+    let status = store.status().wait()?;
+    if group.target.json {
+        println!("{}", serde_json::to_string(&status)?);
+        return Ok(());
+    }
+    let StoreStatus { revision, compacted_revision, keys, leases, watchers, limits, .. } = status;
+    let (used, history) = (size(status.used_bytes), size(status.history_bytes));
+    println!("revision {revision}, compacted up to {compacted_revision}");
+    println!("{keys} keys, {leases} leases, {watchers} watchers on this node");
+    println!("memory: {used} of {}, including {history} of history", size(limits.quota_bytes));
+    let (count, used) = (status.idempotency_keys, size(status.idempotency_bytes));
+    println!("idempotency keys: {count}, in {used} of {}", size(limits.idempotency_bytes_max));
+    println!(
+        "history_ms {}, idempotency_window_ms {}, lock_ttl_ms_max {}",
+        limits.history_ms, limits.idempotency_window_ms, limits.lock_ttl_ms_max
+    );
+    Ok(())
+}
+
+/// A key or a value that is not UTF-8 is in hexadecimal, under another name.
+fn item_json(item: &Item) -> Value {
+    let mut object = json!({});
+    for (name, bytes) in [("key", &item.key), ("value", &item.value)] {
+        match std::str::from_utf8(bytes) {
+            Ok(text) => object[name] = text.into(),
+            Err(_) => object[format!("{name}_hex")] = format!("{bytes:x}").into(),
+        }
+    }
+    object["create_revision"] = item.create_revision.into();
+    object["mod_revision"] = item.mod_revision.into();
+    object["version"] = item.version.into();
+    object["lease"] = item.lease.into();
+    object
+}
+
+fn escaped(bytes: &[u8]) -> String {
+    let mut text = String::new();
+    for chunk in bytes.utf8_chunks() {
+        for letter in chunk.valid().chars() {
+            match letter {
+                '"' | '\'' => text.push(letter),
+                _ => text.extend(letter.escape_debug()),
+            }
+        }
+        text.extend(chunk.invalid().escape_ascii().map(char::from));
+    }
+    text
+}

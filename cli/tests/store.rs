@@ -1,0 +1,167 @@
+//! `raftctl` on a store.
+
+use std::io::{BufRead, BufReader, Write};
+use std::path::PathBuf;
+use std::process::{Child, Command, Stdio};
+use std::time::Duration;
+
+use libraft::store::{KeyRange, LockOptions};
+use libraft::{GroupOptions, NodeOptions, Store};
+use serde_json::{json, Value};
+
+struct Site {
+    directory: PathBuf,
+    store: Store,
+}
+
+/// A `raftctl` whose input stays open.
+struct Running {
+    child: Child,
+    lines: std::io::Lines<BufReader<std::process::ChildStdout>>,
+}
+
+impl Site {
+    fn new(name: &str) -> Site {
+        let name = format!("store-{name}-{}", std::process::id());
+        let directory = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(name);
+        let _ = std::fs::remove_dir_all(&directory);
+        let group = GroupOptions::new(7).with_initial_members([(1, "127.0.0.1:0")]);
+        let store = Store::open(NodeOptions::new("shop", 1, &directory), group).unwrap();
+        store.wait_ready(Duration::from_secs(60)).wait().unwrap();
+        Site { directory, store }
+    }
+
+    fn command(&self, arguments: &[&str]) -> Command {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_raftctl"));
+        command.args(arguments).env("LIBRAFT_DIRECTORY", &self.directory).stdin(Stdio::null());
+        command
+    }
+
+    /// The exit code, and both outputs.
+    fn run(&self, arguments: &[&str]) -> (i32, String) {
+        let output = self.command(arguments).output().unwrap();
+        let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+        (output.status.code().unwrap(), text)
+    }
+
+    fn start(&self, arguments: &[&str]) -> Running {
+        let mut command = self.command(arguments);
+        let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+        Running { lines: BufReader::new(child.stdout.take().unwrap()).lines(), child }
+    }
+}
+
+impl Running {
+    fn line(&mut self) -> Option<String> {
+        self.lines.next().map(Result::unwrap)
+    }
+
+    fn terminate(&self) {
+        // SAFETY: takes no pointers.
+        unsafe { libc::kill(self.child.id() as i32, libc::SIGTERM) };
+    }
+
+    /// Waits until all processes that have its output have ended.
+    fn code(&mut self) -> Option<i32> {
+        assert_eq!(self.line(), None);
+        self.child.wait().unwrap().code()
+    }
+}
+
+impl Drop for Running {
+    fn drop(&mut self) {
+        let _ = self.child.kill().and_then(|()| self.child.wait());
+    }
+}
+
+impl Drop for Site {
+    fn drop(&mut self) {
+        let _ = self.store.close().wait();
+        let _ = std::fs::remove_dir_all(&self.directory);
+    }
+}
+
+#[test]
+fn keys_are_put_read_watched_and_deleted() {
+    let site = Site::new("keys");
+    let mut watch = site.start(&["watch", "--prefix", "a/", "--after", "1"]);
+    assert_eq!(site.run(&["put", "a/1", "-1"]), (0, "put at revision 2\n".into()));
+    let mut put = site.start(&["put", "a/2"]);
+    put.child.stdin.take().unwrap().write_all(b"x\n\x1b\xff").unwrap();
+    assert_eq!(put.line().unwrap(), "put at revision 3");
+
+    assert_eq!(site.command(&["get", "a/2"]).output().unwrap().stdout, b"x\n\x1b\xff");
+    assert_eq!(site.run(&["get", "--prefix", "a/"]).1, "a/1\t-1\na/2\tx\\n\\u{1b}\\xff\n");
+    let found: Value = serde_json::from_str(&site.run(&["get", "a/2", "--json"]).1).unwrap();
+    assert_eq!(found["items"][0]["value_hex"], json!("780a1bff"));
+    assert_eq!(site.run(&["get", "b"]), (1, "raftctl: there is no key 'b'\n".into()));
+    assert!(site.run(&["put", "", "v"]).1.contains("the key is empty"));
+
+    assert_eq!(site.run(&["delete", "--prefix", ""]).0, 1);
+    assert_eq!(site.run(&["delete", "--prefix", "a"]).1, "keys deleted: 2; the revision is 4\n");
+    assert_eq!(site.run(&["get", "a/1", "--revision", "3"]).1, "-1");
+    let lines: Vec<_> = (0..4).filter_map(|_| watch.line()).collect();
+    assert_eq!([&lines[0], &lines[3]], ["2\tput\ta/1\t-1", "4\tdelete\ta/2\t"]);
+}
+
+#[test]
+fn an_operator_can_delete_from_a_full_store_and_raise_its_quota() {
+    let site = Site::new("limits");
+    site.run(&["store", "--quota-bytes", "8000", "--idempotency-bytes-max", "1024"]);
+    let put = |number: u64| site.run(&["put", &number.to_string(), &"x".repeat(700)]);
+    let (number, (_, refusal)) =
+        (0..).map(|n| (n, put(n))).find(|(_, (code, _))| *code != 0).unwrap();
+    assert!(number == 8 && refusal.contains("raise `quota_bytes`"), "{number}: {refusal}");
+    assert_eq!(site.run(&["delete", "0"]).0, 0);
+    assert!(site.run(&["store", "--quota-bytes", "80000"]).1.contains("7 keys, 0 leases"));
+    assert_eq!(put(number).0, 0);
+    assert!(site.run(&["metrics"]).1.contains("libraft_store_quota_bytes{group=\"7\"} 80000\n"));
+}
+
+#[test]
+fn a_command_runs_under_the_lock_with_its_token_and_its_exit_code() {
+    let site = Site::new("lock");
+    let script = "echo $LIBRAFT_LOCK_TOKEN; read line; exit 3";
+    let mut first = site.start(&["lock", "job", "--ttl", "60", "--", "sh", "-c", script]);
+    let token = first.line().unwrap();
+    assert_eq!(
+        site.store.holder("job").wait().unwrap().unwrap().create_revision.to_string(),
+        token
+    );
+    assert_eq!(site.run(&["lock", "job", "--no-wait", "--", "echo", "ran"]).0, 75);
+    assert_eq!(site.run(&["lock", "job", "--timeout", "0.2", "--", "echo", "ran"]).0, 75);
+
+    drop(first.child.stdin.take());
+    assert_eq!(first.code(), Some(3));
+    assert_eq!(site.run(&["lock", "job", "--", "echo", "ran"]), (0, "ran\n".into()));
+    assert!(site.run(&["lock", "job", "--", "/no/such"]).1.contains("cannot run /no/such"));
+    assert_eq!(site.store.holder("job").wait().unwrap(), None);
+}
+
+#[test]
+fn a_command_and_its_children_are_ended_when_the_lock_is_lost() {
+    let site = Site::new("lost");
+    let script = "trap '' TERM; cat <&0 >/dev/null; echo survived";
+    let script = format!("echo started; ({script}); echo survived");
+    let mut running = site.start(&["lock", "job", "--ttl", "60", "--", "sh", "-c", &script]);
+    running.line();
+    site.store.delete_range(KeyRange::all()).wait().unwrap();
+    assert_eq!(running.code(), Some(75));
+}
+
+#[test]
+fn a_signal_reaches_the_command_or_ends_the_wait_and_frees_the_lock() {
+    let site = Site::new("signals");
+    let arguments = ["lock", "job", "--ttl", "60", "--", "sh", "-c", "echo started; exec cat"];
+    let mut holder = site.start(&arguments);
+    holder.line();
+    let mut queue = site.store.watch(KeyRange::all()).wait().unwrap();
+    let mut waiter = site.start(&arguments);
+    queue.next().unwrap().unwrap();
+    for running in [&mut waiter, &mut holder] {
+        running.terminate();
+        assert_eq!(running.code(), Some(128 + libc::SIGTERM));
+    }
+    let brief = LockOptions::default().with_timeout(Duration::from_secs(30));
+    drop(site.store.lock("job", brief).wait().unwrap());
+}
