@@ -141,3 +141,19 @@ tests:
           - exp_labels: {severity: critical, group: "1", instance: a}
             exp_annotations:
               summary: "The last good backup of group 1 is more than two intervals old. Its status on a says why."
+  - interval: 1m
+    input_series:
+      # The keys of store 1 take most of its quota. Store 2 has history, which is compacted.
+      - {series: 'libraft_store_used_bytes{group="1",instance="a"}', values: '900x10'}
+      - {series: 'libraft_store_history_bytes{group="1",instance="a"}', values: '10x10'}
+      - {series: 'libraft_store_quota_bytes{group="1",instance="a"}', values: '1000x10'}
+      - {series: 'libraft_store_used_bytes{group="2",instance="a"}', values: '850x10'}
+      - {series: 'libraft_store_history_bytes{group="2",instance="a"}', values: '150x10'}
+      - {series: 'libraft_store_quota_bytes{group="2",instance="a"}', values: '1000x10'}
+    alert_rule_test:
+      - eval_time: 8m
+        alertname: LibraftStoreAlmostFull
+        exp_alerts:
+          - exp_labels: {severity: warning, group: "1", instance: a}
+            exp_annotations:
+              summary: "The store in group 1 is almost full. Soon it refuses writes. `raftctl store` shows its limits."

@@ -76,3 +76,11 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The last good backup of group {{ $labels.group }} is more than two intervals old. Its status on {{ $labels.instance }} says why."
+      - alert: LibraftStoreAlmostFull
+        expr: >-
+          (libraft_store_used_bytes - libraft_store_history_bytes) / libraft_store_quota_bytes > 0.8
+          or libraft_store_idempotency_bytes / libraft_store_idempotency_max_bytes > 0.8
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The store in group {{ $labels.group }} is almost full. Soon it refuses writes. `raftctl store` shows its limits."

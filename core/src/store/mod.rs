@@ -41,6 +41,7 @@ mod member;
 mod request;
 mod state;
 
+mod arguments;
 mod command;
 mod item;
 mod range;
@@ -62,18 +63,4 @@ pub use txn::{
 };
 pub use watch::Watch;
 
-use crate::{Code, Error};
-
-fn invalid(message: impl Into<String>) -> Error {
-    Error::rejected(Code::InvalidArgument, message)
-}
-
-fn copied(bytes: impl AsRef<[u8]>) -> crate::Bytes {
-    crate::Bytes::copy_from_slice(bytes.as_ref())
-}
-
-/// The start of a key, for a message.
-fn quoted(key: &[u8]) -> String {
-    let shown = &key[..key.len().min(64)];
-    format!("'{}{}'", shown.escape_ascii(), if shown.len() < key.len() { "..." } else { "" })
-}
+use arguments::{copied, invalid, quoted};

@@ -1,0 +1,18 @@
+import time
+
+import libraft
+
+
+def announce(store, service, address):
+    """Keeps `address` registered for as long as this process runs and reaches the cluster."""
+    while True:
+        try:
+            with store.lease(ttl=10) as lease:
+                store.put(f"services/{service}/{address}", address, lease=lease)
+                lease.lost.result()
+        except (libraft.UnavailableError, libraft.OutcomeUnknownError):
+            time.sleep(1)
+
+
+def addresses(store, service):
+    return [item.text for item in store.range(prefix=f"services/{service}/").items]
