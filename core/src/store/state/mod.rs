@@ -10,6 +10,9 @@ mod snapshot;
 mod transaction;
 mod versions;
 
+#[cfg(test)]
+mod tests;
+
 pub(super) use self::leases::Grant;
 pub(super) use self::snapshot::{restore, Snapshot};
 

@@ -1,0 +1,278 @@
+//! The replicated state alone: what no timing of a cluster can change.
+
+use std::collections::BTreeMap;
+
+use super::*;
+use crate::os::lock::RwLock;
+use crate::store::{Changes, Compare, EventKind, Item, KeyRange, Operation, Query, Revision};
+use crate::Outcome;
+
+/// A state, and the index of its last entry.
+#[derive(Default)]
+struct Log {
+    state: RwLock<State>,
+    index: Index,
+}
+
+impl Log {
+    fn apply_data(&mut self, data: &[u8]) -> Bytes {
+        self.index += 1;
+        self.state.write().apply(self.index, data)
+    }
+
+    fn apply(&mut self, command: Command) -> Result<Response> {
+        Response::decode(&self.apply_data(&command.encode()?))
+    }
+
+    fn txn(&mut self, txn: impl Into<Txn>) -> Result<Response> {
+        self.apply(Command::Txn { txn: txn.into(), applied_index: self.index })
+    }
+
+    fn grant(&mut self, is_lock: bool) -> Result<LeaseId> {
+        match self.apply(Command::Grant { ttl_ms: 1000, is_lock })? {
+            Response::Granted(id) => Ok(id),
+            other => panic!("{other:?}"),
+        }
+    }
+
+    fn form(&mut self, formation: u8, has_predecessor: bool, unix_time_us: u64) {
+        let formation = [formation; 16];
+        self.apply(Command::Form { formation, has_predecessor, unix_time_us }).unwrap();
+    }
+
+    fn status(&self) -> StoreStatus {
+        self.state.read().status()
+    }
+
+    fn items_at(&self, revision: Revision) -> Vec<Item> {
+        let (state, query) =
+            (self.state.read(), Query::new(KeyRange::all()).with_revision(revision));
+        let mut scan = state.keyspace.begin_scan(&query).unwrap();
+        while !state.keyspace.continue_scan(&mut scan, 3) {}
+        scan.page.items
+    }
+
+    fn changes(&self, after: Revision) -> Result<Changes> {
+        self.state.read().keyspace.changes(&KeyRange::all(), after, usize::MAX)
+    }
+
+    fn prepare(&self) -> Snapshot {
+        Snapshot::of(&self.state.read())
+    }
+
+    fn save(&self, snapshot: Snapshot) -> Vec<u8> {
+        let mut bytes = Vec::new();
+        snapshot.write(&self.state, &mut bytes).unwrap();
+        bytes
+    }
+
+    fn bytes(&self) -> Vec<u8> {
+        self.save(self.prepare())
+    }
+
+    fn restored(&self) -> Log {
+        Log { state: RwLock::new(restore(&self.bytes()[..]).unwrap()), index: self.index }
+    }
+}
+
+struct Random(u64);
+
+impl Random {
+    fn below(&mut self, bound: u64) -> u64 {
+        self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
+        (self.0 >> 33) % bound
+    }
+
+    fn operation(&mut self, leases: u64) -> Operation {
+        let key = format!("{}{}", self.below(3), self.below(4));
+        match self.below(10) {
+            0 => Operation::Delete(KeyRange::prefix(&key[..1])),
+            1 | 2 => Operation::delete(key),
+            3 => Operation::increment(key, 1),
+            4 => Operation::get(key),
+            5 => Operation::put_with_lease(key, "7", self.below(leases + 1)),
+            _ => Operation::put(key, "x".repeat(self.below(400) as usize)),
+        }
+    }
+
+    /// It may be invalid.
+    fn command(&mut self, log: &Log) -> Command {
+        let (status, leases) = (log.status(), log.state.read().leases.last_id());
+        match self.below(24) {
+            0 => Command::Grant { ttl_ms: 1000, is_lock: false },
+            1 => Command::Revoke(self.below(leases + 1)),
+            2 => Command::Renew(vec![self.below(leases + 1)]),
+            3 => Command::Compact(status.revision.saturating_sub(self.below(8))),
+            4 => Command::ExpireKeys(log.index.saturating_sub(self.below(40))),
+            kind => {
+                let operations: Vec<_> =
+                    (0..=self.below(3)).map(|_| self.operation(leases)).collect();
+                let txn = Txn::new().when([Compare::exists("00")]).then(operations);
+                let mut txn = txn.otherwise([self.operation(leases)]);
+                txn.idempotency_key = (kind < 8).then(|| self.below(50).to_string().into());
+                Command::Txn { txn, applied_index: log.index }
+            }
+        }
+    }
+}
+
+/// One member never sweeps, one always does, and one is restored from its snapshot all the time.
+#[test]
+fn members_answer_alike_however_they_have_swept_and_restored() {
+    for seed in 1..=6 {
+        let (mut random, mut logs) = (Random(seed), [(); 3].map(|()| Log::default()));
+        let limits = Limits { quota_bytes: 9000, idempotency_bytes_max: 1024, ..Limits::default() };
+        logs.iter_mut().for_each(|log| drop(log.apply(Command::SetLimits(limits))));
+        let (mut past, mut pinned, mut refusals) = (BTreeMap::new(), None, Vec::new());
+        for step in 0..700 {
+            let Ok(data) = random.command(&logs[0]).encode() else { continue };
+            let before = StoreStatus { applied_index: logs[0].index + 1, ..logs[0].status() };
+            let results = logs.each_mut().map(|log| log.apply_data(&data));
+            let at = format!("seed {seed}, step {step}");
+            assert!(results.iter().all(|result| *result == results[0]), "{at}");
+            if let Err(refusal) = Response::decode(&results[0]) {
+                assert_eq!(logs[0].status(), before, "{at}");
+                refusals.push(refusal.code);
+            }
+            logs[1].state.write().keyspace.sweep(usize::MAX);
+            logs[2] = logs[2].restored();
+
+            let status = logs[0].status();
+            let (oldest, items) = (status.compacted_revision.max(1), logs[0].items_at(0));
+            assert_eq!(*past.entry(status.revision).or_insert(items.clone()), items, "{at}");
+            for log in &logs {
+                assert_eq!((log.status(), log.bytes()), (status, logs[0].bytes()), "{at}");
+                assert_eq!(&log.items_at(oldest), past.get(&oldest).unwrap_or(&vec![]), "{at}");
+                assert_eq!(log.changes(oldest - 1).unwrap(), logs[0].changes(oldest - 1).unwrap());
+            }
+            if step % 50 == 0 {
+                if let Some((snapshot, expected)) =
+                    pinned.replace((logs[1].prepare(), logs[1].bytes()))
+                {
+                    assert_eq!(logs[1].save(snapshot), expected, "{at}");
+                }
+            }
+        }
+        for code in [Code::QuotaExceeded, Code::LeaseLost, Code::InvalidArgument] {
+            assert!(refusals.contains(&code), "seed {seed} never met {code}");
+        }
+    }
+}
+
+#[test]
+fn no_bytes_make_apply_fail_and_no_part_of_a_snapshot_is_accepted() {
+    let (mut random, mut log) = (Random(1), Log::default());
+    for _ in 0..20_000 {
+        let Ok(data) = random.command(&log).encode() else { continue };
+        let mut data = data.to_vec();
+        let position = random.below(data.len() as u64) as usize;
+        match random.below(3) {
+            0 => data.truncate(position),
+            1 => data[position] = random.below(256) as u8,
+            _ => drop(data.splice(position..position, [0xff; 9])),
+        }
+        let refusal = Response::decode(&log.apply_data(&data)).err();
+        assert_ne!(refusal.map(|error| error.code), Some(Code::NewerFormat));
+    }
+    log.apply(Command::Compact(log.status().revision)).ok();
+    let bytes = log.bytes();
+    assert!((0..bytes.len()).step_by(7).all(|length| restore(&bytes[..length]).is_err()));
+}
+
+#[test]
+fn a_sweep_frees_what_was_compacted() {
+    let mut log = Log::default();
+    for number in 0..100 {
+        log.txn(Operation::put(format!("{}", number % 10), "v")).unwrap();
+    }
+    log.txn(Operation::Delete(KeyRange::all())).unwrap();
+    log.txn(Operation::put("last", "v")).unwrap();
+    log.apply(Command::Compact(log.status().revision)).unwrap();
+    let mut state = log.state.write();
+    state.keyspace.sweep(usize::MAX);
+    assert_eq!(state.keyspace.versions_from(b"").count(), 1);
+    assert_eq!(state.keyspace.changes_after(0).count(), 1);
+}
+
+/// etcd #18089 and #19179.
+#[test]
+fn a_deletion_at_the_compacted_revision_is_still_an_event_also_after_a_restore() {
+    let mut log = Log::default();
+    log.txn(Operation::put("k", "v")).unwrap();
+    log.txn(Operation::delete("k")).unwrap();
+    log.apply(Command::Compact(3)).unwrap();
+    log.state.write().keyspace.sweep(usize::MAX);
+    for log in [log.restored(), log] {
+        let [event] = &log.changes(2).unwrap().events[..] else { panic!("there is one event") };
+        assert_eq!(event.kind, EventKind::Delete);
+        assert_eq!(event.previous.as_ref().unwrap().value, "v");
+        assert_eq!(log.changes(1).unwrap_err().code, Code::Compacted);
+    }
+}
+
+#[test]
+fn a_result_of_changes_is_limited_but_never_splits_a_revision() {
+    let mut log = Log::default();
+    for round in 0..20 {
+        let puts = (0..128).map(|number| Operation::put(format!("{round}/{number}"), ""));
+        log.txn(Txn::new().then(puts)).unwrap();
+    }
+    log.txn(Operation::Delete(KeyRange::all())).unwrap();
+    let size = |after| log.changes(after).map(|it| (it.events.len(), it.revision)).unwrap();
+    assert_eq!((size(1), size(21)), ((8 * 128, 9), (20 * 128, 22)));
+}
+
+/// etcd #15247.
+#[test]
+fn the_expiry_of_a_deposed_leader_does_not_end_a_lease_that_was_renewed_since() {
+    let mut log = Log::default();
+    let id = log.grant(false).unwrap();
+    let late = Command::Expire(vec![(id, log.index)]);
+    log.apply(Command::Renew(vec![id])).unwrap();
+    let current = Command::Expire(vec![(id, log.index)]);
+    for (expire, leases) in [(late, 1), (current, 0)] {
+        log.apply(expire).unwrap();
+        assert_eq!((log.status().leases, log.status().revision), (leases, 1));
+    }
+}
+
+#[test]
+fn an_attempt_that_outlives_its_idempotency_key_has_no_effect() {
+    let mut log = Log::default();
+    let txn = Txn::from(Operation::increment("n", 1)).with_idempotency_key("once");
+    let attempt = Command::Txn { txn, applied_index: 0 };
+    log.apply(attempt.clone()).unwrap();
+    log.apply(Command::ExpireKeys(log.index)).unwrap();
+    let error = log.restored().apply(attempt).unwrap_err();
+    assert_eq!((error.code, error.outcome), (Code::OutcomeLost, Outcome::Unknown));
+}
+
+#[test]
+fn a_full_table_refuses_new_idempotency_keys_and_evicts_none() {
+    let mut log = Log::default();
+    let limits = Limits { idempotency_bytes_max: 1024, ..Limits::default() };
+    log.apply(Command::SetLimits(limits)).unwrap();
+    let add = |key: u8| Txn::from(Operation::increment("n", 1)).with_idempotency_key([key]);
+    let results: Vec<_> = (0..8).map(|key| log.txn(add(key)).map_err(|error| error.code)).collect();
+    assert_eq!(results[6..], [Err(Code::QuotaExceeded), Err(Code::QuotaExceeded)]);
+    assert_eq!(log.txn(add(0)).map_err(|error| error.code), results[0]);
+    assert_eq!(log.items_at(0)[0].value, "6");
+}
+
+#[test]
+fn a_formation_with_a_predecessor_begins_once_even_if_the_clock_is_behind() {
+    let mut log = Log::default();
+    log.form(1, false, 5000);
+    let old = log.grant(true).unwrap();
+    log.txn(Operation::put_with_lease("k", "v", old)).unwrap();
+    assert_eq!(log.status().revision, 2);
+
+    log.form(2, true, 0);
+    let formed = log.status();
+    assert_eq!((formed.keys, log.changes(3).unwrap_err().code), (0, Code::Compacted));
+    assert_eq!(log.restored().grant(true).unwrap_err().code, Code::Busy);
+    let new = log.grant(false).unwrap();
+    log.form(2, true, 9000);
+    assert!(new > old && log.state.read().leases.get(new).is_some());
+    assert_eq!(log.status().revision, formed.revision);
+}
