@@ -18,21 +18,20 @@ use crate::{InFlight, Result};
 /// behind: read the range, and watch after the revision of that read.
 pub struct Watch {
     store: Store,
-    /// Ends the wait when the watch is dropped.
-    _canceller: Canceller,
     range: KeyRange,
     /// The events through this revision have been received.
     received: Revision,
     events: VecDeque<Event>,
-    /// The call in flight, and the process that made it.
-    waiting: Option<(InFlight<Changes>, u32)>,
+    /// The call in flight, the process that made it, and what ends it when the watch is dropped.
+    /// A canceller works only in its own process, so each call has one.
+    waiting: Option<(InFlight<Changes>, u32, Canceller)>,
     has_ended: bool,
 }
 
 impl Watch {
     pub(super) fn new(store: &Store, range: KeyRange, after: Revision) -> Watch {
-        let ((store, _canceller), events) = (store.cancellable(), VecDeque::new());
-        Watch { store, _canceller, range, received: after, events, waiting: None, has_ended: false }
+        let (store, events) = (store.clone(), VecDeque::new());
+        Watch { store, range, received: after, events, waiting: None, has_ended: false }
     }
 
     /// The revision through which all events have been returned. A watch after it, on any member,
@@ -58,14 +57,16 @@ impl Watch {
     fn wait(&mut self) -> Result<&mut InFlight<Changes>> {
         let process_id = std::process::id();
         let waiting = match self.waiting.take() {
-            Some((waiting, caller)) if caller == process_id => waiting,
+            Some(waiting @ (_, caller, _)) if caller == process_id => waiting,
             inherited => {
                 // In a forked child it would never complete.
                 std::mem::forget(inherited);
-                self.store.changes(self.range.clone(), self.received, Duration::MAX).submit()?
+                let (store, canceller) = self.store.cancellable();
+                let changes = store.changes(self.range.clone(), self.received, Duration::MAX);
+                (changes.submit()?, process_id, canceller)
             }
         };
-        Ok(&mut self.waiting.insert((waiting, process_id)).0)
+        Ok(&mut self.waiting.insert(waiting).0)
     }
 
     fn receive(&mut self, changes: Result<Changes>) -> Result<()> {
