@@ -30,6 +30,18 @@ pub fn bytes<'py>(value: &Bound<'py, PyAny>, what: &str) -> PyResult<Bound<'py, 
     }
 }
 
+/// A key or a value of a store: a str, as UTF-8, or a bytes-like object.
+pub fn data(value: &Bound<'_, PyAny>, what: &str) -> PyResult<libraft::Bytes> {
+    if value.is_instance_of::<PyString>() {
+        return Ok(text(value, what)?.into());
+    }
+    let bytes = bytes(value, what).map_err(|_| {
+        let message = format!("{what} must be a str or bytes-like, not {}", type_name(value));
+        wrong_type(value.py(), &message)
+    })?;
+    Ok(libraft::Bytes::copy_from_slice(bytes.as_bytes()))
+}
+
 /// An unsigned integer of 64 bits.
 pub fn number(value: &Bound<'_, PyAny>, what: &str) -> PyResult<u64> {
     within(value, what, "between 0 and 2^64 - 1")

@@ -15,6 +15,7 @@ use crate::backup;
 use crate::error::{invalid, new_exception, to_exception, OrRaise};
 use crate::future::Completion;
 use crate::interpreter::Process;
+use crate::item::ToPython;
 use crate::lifecycle::GroupState;
 use crate::mailbox::Mailbox;
 
@@ -30,6 +31,7 @@ pub enum Value {
     Batch(Vec<Result<libraft::Completion, Error>>),
     Index(u64),
     Backup(libraft::Backup),
+    Store(Box<dyn ToPython>),
     Nothing,
 }
 
@@ -211,6 +213,7 @@ impl Value {
             }
             Value::Index(index) => Ok(index.into_pyobject(py)?.into_any()),
             Value::Backup(backup) => backup::to_python(py, backup),
+            Value::Store(value) => value.to_python(py),
             Value::Nothing => Ok(py.None().into_bound(py)),
         }
     }
@@ -224,6 +227,17 @@ pub fn runs(py: Python<'_>, event_loop: usize) -> PyResult<bool> {
     }
     let running = RUNNING_LOOP.import(py, "asyncio", "_get_running_loop")?.call0()?;
     Ok(running.as_ptr() as usize == event_loop)
+}
+
+/// Fails with Code.WOULD_DEADLOCK on a thread of the library.
+#[pyfunction]
+pub fn check_may_block(py: Python<'_>) -> PyResult<()> {
+    if !is_library_thread() {
+        return Ok(());
+    }
+    let message = "a blocking call of a store would wait for the thread that it is called on: in \
+                   a callback, use an AsyncStore, and do not wait for its futures";
+    Err(to_exception(py, &Error::rejected(Code::WouldDeadlock, message)))
 }
 
 pub fn would_deadlock(what: &str) -> Error {

@@ -48,10 +48,10 @@ impl Wake for NextEvent {
 }
 
 /// The listener that the core calls. Dropping it ends the events.
-pub struct EventListener(pub Arc<EventHub>);
+struct EventListener(Arc<EventHub>);
 
 impl EventListener {
-    pub fn on_event(&self, event: &GroupEvent) {
+    fn on_event(&self, event: &GroupEvent) {
         let mut state = self.0.state.lock();
         state.listeners.retain(|listener| match listener.upgrade() {
             Some(listener) => {
@@ -74,6 +74,14 @@ impl Drop for EventListener {
 }
 
 impl EventHub {
+    /// Replaces the group's listener.
+    pub fn of(group: &libraft::Group) -> libraft::Result<Arc<EventHub>> {
+        let hub = Arc::new(EventHub::default());
+        let listener = EventListener(hub.clone());
+        group.set_listener(Some(Box::new(move |event| listener.on_event(&event))))?;
+        Ok(hub)
+    }
+
     pub fn listen(&self) -> EventQueue {
         let listener = Arc::new(Listener::default());
         let mut state = self.state.lock();

@@ -165,13 +165,17 @@ impl NativeFuture {
 
 /// Converts a timeout in seconds. None, or more than a `Duration` can hold, means no limit.
 pub fn seconds(timeout: Option<&Bound<'_, PyAny>>) -> PyResult<Option<Duration>> {
-    let Some(value) = timeout else { return Ok(None) };
+    timeout.map_or(Ok(None), |value| duration(value, "timeout"))
+}
+
+/// Converts a number of seconds. Returns None if a `Duration` cannot hold it.
+pub fn duration(value: &Bound<'_, PyAny>, what: &str) -> PyResult<Option<Duration>> {
     let Ok(seconds) = value.extract::<f64>() else {
-        let message = format!("timeout must be a number of seconds, not {}", type_name(value));
+        let message = format!("{what} must be a number of seconds, not {}", type_name(value));
         return Err(wrong_type(value.py(), &message));
     };
     if seconds.is_nan() {
-        return Err(invalid(value.py(), "timeout is not a number"));
+        return Err(invalid(value.py(), format!("{what} is not a number")));
     }
     Ok(Duration::try_from_secs_f64(seconds.max(0.0)).ok())
 }

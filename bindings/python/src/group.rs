@@ -15,7 +15,8 @@ use crate::error::{wrong_type, OrRaise};
 use crate::event::EventHub;
 use crate::future::{seconds, Future};
 use crate::interface;
-use crate::lifecycle::{GroupState, OpenNode};
+use crate::interpreter::Process;
+use crate::lifecycle::GroupState;
 use crate::storage::storage;
 
 /// How long `wait_ready` and `wait_for_room` wait by default.
@@ -28,8 +29,9 @@ const READY_TIMEOUT: Duration = Duration::from_secs(30);
 /// is closed, the call itself raises the error. The Future raises all other errors.
 #[pyclass(frozen, weakref, module = "libraft")]
 pub struct Group {
-    /// Keeps the node open as long as the group exists.
-    open: Arc<OpenNode>,
+    /// Keeps the node, or the store, open as long as the group exists.
+    _owner: Arc<dyn Send + Sync>,
+    process: Process,
     group: libraft::Group,
     events: Arc<EventHub>,
     state: Arc<GroupState>,
@@ -37,12 +39,12 @@ pub struct Group {
 
 impl Group {
     pub fn new(
-        open: Arc<OpenNode>,
+        owner: Arc<dyn Send + Sync>,
         group: libraft::Group,
         events: Arc<EventHub>,
         state: Arc<GroupState>,
     ) -> Group {
-        Group { open, group, events, state }
+        Group { _owner: owner, process: Process::default(), group, events, state }
     }
 
     /// Starts a call, whose completion `value` converts. The completer is quick, because it does
@@ -53,7 +55,7 @@ impl Group {
         value: fn(T) -> Value,
         begin: Pending<'_, T>,
     ) -> PyResult<Future> {
-        self.open.process.check().or_raise(py)?;
+        self.process.check().or_raise(py)?;
         let call = Call::of_group(&self.state);
         let pending = call.clone();
         let begun = begin.on_complete_quick(move |result| pending.complete(result.map(value)));
@@ -115,7 +117,7 @@ impl Group {
     ///
     /// The call itself raises the same errors as `propose`.
     fn propose_batch(&self, py: Python<'_>, entries: &Bound<'_, PyAny>) -> PyResult<Future> {
-        self.open.process.check().or_raise(py)?;
+        self.process.check().or_raise(py)?;
         let (data, offsets) = flatten(entries)?;
         self.start(py, Value::Batch, self.group.propose_packed(&data, &offsets))
     }
@@ -190,20 +192,20 @@ impl Group {
     ///     UnavailableError: This node lags or has no leader, so the backup could lack entries.
     ///     Error: The archive failed.
     fn backup(&self, py: Python<'_>, archive: &Bound<'_, PyAny>) -> PyResult<Future> {
-        self.open.process.check().or_raise(py)?;
+        self.process.check().or_raise(py)?;
         let archive = storage(archive, "`archive`")?;
         self.start(py, Value::Backup, self.group.backup(archive))
     }
 
     /// The status of the group's replica on this node.
     fn status<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyAny>> {
-        self.open.process.check().or_raise(py)?;
+        self.process.check().or_raise(py)?;
         interface::group_status(py, &self.group.status().or_raise(py)?)
     }
 
     /// The group's members, as far as this node knows them.
     fn members<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyList>> {
-        self.open.process.check().or_raise(py)?;
+        self.process.check().or_raise(py)?;
         let members = self.group.members().or_raise(py)?;
         let members: Vec<_> =
             members.iter().map(|member| interface::member(py, member)).collect::<PyResult<_>>()?;
@@ -214,7 +216,7 @@ impl Group {
     /// Any number of these iterators may be used at the same time.
     fn events<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyAny>> {
         static CLASS: PyOnceLock<Py<PyAny>> = PyOnceLock::new();
-        self.open.process.check().or_raise(py)?;
+        self.process.check().or_raise(py)?;
         CLASS.import(py, "libraft.listener", "Events")?.call1((self.events.listen(),))
     }
 

@@ -21,6 +21,8 @@ mod future;
 mod group;
 mod interface;
 mod interpreter;
+mod item;
+mod lease;
 mod lifecycle;
 mod log;
 mod machine;
@@ -29,6 +31,10 @@ mod node;
 mod request;
 mod snapshot;
 mod storage;
+mod store;
+mod txn;
+mod wait;
+mod watch;
 
 /// The version of the library.
 #[pyfunction]
@@ -53,6 +59,7 @@ fn _libraft(module: &Bound<'_, PyModule>) -> PyResult<()> {
     module.add_function(wrap_pyfunction!(backup::remove_backup, module)?)?;
     module.add_function(wrap_pyfunction!(backup::list_backups, module)?)?;
     module.add_function(wrap_pyfunction!(backup::prune_backups, module)?)?;
+    module.add_function(wrap_pyfunction!(call::check_may_block, module)?)?;
     module.add_class::<node::Node>()?;
     module.add_class::<group::Group>()?;
     module.add_class::<future::NativeFuture>()?;
@@ -64,5 +71,13 @@ fn _libraft(module: &Bound<'_, PyModule>) -> PyResult<()> {
     module.add_class::<awaited::AwaitedCalls>()?;
     module.add_class::<snapshot::NativeReader>()?;
     module.add_class::<storage::NativeStorage>()?;
+    module.add_class::<store::NativeStore>()?;
+    module.add_class::<txn::KeyRange>()?;
+    module.add_class::<txn::Compare>()?;
+    module.add_class::<txn::Operation>()?;
+    module.add_class::<wait::NativeWait>()?;
+    module.add_class::<watch::NativeWatch>()?;
+    module.add_class::<lease::NativeLease>()?;
+    module.add_class::<lease::NativeLock>()?;
     Ok(())
 }

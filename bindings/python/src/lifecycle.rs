@@ -1,18 +1,19 @@
-//! The open nodes of this process, which are closed before the interpreter ends.
+//! The open nodes and stores of this process, which are closed before the interpreter ends.
 //!
 //! No library thread may call the program after the interpreter has ended. So `atexit` closes all
 //! nodes first. It releases the interpreter while it waits, because running callbacks need it to
 //! finish.
 
 use std::collections::{BTreeMap, HashSet};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
+use libraft::fork::fork_generation;
 use libraft::ids::GroupId;
 use libraft::lock::{Condvar, Mutex, MutexGuard};
 use libraft::process_local::ProcessLocal;
-use libraft::{Code, Error, NodeOptions};
+use libraft::{Code, Error, GroupOptions, NodeOptions, Store};
 use pyo3::prelude::*;
 
 use crate::interpreter::{self, Process};
@@ -37,8 +38,19 @@ struct Started(Mutex<StartedState>);
 #[derive(Default)]
 struct StartedState {
     groups: BTreeMap<GroupId, (libraft::Group, Arc<GroupState>)>,
+    /// Like groups, they run on when the program drops them.
+    stores: BTreeMap<GroupId, Store>,
     /// The addresses of the event loops that callbacks of its groups run on.
     callback_loops: HashSet<usize>,
+}
+
+/// An open store. Its group, watches, leases and locks refer to it too. Unless it is on a node of
+/// the program, it begins to close when the last reference is dropped.
+pub struct OpenStore {
+    store: Store,
+    node: Option<Arc<OpenNode>>,
+    /// The fork generation of the process that has registered it last.
+    registered_in: AtomicU64,
 }
 
 /// The state that all calls of a group share.
@@ -70,8 +82,10 @@ static CLOSED: ProcessLocal<Condvar> = ProcessLocal::new();
 struct Nodes {
     open: BTreeMap<u64, Weak<OpenNode>>,
     opened: u64,
-    /// The number of nodes that are closing, because they were dropped or because the interpreter
-    /// ends.
+    /// By their addresses. Stores on a node of the program close with that node.
+    stores: BTreeMap<usize, Weak<OpenStore>>,
+    /// The number of nodes and stores that are closing, because they were dropped or because the
+    /// interpreter ends.
     closing: usize,
     ended: bool,
 }
@@ -83,7 +97,7 @@ impl OpenNode {
         let mut nodes = lock();
         if nodes.ended {
             drop(nodes);
-            return Err(Error::rejected(Code::Closed, "the interpreter is shutting down"));
+            return Err(shutting_down());
         }
         nodes.opened += 1;
         let number = nodes.opened;
@@ -117,6 +131,48 @@ impl OpenNode {
             done(closed.and_then(|()| started.take_failure()));
         })
     }
+}
+
+impl OpenStore {
+    /// Takes a store from `Store::open` or `Store::attach`.
+    pub fn new(store: Store) -> Result<Arc<OpenStore>, Error> {
+        let open = Arc::new(OpenStore { store, node: None, registered_in: u64::MAX.into() });
+        open.store()?;
+        Ok(open)
+    }
+
+    pub fn start(node: &Arc<OpenNode>, options: GroupOptions) -> Result<Arc<OpenStore>, Error> {
+        let group_id = options.group_id;
+        let store = Store::start(&node.node, options)?;
+        let replaced = node.started.lock().stores.insert(group_id, store.clone());
+        drop(replaced);
+        Ok(Arc::new(OpenStore { store, node: Some(node.clone()), registered_in: u64::MAX.into() }))
+    }
+
+    /// The store, for a call. A forked child gets threads of its own with its first call, so from
+    /// then on it must deliver their log records, and close the store at its end.
+    pub fn store(self: &Arc<OpenStore>) -> Result<&Store, Error> {
+        if let Some(node) = &self.node {
+            node.process.check()?;
+        } else if !self.is_registered() {
+            log::start();
+            let mut nodes = lock();
+            if nodes.ended {
+                return Err(shutting_down());
+            }
+            nodes.stores.insert(Arc::as_ptr(self).addr(), Arc::downgrade(self));
+            self.registered_in.store(fork_generation(), Ordering::Relaxed);
+        }
+        Ok(&self.store)
+    }
+
+    fn is_registered(&self) -> bool {
+        self.registered_in.load(Ordering::Relaxed) == fork_generation()
+    }
+}
+
+fn shutting_down() -> Error {
+    Error::rejected(Code::Closed, "the interpreter is shutting down")
 }
 
 impl Started {
@@ -154,18 +210,35 @@ impl Drop for OpenNode {
     }
 }
 
-fn begin_close(node: &libraft::Node) {
-    lock().closing += 1;
-    let closed = |_| {
-        lock().closing -= 1;
-        CLOSED.get().notify_all();
-    };
-    if let Err(error) = node.close().on_complete(closed) {
-        closed(Err(error));
+impl Drop for OpenStore {
+    fn drop(&mut self) {
+        if self.is_registered() {
+            lock().stores.remove(&std::ptr::from_ref(self).addr());
+            begin_close_store(&self.store);
+        }
     }
 }
 
-/// Closes all open nodes. Called by `atexit`.
+fn begin_close(node: &libraft::Node) {
+    lock().closing += 1;
+    if let Err(error) = node.close().on_complete(on_closed) {
+        on_closed(Err(error));
+    }
+}
+
+fn begin_close_store(store: &Store) {
+    lock().closing += 1;
+    if let Err(error) = store.close().on_complete_quick(on_closed) {
+        on_closed(Err(error));
+    }
+}
+
+fn on_closed(_: Result<(), Error>) {
+    lock().closing -= 1;
+    CLOSED.get().notify_all();
+}
+
+/// Closes all open nodes and stores. Called by `atexit`.
 #[pyfunction]
 pub fn close_all_at_exit(py: Python<'_>) {
     py.detach(|| {
@@ -173,7 +246,11 @@ pub fn close_all_at_exit(py: Python<'_>) {
         let mut nodes = lock();
         nodes.ended = true;
         let open: Vec<Arc<OpenNode>> = nodes.open.values().filter_map(Weak::upgrade).collect();
+        let stores: Vec<Arc<OpenStore>> = nodes.stores.values().filter_map(Weak::upgrade).collect();
         drop(nodes);
+        for open in &stores {
+            begin_close_store(&open.store);
+        }
         for node in &open {
             begin_close(&node.node);
         }
@@ -181,7 +258,7 @@ pub fn close_all_at_exit(py: Python<'_>) {
         log::finish(deadline);
         interpreter::keep_out();
         // Dropping them would begin to close them again.
-        std::mem::forget(open);
+        std::mem::forget((open, stores));
     });
 }
 

@@ -12,14 +12,15 @@ use crate::arguments::{bytes, number, pem, text, type_name};
 use crate::call::{runs, would_deadlock, Call, Value};
 use crate::connector::detach_socket;
 use crate::error::{to_exception, wrong_type, OrRaise};
-use crate::event::{EventHub, EventListener};
+use crate::event::EventHub;
 use crate::future::{Future, Ready};
 use crate::group::Group;
 use crate::interface::{self, group_options, node_options};
 use crate::interface::{open_options, open_signature, start_group_options, start_group_signature};
-use crate::lifecycle::{GroupState, OpenNode};
+use crate::lifecycle::{GroupState, OpenNode, OpenStore};
 use crate::log;
 use crate::machine::Checked;
+use crate::store::NativeStore;
 
 /// A member of a cluster: an address, a data directory, and the groups that run on it.
 ///
@@ -98,11 +99,33 @@ impl Node {
         let checked = Checked::new(machine)?;
         let state = GroupState::new(checked.callback_loop());
         let group = self.open.node.start_group(options, checked.into_machine()).or_raise(py)?;
-        let events = Arc::new(EventHub::default());
-        let listener = EventListener(events.clone());
-        group.set_listener(Some(Box::new(move |event| listener.on_event(&event)))).or_raise(py)?;
+        let events = EventHub::of(&group).or_raise(py)?;
         self.open.started(group.clone(), state.clone());
         Ok(Group::new(self.open.clone(), group, events, state))
+    }
+
+    /// Starts a store as a group of this node, or resumes the one that is in its data directory.
+    ///
+    /// Takes the options of `start_group`, and returns at once. The store runs until it or the node
+    /// is closed. Other processes can use it through `Store.attach`. For `asyncio`, pass it to
+    /// `AsyncStore`.
+    ///
+    /// Raises:
+    ///     UsageError: An option is wrong, or the group runs on this node already.
+    ///     ClosedError: The node is closed.
+    #[pyo3(signature = (group_id, **options))]
+    fn start_store<'py>(
+        &self,
+        py: Python<'py>,
+        group_id: &Bound<'_, PyAny>,
+        options: Option<&Bound<'_, PyDict>>,
+    ) -> PyResult<Bound<'py, PyAny>> {
+        static CLASS: PyOnceLock<Py<PyAny>> = PyOnceLock::new();
+        let group_id = number(group_id, "`group_id`")?;
+        let options = GroupOptions { group_id, ..group_options(py, options)? };
+        self.open.process.check().or_raise(py)?;
+        let store = NativeStore::new(OpenStore::start(&self.open, options).or_raise(py)?);
+        CLASS.import(py, "libraft.store", "Store")?.call_method1("_of", (store,))
     }
 
     /// Deletes this node's data of a group that could not form. The group can then be formed again,

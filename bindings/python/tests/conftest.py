@@ -87,6 +87,20 @@ def group(open_node: OpenNode, counter: Counter) -> libraft.Group:
     return group
 
 
+def open_store(directory: Path, **options: Any) -> libraft.Store:
+    """A store with one member."""
+    options = {"tick_ms": 20, "segment_bytes": 1 << 20, "proposal_timeout_ms": 60_000, **options}
+    return libraft.Store.open(
+        cluster="tests", node_id=1, directory=directory, members=ALONE, **options
+    )
+
+
+@pytest.fixture
+def store(tmp_path: Path) -> Iterator[libraft.Store]:
+    with open_store(tmp_path / "store") as store:
+        yield store
+
+
 def pytest_terminal_summary(terminalreporter: Any) -> None:
     """Prints the last line, which is the same for every test runner of this repository."""
     stats = terminalreporter.stats

@@ -9,7 +9,7 @@ from typing import Any
 import libraft
 import pytest
 from conftest import TIMEOUT_S
-from rig import Cluster, Member
+from rig import Cluster, Member, wait_for
 
 README = Path(__file__).resolve().parents[1] / "README.md"
 PROGRAMS = re.findall(r"^```python\n(.*?)^```", README.read_text(), re.S | re.M)
@@ -23,9 +23,13 @@ def first_program(page: Path) -> str:
     return found[1]
 
 
-@pytest.mark.parametrize("page", [README, MIGRATION])
-def test_the_program_counts_on_when_it_is_run_again(tmp_path: Path, page: Path) -> None:
-    (tmp_path / "hello.py").write_text(first_program(page))
+@pytest.mark.parametrize(
+    "program",
+    [first_program(README), first_program(MIGRATION), (HELLO / "store.py").read_text()],
+    ids=["readme", "migration", "store"],
+)
+def test_the_program_counts_on_when_it_is_run_again(tmp_path: Path, program: str) -> None:
+    (tmp_path / "hello.py").write_text(program)
     for count in (1, 2):
         done = subprocess.run(
             [sys.executable, "hello.py"],
@@ -78,6 +82,49 @@ def test_of_three_nodes_any_one_may_be_killed_and_comes_back(tmp_path: Path, pro
             wait_until_all_count_on(members)
             start(member)
             wait_until_all_count_on(members)
+
+
+def test_the_job_of_three_stores_moves_on_when_its_node_is_killed(tmp_path: Path) -> None:
+    with Cluster(tmp_path) as cluster:
+        members = [Member(cluster, number) for number in (1, 2, 3)]
+        program = (HELLO / "store_three_nodes.py").read_text().replace(".sleep(1)", ".sleep(0.02)")
+        for member in members:
+            shown = f'"127.0.0.1:{7000 + member.number}"'
+            assert shown in program
+            program = program.replace(shown, f'"{member.address}"')
+        (tmp_path / "three.py").write_text(program)
+
+        def start(member: Member) -> None:
+            member.start(sys.executable, "three.py", member.number, cwd=tmp_path)
+
+        def counts(member: Member) -> list[int]:
+            return [int(count) for count in re.findall(r"the counter is (\d+)\n", member.output())]
+
+        def next_holder() -> Member:
+            goals = {member: len(counts(member)) + 5 for member in members}
+            counting = lambda: [m for m in members if len(counts(m)) >= goals[m]]
+            return wait_for("a node that runs the job", counting)[0]
+
+        for member in members:
+            start(member)
+        [flag] = {member.read_line() for member in members}
+        assert re.fullmatch("hello from node [123]", flag)
+        for _ in range(2):
+            holder = next_holder()
+            holder.kill()
+            assert counts(next_holder())[-1] > counts(holder)[-1]
+            start(holder)
+            assert holder.read_line() == flag
+        printed = [count for member in members for count in counts(member)]
+        assert len(printed) == len(set(printed))
+
+
+@pytest.mark.parametrize("opening", ["with libraft.Store.open(", "libraft.AsyncStore.open("])
+def test_the_tours_of_the_store_print_what_their_comments_say(tmp_path: Path, opening: str) -> None:
+    [program] = [program for program in PROGRAMS if opening in program and "# prints" in program]
+    command = [sys.executable, "-c", program]
+    printed = subprocess.check_output(command, cwd=tmp_path, text=True, timeout=TIMEOUT_S)
+    assert printed.splitlines() == re.findall("# prints (.*)", program)
 
 
 def test_the_counter_of_three_nodes_is_restored_from_a_snapshot(tmp_path: Path) -> None:

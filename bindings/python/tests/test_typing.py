@@ -59,3 +59,17 @@ def test_mistakes_are_found_by_the_type_check(tmp_path: Path) -> None:
     )
     with pytest.raises(AssertionError, match="(?s)arg-type.*return-value"):
         check("mypy", "--strict", str(program))
+
+
+def test_both_forms_of_the_store_are_typed(tmp_path: Path) -> None:
+    program = tmp_path / "mistakes.py"
+    program.write_text(
+        "import libraft\n"
+        "async def mistakes(store: libraft.AsyncStore) -> str:\n"
+        "    await store.put('key', 5)\n"
+        "    libraft.Store(store).get('key').text\n"
+        "    async with store.lock('name') as lock:\n"
+        "        return await lock.unlock()\n"
+    )
+    with pytest.raises(AssertionError, match="(?s)arg-type.*union-attr.*return-value.*3 errors"):
+        check("mypy", "--strict", str(program))

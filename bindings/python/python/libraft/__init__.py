@@ -1,7 +1,9 @@
 """libraft: a program becomes a member of a Raft cluster.
 
-Open a Node, start a Group on it with your StateMachine, and propose entries. A call that takes time
-returns a Future: await it, or call its `result()`.
+For keys, locks and watches, open a Store or an AsyncStore: see `libraft.store`.
+
+For a state of your own, open a Node, start a Group on it with your StateMachine, and propose
+entries. A call that takes time returns a Future: await it, or call its `result()`.
 
     with libraft.Node.open(cluster="hello", node_id=1, directory="data") as node:
         group = node.start_group(1, machine, initial_members={1: "127.0.0.1:0"})
@@ -52,11 +54,13 @@ from libraft.membership import Change
 from libraft.snapshot import SnapshotInfo, SnapshotReader, SnapshotWriter
 from libraft.status import GroupStatus, Member, MemberRole, NodeStatus, Role
 from libraft.storage import DirectoryStorage, Storage
+from libraft.store import AsyncStore, Compare, Operation, Store
 
 __version__ = version()
 __all__ = [
     "ArchivedBackup",
     "ArgumentTypeError",
+    "AsyncStore",
     "Backup",
     "BackupList",
     "Certificate",
@@ -64,6 +68,7 @@ __all__ = [
     "ClosedError",
     "ClusterKey",
     "Code",
+    "Compare",
     "Completion",
     "ConcurrentStateMachine",
     "DirectoryStorage",
@@ -84,6 +89,7 @@ __all__ = [
     "NodeStatus",
     "NotLeaderError",
     "OnDiskStateMachine",
+    "Operation",
     "OperationalError",
     "Outcome",
     "OutcomeUnknownError",
@@ -94,6 +100,7 @@ __all__ = [
     "StateMachine",
     "StateMachineError",
     "Storage",
+    "Store",
     "UnavailableError",
     "UsageError",
     "find_backup",
@@ -110,7 +117,7 @@ _GRACE_AT_EXIT_S = 3.0
 
 @_atexit.register
 def _close_at_exit() -> None:
-    """Closes all nodes: no library thread may enter the interpreter after it has ended."""
+    """Closes all nodes and stores: no library thread may enter the interpreter after it has ended."""
     deadline = _time.monotonic() + _GRACE_AT_EXIT_S
     close_all_at_exit()
     _finish_callbacks(deadline - _time.monotonic())

@@ -7,7 +7,7 @@ import socket
 from asyncio import AbstractEventLoop
 from collections.abc import Awaitable, Callable, Generator, Iterable, Mapping, Sequence
 from types import TracebackType
-from typing import Any, Generic, NoReturn, TypeVar, final
+from typing import Any, Generic, Literal, NoReturn, TypeAlias, TypeVar, final
 
 from _typeshed import ReadableBuffer
 from typing_extensions import disjoint_base
@@ -23,8 +23,13 @@ from libraft.machine import ConcurrentStateMachine, StateMachine
 from libraft.membership import Change
 from libraft.status import GroupStatus, Member, NodeStatus
 from libraft.storage import Storage
+from libraft.store import Changes, Item, LeaseInfo, Page, Store, StoreStatus, TxnResult
+from libraft.store import Event as StoreEvent
+from libraft.store.leases import AnyLease
+from libraft.store.results import Data
 
 _T = TypeVar("_T")
+_Relation: TypeAlias = Literal["==", "!=", "<", ">"]
 
 __all__ = [
     "AwaitedCalls",
@@ -45,6 +50,15 @@ __all__ = [
     "NativeWriter",
     "NativeReader",
     "NativeStorage",
+    "check_may_block",
+    "NativeStore",
+    "KeyRange",
+    "Compare",
+    "Operation",
+    "NativeWait",
+    "NativeWatch",
+    "NativeLease",
+    "NativeLock",
 ]
 
 def version() -> str:
@@ -57,7 +71,10 @@ def generate_cluster_key() -> str:
     """
 
 def close_all_at_exit() -> None:
-    """Closes all open nodes. Called by `atexit`."""
+    """Closes all open nodes and stores. Called by `atexit`."""
+
+def check_may_block() -> None:
+    """Fails with Code.WOULD_DEADLOCK on a thread of the library."""
 
 def find_backup(
     archive: Storage, group_id: int, *, before_index: int = 0, verify: bool = False
@@ -469,6 +486,49 @@ class Node:
             ClosedError: The node is closed.
         """
 
+    def start_store(
+        self,
+        group_id: int,
+        *,
+        initial_members: Mapping[int, str] = {},
+        proposal_bytes_max: int = 8388608,
+        pending_bytes_max: int = 268435456,
+        pending_count_max: int = 1048576,
+        unapplied_bytes_max: int = 268435456,
+        inflight_bytes_max: int = 16777216,
+        entry_cache_bytes: int = 33554432,
+        snapshot_entries: int = 100000,
+        snapshot_log_bytes: int = 134217728,
+        retained_entries: int = 10000,
+        proposal_timeout_ms: int = 10000,
+        snapshot_transfer_timeout_ms: int = 600000,
+        snapshot_restore_timeout_ms: int = 600000,
+        priority: int = 0,
+        restore_from: Storage | None = None,
+        restore_index: int = 0,
+        snapshot_interval_ms: int = 0,
+        state_comparison_interval_ms: int = 0,
+        snapshot_reuse_state: bool = False,
+        refuse_emptied_nodes: bool = False,
+        standby_after_ms: int = 0,
+        member_text: str = "",
+        machine_version: int = 0,
+        backup_to: Storage | None = None,
+        backup_interval_ms: int = 3600000,
+        retained_backups: int = 0,
+        retained_backup_days: int = 0,
+    ) -> Store:
+        """Starts a store as a group of this node, or resumes the one that is in its data directory.
+
+        Takes the options of `start_group`, and returns at once. The store runs until it or the node
+        is closed. Other processes can use it through `Store.attach`. For `asyncio`, pass it to
+        `AsyncStore`.
+
+        Raises:
+            UsageError: An option is wrong, or the group runs on this node already.
+            ClosedError: The node is closed.
+        """
+
     def forget_group(self, group_id: int) -> Future[None]:
         """Deletes this node's data of a group that could not form.
 
@@ -802,3 +862,264 @@ class NativeStorage:
 
     def sync(self) -> None:
         """Makes all earlier puts and removals durable."""
+
+@final
+class Compare:
+    """A condition of a transaction, on one key.
+
+    The relation is "==", "!=", "<" or ">", with the key's field on its left:
+    `Compare.version("config", ">", 3)`. As in etcd, the numbers of a key that does not exist are 0,
+    and every comparison of its value is false.
+    """
+
+    @staticmethod
+    def exists(key: Data) -> Compare:
+        """Holds if the key exists."""
+
+    @staticmethod
+    def absent(key: Data) -> Compare:
+        """Holds if the key does not exist."""
+
+    @staticmethod
+    def value(key: Data, relation: _Relation, value: Data) -> Compare:
+        """Compares the key's value, as bytes."""
+
+    @staticmethod
+    def version(key: Data, relation: _Relation, version: int) -> Compare:
+        """Compares how many times the key was put since it was created."""
+
+    @staticmethod
+    def create_revision(key: Data, relation: _Relation, revision: int) -> Compare:
+        """Compares the revision that created the key."""
+
+    @staticmethod
+    def mod_revision(key: Data, relation: _Relation, revision: int) -> Compare:
+        """Compares the revision that last modified the key."""
+
+    @staticmethod
+    def lease(key: Data, relation: _Relation, lease: AnyLease) -> Compare:
+        """Compares the id of the key's lease, which is 0 if it has none."""
+
+@final
+class Operation:
+    """One step of a transaction."""
+
+    @staticmethod
+    def get(
+        key: Data | None = None,
+        *,
+        prefix: Data | None = None,
+        start: Data | None = None,
+        end: Data | None = None,
+        revision: int = 0,
+        limit: int = 0,
+        keys_only: bool = False,
+    ) -> Operation:
+        """Reads a key or a range, with the arguments of `Store.range`. Its result is a Page."""
+
+    @staticmethod
+    def put(key: Data, value: Data, *, lease: AnyLease | None = None) -> Operation:
+        """Creates or replaces a key, as `Store.put` does. Its result is None."""
+
+    @staticmethod
+    def delete(
+        key: Data | None = None,
+        *,
+        prefix: Data | None = None,
+        start: Data | None = None,
+        end: Data | None = None,
+    ) -> Operation:
+        """Deletes a key or a range. Its result is the number of deleted keys."""
+
+    @staticmethod
+    def increment(key: Data, amount: int = 1) -> Operation:
+        """Adds to an integer, as `Store.increment` does. Its result is the new value."""
+
+@final
+class KeyRange:
+    """The keys that the arguments `key`, `prefix`, `start` and `end` of a call select."""
+
+    def __new__(
+        cls, key: Data | None, prefix: Data | None, start: Data | None, end: Data | None
+    ) -> KeyRange: ...
+
+@final
+class NativeStore:
+    """What `Store` and `AsyncStore` call."""
+
+    @staticmethod
+    def open(node: dict[str, Any], group_id: int, group: dict[str, Any]) -> NativeStore:
+        """Takes the keyword arguments of `Node.open` and of `Node.start_group`. Blocks."""
+
+    @staticmethod
+    def attach(directory: str | os.PathLike[str], group_id: int) -> NativeStore:
+        """See `Store.attach`. Blocks."""
+
+    def wait_ready(self, timeout: float | None) -> Future[None]:
+        """See `Store.wait_ready`."""
+
+    def close(self) -> Future[None]:
+        """See `Store.close`."""
+
+    def group(self) -> Group:
+        """See `Store.group`."""
+
+    def status(self) -> Future[StoreStatus]:
+        """See `Store.status`."""
+
+    def set_limits(self, changes: dict[str, int | None]) -> Future[None]:
+        """Changes the limits that `changes` names, unless their value is None."""
+
+    def health(self) -> Future[Health]:
+        """See `Store.health`."""
+
+    def metrics(self) -> Future[str]:
+        """See `Store.metrics`."""
+
+    def get(self, key: Data) -> Future[Item | None]:
+        """See `Store.get`."""
+
+    def range(
+        self, keys: KeyRange, revision: int, limit: int, keys_only: bool, local: bool
+    ) -> Future[Page]:
+        """See `Store.range`."""
+
+    def txn(
+        self,
+        compares: Iterable[Compare],
+        then: Iterable[Operation],
+        otherwise: Iterable[Operation],
+        idempotency_key: Data | None,
+    ) -> Future[TxnResult]:
+        """See `Store.txn`."""
+
+    def put(self, operation: Operation, idempotency_key: Data | None) -> Future[int]:
+        """Executes one operation. The result is the revision."""
+
+    def delete(self, operation: Operation, idempotency_key: Data | None) -> Future[bool]:
+        """Executes a deletion. The result is whether it has deleted a key."""
+
+    def count(self, operation: Operation, idempotency_key: Data | None) -> Future[int]:
+        """Executes a deletion or an increment. The result is that of the operation."""
+
+    def compare_and_set(
+        self, key: Data, expected: Data | None, value: Data, idempotency_key: Data | None
+    ) -> Future[bool]:
+        """See `Store.compare_and_set`."""
+
+    def revision(self) -> Future[int]:
+        """See `Store.revision`."""
+
+    def compact(self, revision: int) -> Future[None]:
+        """See `Store.compact`."""
+
+    def changes(self, keys: KeyRange, after: int, timeout: float | None) -> NativeWait[Changes]:
+        """See `Store.changes`."""
+
+    def watch(self, keys: KeyRange) -> NativeWait[NativeWatch]:
+        """Watches the changes that follow this call."""
+
+    def watch_after(self, keys: KeyRange, after: int) -> NativeWatch:
+        """Watches the changes after a revision."""
+
+    def lease(self, ttl: float, auto_renew: bool) -> NativeWait[NativeLease]:
+        """See `Store.lease`."""
+
+    def renew_lease(self, lease: AnyLease) -> Future[float]:
+        """See `Store.renew_lease`."""
+
+    def revoke_lease(self, lease: AnyLease) -> Future[int]:
+        """See `Store.revoke_lease`."""
+
+    def lease_info(self, lease: AnyLease) -> Future[LeaseInfo | None]:
+        """See `Store.lease_info`."""
+
+    def leases(self) -> Future[list[int]]:
+        """See `Store.leases`."""
+
+    def lock(
+        self, name: Data, ttl: float, value: Data, timeout: float | None
+    ) -> NativeWait[NativeLock]:
+        """See `Store.lock`."""
+
+    def try_lock(self, name: Data, ttl: float, value: Data) -> NativeWait[NativeLock | None]:
+        """See `Store.try_lock`."""
+
+    def holder(self, name: Data) -> Future[Item | None]:
+        """See `Store.holder`."""
+
+@final
+class NativeWait(Generic[_T]):
+    """A call whose result belongs to the program only once it has called `take`."""
+
+    def arrived(self) -> Future[None]:
+        """Completes when the result can be taken, or fails with the error of the call."""
+
+    def take(self) -> _T:
+        """The result, once."""
+
+    def cancel(self) -> None:
+        """Ends the wait, and drops a result that was not taken."""
+
+    @classmethod
+    def __class_getitem__(cls, key: Any) -> Any: ...
+
+@final
+class NativeWatch:
+    """A cursor over the changes of a range. It never blocks."""
+
+    def poll(self) -> StoreEvent | Future[None] | None:
+        """The next event; or a Future after which to call this again; or None at the end."""
+
+    def revision(self) -> int:
+        """The revision through which all events have been returned."""
+
+    def close(self) -> None:
+        """Ends the wait in the store, and wakes all waiters."""
+
+@final
+class NativeLease:
+    """A lease that this process holds."""
+
+    def lease_id(self) -> int:
+        """See `Lease.id`."""
+
+    def ttl(self) -> float:
+        """See `Lease.ttl`."""
+
+    def valid_for(self) -> float:
+        """See `Lease.valid_for`."""
+
+    def lost(self) -> Future[None]:
+        """See `Lease.lost`."""
+
+    def renew(self) -> Future[None]:
+        """See `Lease.renew`."""
+
+    def release(self) -> Future[None]:
+        """See `Lease.revoke`."""
+
+@final
+class NativeLock:
+    """A lock that this process holds."""
+
+    def token(self) -> int:
+        """See `Lock.token`."""
+
+    def key(self) -> bytes:
+        """See `Lock.key`."""
+
+    def lease_id(self) -> int:
+        """See `Lock.lease_id`."""
+
+    def guard(self) -> Compare:
+        """See `Lock.guard`."""
+
+    def valid_for(self) -> float:
+        """See `Lock.valid_for`."""
+
+    def lost(self) -> Future[None]:
+        """See `Lock.lost`."""
+
+    def release(self) -> Future[bool]:
+        """See `Lock.unlock`."""

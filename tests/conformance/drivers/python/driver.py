@@ -17,10 +17,11 @@ from typing import Any, TypeVar
 
 import ledger
 import libraft
+import stores
+from words import Arguments, addresses, number, numbers, text, to_hex, unhex
 
 LINE_BYTES_MAX = 1 << 27
 T = TypeVar("T")
-Arguments = dict[str, str]
 
 
 class Group:
@@ -52,28 +53,6 @@ log_counter = Counter()
 
 
 # ---------------------------------------------------------------- words
-
-
-def unhex(word: str) -> bytes:
-    return b"" if word == "-" else bytes.fromhex(word)
-
-
-def text(word: str) -> str:
-    return unhex(word).decode()
-
-
-def to_hex(value: "bytes | str") -> str:
-    data = value.encode() if isinstance(value, str) else value
-    return data.hex() or "-"
-
-
-def number(arguments: Arguments, name: str) -> int:
-    return int(arguments[name])
-
-
-def numbers(arguments: Arguments, *names: str) -> dict[str, Any]:
-    """The numeric options present in the request."""
-    return {name: int(arguments[name]) for name in names if name in arguments}
 
 
 def print_line(line: str) -> None:
@@ -137,11 +116,7 @@ async def start_group(arguments: Arguments) -> str:
     kind = ledger.KINDS[arguments["machine"], arguments.get("style", "sync")]
     folder = Path(text(arguments["state"])) if "state" in arguments else None
     machine = kind(arguments.get("fail", "none"), folder)
-    members = {}
-    if arguments["members"] != "-":
-        for member in arguments["members"].split(","):
-            node_id, address = member.split("@")
-            members[int(node_id)] = address
+    members = addresses(arguments["members"])
     options = numbers(
         arguments,
         "proposal_bytes_max",
@@ -158,6 +133,11 @@ async def start_group(arguments: Arguments) -> str:
     node, group_id = node_of(arguments), number(arguments, "group")
     group = node.node.start_group(group_id, machine, initial_members=members, **options)
     node.groups[group_id] = Group(group, machine)
+    return ""
+
+
+async def store_start(arguments: Arguments) -> str:
+    stores.start(node_of(arguments).node, arguments)
     return ""
 
 
@@ -433,6 +413,8 @@ COMMANDS: dict[str, Callable[[Arguments], Awaitable[str]]] = {
     "destroyed": count_destroyed,
     "log": log,
     "logged": logged,
+    "store_start": store_start,
+    **stores.COMMANDS,
 }
 
 
