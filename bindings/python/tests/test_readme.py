@@ -102,8 +102,9 @@ def test_the_job_of_three_stores_moves_on_when_its_node_is_killed(tmp_path: Path
 
         def next_holder() -> Member:
             goals = {member: len(counts(member)) + 5 for member in members}
-            counting = lambda: [m for m in members if len(counts(m)) >= goals[m]]
-            return wait_for("a node that runs the job", counting)[0]
+            return wait_for(
+                "the job", lambda: [one for one in members if len(counts(one)) >= goals[one]]
+            )[0]
 
         for member in members:
             start(member)

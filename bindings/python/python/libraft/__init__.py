@@ -117,7 +117,7 @@ _GRACE_AT_EXIT_S = 3.0
 
 @_atexit.register
 def _close_at_exit() -> None:
-    """Closes all nodes and stores: no library thread may enter the interpreter after it has ended."""
+    """Closes all nodes and stores: no library thread may enter the interpreter after its end."""
     deadline = _time.monotonic() + _GRACE_AT_EXIT_S
     close_all_at_exit()
     _finish_callbacks(deadline - _time.monotonic())
