@@ -1,5 +1,6 @@
 """What Python adds to the store: conversions, idioms, and the lifetime of its objects."""
 
+import contextlib
 import gc
 import inspect
 import pickle
@@ -15,7 +16,7 @@ import pytest
 from conftest import ALONE, TIMEOUT_S, Counter, OpenNode, fails, open_store
 from libraft import AsyncStore, Code, Compare, Operation, Store
 from libraft.store import Event, EventKind, Item, Page
-from rig import wait_for
+from rig import Cluster, wait_for
 
 
 def keys(page: Page) -> str:
@@ -151,6 +152,33 @@ def test_a_watch_continues_after_a_timeout_and_another_resumes_it(store: Store) 
     assert next(store.watch("a", after=watch.revision)) == deleted
     assert store.changes("a", after=3) == libraft.store.Changes([deleted], 4)
     assert store.changes("a", after=4, timeout=0).events == []
+
+
+def test_a_watch_continues_after_an_outage_and_leaving_a_lock_in_it_only_logs(
+    tmp_path: Path, caplog: pytest.LogCaptureFixture
+) -> None:
+    with Cluster(tmp_path) as cluster, contextlib.ExitStack() as stores:
+        members = {node_id: cluster.reserve_address() for node_id in (1, 2)}
+        options: dict[str, Any] = {"members": members, "tick_ms": 20, "proposal_timeout_ms": 3000}
+
+        def start(node_id: int) -> Store:
+            directory = tmp_path / str(node_id)
+            store = Store.open(cluster="tests", node_id=node_id, directory=directory, **options)
+            return stores.enter_context(store)
+
+        first, second = start(1), start(2)
+        first.wait_ready(TIMEOUT_S)
+        watch = first.watch("a", after=1)
+        with first.lock("job", ttl=60):
+            second.close()
+            with fails(Code.NO_LEADER):
+                next(watch)
+        assert "was not released, and will expire" in caplog.text
+        second = start(2)
+        for store in (first, second):
+            store.wait_ready(TIMEOUT_S)
+        second.put("a", "after the outage")
+        assert next(watch).text == "after the outage"
 
 
 def test_closing_or_dropping_a_watch_ends_its_wait(store: Store) -> None:

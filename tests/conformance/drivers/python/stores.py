@@ -89,7 +89,8 @@ def result_word(kind: str, result: Page | int | None) -> str:
 
 def start(node: libraft.Node, arguments: Arguments) -> None:
     members = addresses(arguments["members"])
-    store = node.start_store(number(arguments, "group"), initial_members=members)
+    options = numbers(arguments, "proposal_timeout_ms")
+    store = node.start_store(number(arguments, "group"), initial_members=members, **options)
     stores[number(arguments, "node")] = AsyncStore(store)
 
 
