@@ -23,6 +23,7 @@ const FAILED: u8 = 1;
 const BATCH: u8 = 2;
 const DONE: u8 = 3;
 const EVENT: u8 = 4;
+const RESULT: u8 = 5;
 
 /// A chunk that has this size takes no more deliveries. Java gets chunks, and never part of a
 /// delivery.
@@ -43,7 +44,7 @@ pub struct Deliveries {
 struct State {
     /// A chunk that Java could not take. It comes before all others.
     retry: Option<Vec<u8>>,
-    /// How many closes and stops will still report their end.
+    /// How many closes, stops and calls of stores will still report their end.
     expected: usize,
     /// The node is closed: only what is expected will follow.
     ended: bool,
@@ -103,8 +104,8 @@ impl Deliveries {
         });
     }
 
-    /// Announces that a close or a stop will report its end. Returns false if it could not be
-    /// delivered, because the node is closed.
+    /// Announces that a close, a stop or a call of a store will report its end. Returns false if it
+    /// could not be delivered, because the node is closed.
     pub fn expect_done(&self) -> bool {
         let mut state = self.state.lock();
         state.expected += usize::from(!state.gone);
@@ -126,6 +127,30 @@ impl Deliveries {
                 error::write(writer, error);
             }
         });
+    }
+
+    /// Reports the end of a store's call that was announced, with its encoded result.
+    pub fn done_with(&self, token: i32, result: Result<Vec<u8>>) {
+        let data = match result {
+            Ok(data) => data,
+            Err(error) => return self.done(token, Err(error)),
+        };
+        self.push(|writer| {
+            writer.byte(RESULT);
+            writer.int(token);
+            writer.bytes(&data);
+        });
+        self.withdraw();
+    }
+
+    /// Takes back an announcement.
+    pub fn withdraw(&self) {
+        let mut state = self.state.lock();
+        state.expected -= 1;
+        if state.ended {
+            // The delivery thread may be waiting for nothing else.
+            self.push(|_| ());
+        }
     }
 
     pub fn event(&self, write: impl FnOnce(&mut Writer)) {

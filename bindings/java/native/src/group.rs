@@ -28,6 +28,10 @@ pub struct JavaGroup {
 }
 
 impl JavaGroup {
+    pub fn new(group: Group, deliveries: Arc<Deliveries>) -> JavaGroup {
+        JavaGroup { group, deliveries, events_waiting: Arc::default() }
+    }
+
     /// Completes the call with this token by a delivery.
     fn submit(&self, token: i32, call: Pending<'_, Completion>) -> Result<()> {
         let deliveries = self.deliveries.clone();
@@ -57,10 +61,8 @@ pub extern "system" fn Java_io_libraft_NativeNode_startGroup<'local>(
         let options = group_options(&mut Reader::new(&options), &machine.storages.shared())?;
         let pending_count_max = options.pending_count_max;
         let group = node.node.start_group(options, libraft::Machine::deferred(machine))?;
-        let deliveries = node.deliveries.clone();
-        let events_waiting = Arc::default();
         let mut data = boundary::data();
-        data.long(boundary::into_pointer(JavaGroup { group, deliveries, events_waiting }));
+        data.long(boundary::into_pointer(JavaGroup::new(group, node.deliveries.clone())));
         data.long(pending_count_max);
         Ok(Some(data))
     })

@@ -24,3 +24,4 @@ mod owned;
 mod request;
 mod snapshot;
 mod storage;
+mod store;

@@ -5,14 +5,14 @@ use std::sync::Arc;
 use jni::objects::{JByteArray, JClass, JObject, JObjectArray};
 use jni::EnvUnowned;
 use libraft::logging::with_log_origin;
-use libraft::{Code, Credentials, Error, Node};
+use libraft::{Code, Credentials, Error, Health, Node};
 use libraft_delivery::LogQueue;
 
 use crate::boundary::{self, answer};
 use crate::connector::JavaConnector;
 use crate::deliveries::Deliveries;
 use crate::flat::options::node_options;
-use crate::flat::{status, Reader};
+use crate::flat::{status, Reader, Writer};
 use crate::owned;
 use crate::storage::OptionStorages;
 
@@ -155,7 +155,6 @@ pub extern "system" fn Java_io_libraft_NativeNode_metrics<'local>(
     })
 }
 
-/// What `Health.java` reads.
 #[no_mangle]
 pub extern "system" fn Java_io_libraft_NativeNode_health<'local>(
     env: EnvUnowned<'local>,
@@ -165,14 +164,18 @@ pub extern "system" fn Java_io_libraft_NativeNode_health<'local>(
     answer(env, |_| {
         // SAFETY: the caller is the object that owns the pointer.
         let java: &JavaNode = unsafe { boundary::borrow(pointer) };
-        let health = java.node.health()?;
         let mut data = boundary::data();
-        data.byte(health.healthy.into());
-        data.byte(health.can_stop.into());
-        data.int(health.problems.len() as i32);
-        health.problems.iter().for_each(|problem| data.text(problem));
+        health(&mut data, &java.node.health()?);
         Ok(Some(data))
     })
+}
+
+/// What `Health.java` reads.
+pub fn health(data: &mut Writer, health: &Health) {
+    data.byte(health.healthy.into());
+    data.byte(health.can_stop.into());
+    data.int(health.problems.len() as i32);
+    health.problems.iter().for_each(|problem| data.text(problem));
 }
 
 /// `parts` has the four texts of `Credentials.java`.

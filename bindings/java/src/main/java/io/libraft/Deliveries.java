@@ -12,7 +12,7 @@ import java.util.concurrent.locks.LockSupport;
  * The delivery thread of a node. It takes completions and events from the native half, many at
  * once, and then completes futures and calls listeners, or lets the program's executor do that. It
  * ends when its node is closed. It does not refer to the {@link Node}, so a node that the program
- * forgets can be garbage-collected.
+ * forgets can be garbage-collected. A {@link Store} without a node of the program has one too.
  */
 final class Deliveries implements Runnable {
     // The kinds of deliveries, as in `deliveries.rs`.
@@ -21,6 +21,7 @@ final class Deliveries implements Runnable {
     private static final byte BATCH = 2;
     private static final byte DONE = 3;
     private static final byte EVENT = 4;
+    private static final byte RESULT = 5;
 
     /** How long the thread waits when there is no memory. */
     private static final long PAUSE_NANOS = TimeUnit.MILLISECONDS.toNanos(50);
@@ -36,18 +37,23 @@ final class Deliveries implements Runnable {
      * Takes ownership of the pointer. Without an executor, the thread does everything itself.
      *
      * @param collected the action for a node that is collected before it is closed
+     * @param name the end of the thread's name
      */
-    Deliveries(long pointer, Cleaner.Cleanable collected, long nodeId, Executor executor) {
+    Deliveries(long pointer, Cleaner.Cleanable collected, String name, Executor executor) {
         this.pointer = pointer;
         this.collected = collected;
         this.executor = executor;
-        thread = new Thread(this, "libraft-delivery-" + nodeId);
+        thread = new Thread(this, "libraft-delivery-" + name);
         thread.setDaemon(true);
         thread.start();
     }
 
     PendingCalls calls() {
         return calls;
+    }
+
+    boolean isCurrentThread() {
+        return thread == Thread.currentThread();
     }
 
     /** Registers the events of a group, in place of those of an earlier group with the same id. */
@@ -65,7 +71,7 @@ final class Deliveries implements Runnable {
      */
     void join() {
         boolean interrupted = false;
-        while (thread != Thread.currentThread() && thread.isAlive()) {
+        while (!isCurrentThread() && thread.isAlive()) {
             try {
                 thread.join();
             } catch (InterruptedException e) {
@@ -147,6 +153,12 @@ final class Deliveries implements Runnable {
         PendingCall<?> call = calls.take(reader.readInt());
         switch (kind) {
             case APPLIED, DONE, BATCH -> call.succeed(reader);
+            case RESULT -> {
+                // Even if the result cannot be decoded, the next delivery must be found.
+                int end = reader.readInt() + reader.position();
+                call.succeed(reader);
+                reader.advance(end - reader.position());
+            }
             case FAILED -> call.fail(reader);
             default -> throw new AssertionError("there is no delivery of kind " + kind);
         }

@@ -4,7 +4,11 @@ import java.lang.invoke.MethodHandles;
 import java.lang.invoke.VarHandle;
 import java.nio.ByteOrder;
 import java.nio.charset.StandardCharsets;
+import java.time.Duration;
+import java.util.ArrayList;
 import java.util.Arrays;
+import java.util.Collections;
+import java.util.List;
 import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.UUID;
@@ -117,6 +121,20 @@ final class FlatReader {
         int start = position;
         position += length;
         return new String(bytes, start, length, StandardCharsets.UTF_8);
+    }
+
+    Duration readDuration() {
+        return Duration.ofMillis(readLong());
+    }
+
+    /** Reads a count, and then as many values. The list is unmodifiable. */
+    <T> List<T> readList(Function<FlatReader, T> read) {
+        int count = readInt();
+        List<T> values = new ArrayList<>(count);
+        for (int i = 0; i < count; i++) {
+            values.add(read.apply(this));
+        }
+        return Collections.unmodifiableList(values);
     }
 
     UUID readUuid() {

@@ -8,6 +8,7 @@ import java.nio.CharBuffer;
 import java.nio.charset.CharacterCodingException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.Arrays;
 
 /** Writes what the native half reads: see {@code flat.rs}. */
@@ -48,6 +49,19 @@ final class FlatWriter {
         LONG.set(bytes, length, value);
         length += 8;
         return this;
+    }
+
+    FlatWriter writeBoolean(boolean value) {
+        return writeByte(value ? 1 : 0);
+    }
+
+    /** Refuses a negative number. */
+    FlatWriter writeUnsigned(long value, String name) {
+        return writeLong(LibraftException.notNegative(value, name));
+    }
+
+    FlatWriter writeDuration(Duration value, String name) {
+        return writeLong(LibraftException.millis(value, name));
     }
 
     /** Writes the bytes without their length. */

@@ -19,7 +19,12 @@ import java.util.function.IntFunction;
  * outcome of the call.
  */
 public final class Group {
+    /** Null for the group of a store that has opened its own node. */
     private final Node node;
+
+    /** Null unless this is the group of a store, which stays open while the group is reachable. */
+    private final StoreCalls store;
+
     private final long groupId;
     private final NativeGroup handle;
     private final CallLimit limit;
@@ -27,8 +32,15 @@ public final class Group {
     private final PendingCalls calls;
     private final GroupEvents events;
 
-    Group(Node node, long groupId, NativeGroup handle, CallLimit limit, Deliveries deliveries) {
+    Group(
+            Node node,
+            StoreCalls store,
+            long groupId,
+            NativeGroup handle,
+            CallLimit limit,
+            Deliveries deliveries) {
         this.node = node;
+        this.store = store;
         this.groupId = groupId;
         this.handle = handle;
         this.limit = limit;
@@ -51,8 +63,16 @@ public final class Group {
      * The node that the group runs on.
      *
      * @return the node
+     * @throws UsageException if {@code Store.open} has opened the node, which then runs nothing
+     *     else. Use {@link Node#startStore} instead.
      */
     public Node node() {
+        if (node == null) {
+            throw LibraftException.rejected(
+                    ErrorCode.UNSUPPORTED,
+                    "the node belongs to the store that has opened it: to use the node, open it"
+                            + " yourself and call `startStore`");
+        }
         return node;
     }
 
@@ -354,16 +374,25 @@ public final class Group {
                             forget();
                             return null;
                         });
-        return node.begin(call, handle::stopAsync, this::forget);
+        return calls.beginEnd(call, handle::stopAsync, this::forget);
     }
 
     /** The failure of a callback that stopped the group, or null if a call has reported it. */
     LibraftException unreportedFailure() {
-        return limit.machine().unreportedFailure();
+        return store == null ? limit.machine().unreportedFailure() : null;
     }
 
-    private void forget() {
-        node.forget(this);
+    /** Called when the node is closed. */
+    void closeStore() {
+        if (store != null) {
+            store.closeAsync();
+        }
+    }
+
+    void forget() {
+        if (node != null) {
+            node.forget(this);
+        }
         deliveries.forget(groupId, events);
     }
 

@@ -9,7 +9,7 @@ import java.util.Optional;
  * <p>Methods that return a {@code CompletableFuture} never throw. Instead, their futures fail, with
  * this exception as the cause of the {@code ExecutionException} or {@code CompletionException}. All
  * other methods throw it. It is unchecked, because most programs get it from a future, which cannot
- * throw checked exceptions.
+ * throw checked exceptions. For the calls of a {@link Store}, {@link Pending#await} throws it.
  *
  * <p>If a callback of the state machine threw an exception, that is the {@linkplain #getCause()
  * cause}.
@@ -80,6 +80,12 @@ public abstract class LibraftException extends RuntimeException {
      */
     public Optional<Leader> leader() {
         return Optional.ofNullable(leader);
+    }
+
+    /** The same error, with the stack trace of the calling thread. */
+    LibraftException onThisThread() {
+        return code.exception(
+                new ErrorDetails(code, outcome, retriable, getMessage(), leader, getCause()));
     }
 
     /** Reads an error that {@code error.rs} wrote. */

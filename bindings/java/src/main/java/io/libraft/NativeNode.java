@@ -21,7 +21,12 @@ final class NativeNode {
     NativeNode(long pointer) {
         this.pointer = pointer;
         own(pointer);
-        collected = CLEANER.register(this, NativeNode::dropOrphans);
+        collected = whenCollected(this);
+    }
+
+    /** Drops the native object of {@code owner} as soon as that is garbage-collected. */
+    static Cleaner.Cleanable whenCollected(Object owner) {
+        return CLEANER.register(owner, NativeNode::dropOrphans);
     }
 
     /**
@@ -73,6 +78,10 @@ final class NativeNode {
         return startGroup(pointer, options, storages, bridge, bridge.kind(), bridge.quick());
     }
 
+    byte[] startStore(byte[] options, StorageBridge[] storages, long log) {
+        return startStore(pointer, options, storages, log);
+    }
+
     static native byte[] open(
             byte[] options, StorageBridge[] storages, ConnectorBridge connector, long log);
 
@@ -106,6 +115,9 @@ final class NativeNode {
     private native byte[] accept(long pointer, int descriptor, byte[] alreadyRead);
 
     private native byte[] status(long pointer);
+
+    private native byte[] startStore(
+            long pointer, byte[] options, StorageBridge[] storages, long log);
 
     private native byte[] startGroup(
             long pointer,

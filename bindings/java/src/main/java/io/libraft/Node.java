@@ -6,7 +6,6 @@ import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
-import java.util.function.IntFunction;
 
 /**
  * An open node: this process as a member of a cluster, with an identity, an address and a data
@@ -74,9 +73,8 @@ public final class Node implements AutoCloseable {
                             log.pointer());
             FlatReader opened = FlatReader.answer(answer);
             handle = new NativeNode(opened.readLong());
-            deliveries =
-                    new Deliveries(
-                            opened.readLong(), handle.collected(), options.nodeId(), executor);
+            String name = Long.toString(options.nodeId());
+            deliveries = new Deliveries(opened.readLong(), handle.collected(), name, executor);
         } catch (Throwable e) {
             OpenNodes.leave();
             throw e;
@@ -111,9 +109,34 @@ public final class Node implements AutoCloseable {
         FlatReader started = FlatReader.answer(answer, bridge);
         NativeGroup group = new NativeGroup(started.readLong());
         CallLimit limit = new CallLimit(options.groupId(), started.readLong(), bridge);
-        Group result = new Group(this, options.groupId(), group, limit, deliveries);
+        Group result = new Group(this, null, options.groupId(), group, limit, deliveries);
         groups.put(options.groupId(), result);
         return result;
+    }
+
+    /**
+     * Starts a {@link Store} as a group of this node, beside any other groups. Returns at once. The
+     * store uses the node's delivery thread, and is closed with the node at the latest. Other
+     * processes can {@linkplain Store#attach(java.nio.file.Path, long) attach} to it.
+     *
+     * @param options the options of the store's group
+     * @return the store
+     * @throws LibraftException as {@link #startGroup} does
+     */
+    public Store startStore(GroupOptions options) {
+        long groupId = LibraftException.required(options, "options").groupId();
+        LogThread log = OpenNodes.enter();
+        byte[] answer;
+        try {
+            answer = handle.startStore(options.write(), options.storages(), log.pointer());
+        } finally {
+            OpenNodes.leave();
+        }
+        FlatReader started = FlatReader.answer(answer);
+        NativeStore store = new NativeStore(started.readLong());
+        StoreCalls calls = new StoreCalls(this, groupId, store, started.readLong(), deliveries);
+        groups.put(groupId, calls.group());
+        return new Store(calls);
     }
 
     /**
@@ -138,7 +161,9 @@ public final class Node implements AutoCloseable {
      */
     public CompletableFuture<Void> forgetGroup(long groupId) {
         PendingCall<Void> call = new PendingCall<>(null, 0, done -> null);
-        return begin(call, token -> handle.forgetGroup(groupId, token), () -> {});
+        return deliveries
+                .calls()
+                .beginEnd(call, token -> handle.forgetGroup(groupId, token), () -> {});
     }
 
     /**
@@ -233,7 +258,7 @@ public final class Node implements AutoCloseable {
     public void close() {
         closeNative();
         deliveries.join();
-        throwFailure();
+        endGroups();
     }
 
     /**
@@ -247,30 +272,10 @@ public final class Node implements AutoCloseable {
                         null,
                         0,
                         done -> {
-                            throwFailure();
+                            endGroups();
                             return null;
                         });
-        return begin(call, handle::closeAsync, this::closeNative);
-    }
-
-    /**
-     * Begins to close or stop something, whose end a delivery reports. If there is no delivery
-     * thread any more, because the node is closed, runs {@code now} instead.
-     */
-    CompletableFuture<Void> begin(PendingCall<Void> call, IntFunction<byte[]> make, Runnable now) {
-        int token = deliveries.calls().add(call);
-        byte[] answer = make.apply(token);
-        if (answer != null) {
-            deliveries.calls().take(token);
-            try {
-                FlatReader.answer(answer);
-                now.run();
-                call.complete(null);
-            } catch (LibraftException error) {
-                call.completeExceptionally(error);
-            }
-        }
-        return call;
+        return deliveries.calls().beginEnd(call, handle::closeAsync, this::closeNative);
     }
 
     void beginClose() {
@@ -286,11 +291,12 @@ public final class Node implements AutoCloseable {
         groups.remove(group.groupId(), group);
     }
 
-    /** Throws the failures of callbacks that have not been reported yet. */
-    private void throwFailure() {
+    /** Forgets all groups, and throws the failures of callbacks that no call has reported. */
+    private void endGroups() {
         LibraftException failure = null;
         for (Group group : groups.values()) {
             forget(group);
+            group.closeStore();
             LibraftException next = group.unreportedFailure();
             if (failure == null) {
                 failure = next;

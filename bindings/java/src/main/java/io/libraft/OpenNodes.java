@@ -24,6 +24,9 @@ final class OpenNodes {
 
     private static final Set<Node> NODES = Collections.newSetFromMap(new WeakHashMap<>());
 
+    /** The stores that do not run on one of {@code NODES}. They count as nodes. */
+    private static final Set<StoreCalls> STORES = Collections.newSetFromMap(new WeakHashMap<>());
+
     /** How many nodes are open, or are being opened. */
     private static int count;
 
@@ -74,6 +77,12 @@ final class OpenNodes {
         }
     }
 
+    static void add(StoreCalls store) {
+        synchronized (NODES) {
+            STORES.add(store);
+        }
+    }
+
     /**
      * Creates a thread for all nodes. The first node may belong to another application than the
      * last one. So the thread must not inherit anything from its creator: no class loader, no
@@ -116,12 +125,20 @@ final class OpenNodes {
 
     private static void closeAll() {
         List<Node> nodes;
+        List<StoreCalls> stores;
         synchronized (NODES) {
             nodes = new ArrayList<>(NODES);
+            stores = new ArrayList<>(STORES);
         }
-        Thread closer = new Thread(() -> nodes.forEach(OpenNodes::close), "libraft-closer");
+        Runnable closeEach =
+                () -> {
+                    nodes.forEach(node -> close(node::closeNative));
+                    stores.forEach(store -> close(store::closeNative));
+                };
+        Thread closer = new Thread(closeEach, "libraft-closer");
         closer.setDaemon(true);
         nodes.forEach(Node::beginClose);
+        stores.forEach(StoreCalls::closeAsync);
         closer.start();
         try {
             closer.join(WAIT_MS);
@@ -130,9 +147,9 @@ final class OpenNodes {
         }
     }
 
-    private static void close(Node node) {
+    private static void close(Runnable closeNative) {
         try {
-            node.closeNative();
+            closeNative.run();
         } catch (LibraftException e) {
             LogThread.log(Level.WARNING, "a node could not be closed cleanly", e);
         }

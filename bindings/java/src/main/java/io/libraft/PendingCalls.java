@@ -37,6 +37,27 @@ final class PendingCalls {
         return call;
     }
 
+    /**
+     * Begins to close or stop something, whose end a delivery reports. If there is no delivery
+     * thread any more, because the node is closed, runs {@code now} instead.
+     */
+    CompletableFuture<Void> beginEnd(
+            PendingCall<Void> call, IntFunction<byte[]> make, Runnable now) {
+        int token = add(call);
+        byte[] answer = make.apply(token);
+        if (answer != null) {
+            take(token);
+            try {
+                FlatReader.answer(answer);
+                now.run();
+                call.complete(null);
+            } catch (LibraftException error) {
+                call.completeExceptionally(error);
+            }
+        }
+        return call;
+    }
+
     synchronized int add(PendingCall<?> call) {
         int token;
         if (freeCount > 0) {

@@ -1,0 +1,94 @@
+package io.libraft;
+
+import java.lang.System.Logger.Level;
+import java.time.Duration;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
+import java.util.function.Function;
+
+/**
+ * A lease or a lock of the native half: what {@link Lease} and {@link Lock} have in common. The
+ * pending call that reports the loss refers to this object. So the garbage collector takes neither
+ * it nor its store before then.
+ */
+final class NativeHolder {
+    // The calls, as in `store/holder.rs`.
+    private static final int LOST = 0;
+    private static final int RELEASE = 1;
+    private static final int RENEW = 2;
+
+    private final long pointer;
+    private final StoreCalls calls;
+    private final CompletableFuture<Void> lost = new CompletableFuture<>();
+
+    NativeHolder(long pointer, StoreCalls calls) {
+        this.pointer = pointer;
+        this.calls = calls;
+        own(pointer);
+        // The call fails only if the store is closed, which is a loss too.
+        call(LOST, done -> null).whenComplete((done, error) -> lost.complete(null));
+    }
+
+    Duration validFor() {
+        return Duration.ofNanos(validForNanos(pointer));
+    }
+
+    Pending<Void> lost() {
+        return calls.<Void>pending(true).follow(lost);
+    }
+
+    boolean awaitLost(Duration timeout) throws InterruptedException {
+        long timeoutMs = LibraftException.millis(timeout, "timeout");
+        if (Thread.interrupted()) {
+            throw new InterruptedException();
+        }
+        if (timeoutMs > 0 && calls.pending(false).wouldDeadlock()) {
+            throw Pending.deadlock(Outcome.REJECTED);
+        }
+        try {
+            lost.get(timeoutMs, TimeUnit.MILLISECONDS);
+            return true;
+        } catch (TimeoutException | ExecutionException e) {
+            // The delivery thread may be too busy to report the loss.
+            return validFor().isZero();
+        }
+    }
+
+    Pending<Void> renew() {
+        return call(RENEW, done -> null);
+    }
+
+    <T> Pending<T> release(Function<FlatReader, T> decode) {
+        return call(RELEASE, decode);
+    }
+
+    /** Releases, and waits for that where it can. A failure is harmless: the lease expires. */
+    void close() {
+        // After a loss, the group may be out of reach for the whole timeout of the call.
+        boolean isValid = !validFor().isZero();
+        Pending<Void> release = release(done -> null);
+        if (!isValid || release.wouldDeadlock()) {
+            return;
+        }
+        try {
+            release.await();
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+        } catch (LibraftException e) {
+            Level level = e instanceof ClosedException ? Level.DEBUG : Level.WARNING;
+            LogThread.log(level, "a lease or a lock could not be released, and will expire", e);
+        }
+    }
+
+    private <T> Pending<T> call(int kind, Function<FlatReader, T> decode) {
+        return calls.urgent(token -> call(pointer, calls.handle.pointer(), token, kind), decode);
+    }
+
+    private native void own(long pointer);
+
+    private native long validForNanos(long pointer);
+
+    private native byte[] call(long pointer, long store, int token, int kind);
+}

@@ -1,0 +1,198 @@
+package io.libraft;
+
+import java.lang.ref.Cleaner;
+import java.lang.ref.Reference;
+import java.util.concurrent.Executor;
+import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.Consumer;
+import java.util.function.Function;
+import java.util.function.IntFunction;
+import java.util.function.LongFunction;
+
+/**
+ * Makes the calls of a store, and closes it. The store stays open while this object is reachable:
+ * from the program, from a call in flight, or from a lease that is held.
+ */
+final class StoreCalls {
+    /** The kinds of calls, as in {@code store/calls.rs}. */
+    enum Kind {
+        WAIT_READY,
+        GET,
+        RANGE,
+        TXN,
+        REVISION,
+        WATCH,
+        CHANGES,
+        COMPACT,
+        LEASE,
+        RENEW_LEASE,
+        REVOKE_LEASE,
+        LEASE_INFO,
+        LEASES,
+        LOCK,
+        TRY_LOCK,
+        HOLDER,
+        STATUS,
+        SET_LIMITS,
+        HEALTH,
+        METRICS
+    }
+
+    final NativeStore handle;
+
+    /** Null unless the store runs on a node of the program. */
+    private final Node node;
+
+    private final long groupId;
+    private final Deliveries deliveries;
+    private final CallLimit limit;
+    private final AtomicLong lastWait = new AtomicLong();
+
+    /** Null until it is asked for. */
+    private Group group;
+
+    private volatile boolean isClosing;
+
+    StoreCalls(Node node, long groupId, NativeStore handle, long callsMax, Deliveries deliveries) {
+        this.node = node;
+        this.groupId = groupId;
+        this.handle = handle;
+        this.deliveries = deliveries;
+        limit = new CallLimit(groupId, callsMax, null);
+    }
+
+    /**
+     * Opens a store that has a delivery thread of its own, whose name ends with {@code name}.
+     * {@code open} is the native call, and gets the pointer of the log.
+     */
+    static StoreCalls open(
+            String name, long groupId, Executor executor, LongFunction<byte[]> open) {
+        LogThread log = OpenNodes.enter();
+        StoreCalls calls;
+        try {
+            FlatReader opened = FlatReader.answer(open.apply(log.pointer()));
+            NativeStore handle = new NativeStore(opened.readLong());
+            long callsMax = opened.readLong();
+            Cleaner.Cleanable collected = NativeNode.whenCollected(handle);
+            Deliveries deliveries = new Deliveries(opened.readLong(), collected, name, executor);
+            calls = new StoreCalls(null, groupId, handle, callsMax, deliveries);
+        } catch (Throwable e) {
+            OpenNodes.leave();
+            throw e;
+        }
+        OpenNodes.add(calls);
+        return calls;
+    }
+
+    <T> Pending<T> call(Kind kind, Function<FlatReader, T> decode) {
+        return call(kind, request -> {}, decode);
+    }
+
+    /** Never throws: if {@code arguments} does, the call fails. */
+    <T> Pending<T> call(Kind kind, Consumer<FlatWriter> arguments, Function<FlatReader, T> decode) {
+        return begin(limit, token -> request(token, kind, 0, arguments), decode, null);
+    }
+
+    /**
+     * Makes a call that the program can cancel. {@code discard} gets a result that comes after the
+     * cancellation.
+     */
+    <T> Pending<T> cancellable(
+            Kind kind,
+            Consumer<FlatWriter> arguments,
+            Function<FlatReader, T> decode,
+            Consumer<T> discard) {
+        long wait = lastWait.incrementAndGet();
+        Pending<T> call =
+                begin(limit, token -> request(token, kind, wait, arguments), decode, discard);
+        call.whenComplete((result, error) -> handle.cancel(wait));
+        return call;
+    }
+
+    /**
+     * Makes a call of a lease or a lock. It does not count toward the limit, so that overload never
+     * prevents a renewal or a release.
+     */
+    <T> Pending<T> urgent(IntFunction<byte[]> make, Function<FlatReader, T> decode) {
+        return begin(null, make, decode, null);
+    }
+
+    /** A future that the Java half completes itself. */
+    <T> Pending<T> pending(boolean isCancellable) {
+        return new Pending<>(deliveries, isCancellable);
+    }
+
+    synchronized Group group() {
+        if (isClosing) {
+            throw LibraftException.rejected(ErrorCode.CLOSED, "the store is closed");
+        }
+        if (group == null) {
+            NativeGroup own = new NativeGroup(FlatReader.answer(handle.group()).readLong());
+            group = new Group(node, this, groupId, own, limit, deliveries);
+        }
+        return group;
+    }
+
+    void close() {
+        closeNative();
+        if (node == null) {
+            deliveries.join();
+        }
+    }
+
+    /** Closes without waiting for deliveries. */
+    void closeNative() {
+        forgetGroup();
+        FlatReader.answer(handle.close());
+    }
+
+    Pending<Void> closeAsync() {
+        forgetGroup();
+        PendingCall<Void> call = new PendingCall<>(null, 0, done -> null);
+        return this.<Void>pending(false)
+                .follow(deliveries.calls().beginEnd(call, handle::closeAsync, () -> {}));
+    }
+
+    private synchronized void forgetGroup() {
+        isClosing = true;
+        if (group != null) {
+            group.forget();
+        }
+    }
+
+    private byte[] request(int token, Kind kind, long wait, Consumer<FlatWriter> arguments) {
+        FlatWriter request = new FlatWriter(128).writeByte(kind.ordinal()).writeLong(wait);
+        arguments.accept(request);
+        return handle.call(token, request.finish());
+    }
+
+    /**
+     * {@code counted} is null for an urgent call, {@code discard} for one that cannot be cancelled.
+     */
+    private <T> Pending<T> begin(
+            CallLimit counted,
+            IntFunction<byte[]> make,
+            Function<FlatReader, T> decode,
+            Consumer<T> discard) {
+        Pending<T> pending = pending(discard != null);
+        PendingCall<T> call;
+        try {
+            call = new PendingCall<>(counted, 1, decode);
+        } catch (LibraftException error) {
+            pending.fail(error);
+            return pending;
+        }
+        call.whenComplete(
+                (result, error) -> {
+                    if (error != null) {
+                        pending.fail(error);
+                    } else if (!pending.complete(result) && discard != null) {
+                        discard.accept(result);
+                    }
+                    // The garbage collector must not close a store that has a call in flight.
+                    Reference.reachabilityFence(this);
+                });
+        deliveries.calls().begin(call, make);
+        return pending;
+    }
+}
