@@ -27,6 +27,7 @@ final class Host {
 
     private final Map<Long, Node> nodes = new ConcurrentHashMap<>();
     private final Map<String, HostedGroup> groups = new ConcurrentHashMap<>();
+    private final Stores stores = new Stores();
     private final LogCounter log = new LogCounter();
 
     /** For calls that block their thread. */
@@ -127,11 +128,26 @@ final class Host {
                 answer(words, "");
             }
             case "logged" -> answer(words, " count=" + log.count());
-            default -> throw new IllegalArgumentException("there is no command " + words.command);
+            case "store_open" -> block(words, () -> stores.open(words));
+            case "store_start" -> answer(words, stores.start(words, node(words)));
+            case "store_close" -> block(words, () -> stores.close(words));
+            case "store_next" -> block(words, () -> stores.next(words));
+            default -> {
+                if (!words.command.startsWith("store_")) {
+                    throw new IllegalArgumentException("there is no command " + words.command);
+                }
+                answer(words, stores.call(words), values -> values);
+            }
         }
     }
 
     private String open(Words words) {
+        Node node = Node.open(nodeOptions(words));
+        nodes.put(words.number("node"), node);
+        return " address=" + Words.hex(node.status().address());
+    }
+
+    static NodeOptions nodeOptions(Words words) {
         NodeOptions options =
                 new NodeOptions(
                         words.text("cluster"),
@@ -158,19 +174,21 @@ final class Host {
         if (words.has("insecure")) {
             options.insecureTransport(words.isSet("insecure"));
         }
-        Node node = Node.open(options);
-        nodes.put(words.number("node"), node);
-        return " address=" + Words.hex(node.status().address());
+        return options;
     }
 
-    private void startGroup(Words words) {
-        GroupOptions options = new GroupOptions(words.number("group"));
+    static GroupOptions withMembers(GroupOptions options, Words words) {
         if (!words.text("members").equals("-")) {
             for (String member : words.text("members").split(",")) {
                 String[] parts = member.split("@", 2);
                 options.initialMember(Long.parseLong(parts[0]), parts[1]);
             }
         }
+        return options;
+    }
+
+    private void startGroup(Words words) {
+        GroupOptions options = withMembers(new GroupOptions(words.number("group")), words);
         Map<String, Function<Long, GroupOptions>> numbers =
                 Map.of(
                         "proposal_bytes_max", options::proposalBytesMax,

@@ -21,6 +21,30 @@ class ReadmeTest {
         runTwice("docs/coming-from.md", "Counter.java");
     }
 
+    @Test
+    void theFirstProgramOfTheStoreCountsItsRuns() throws Exception {
+        Path folder = OneNode.folder();
+        Files.copy(
+                Programs.ROOT.resolve("examples/hello/HelloStore.java"),
+                folder.resolve("HelloStore.java"));
+        runTwice(folder, "HelloStore.java");
+    }
+
+    @Test
+    void theCallsOfTheStoreInTheReadmeWork() throws Exception {
+        String page = Files.readString(Programs.ROOT.resolve("bindings/java/README.md"));
+        Matcher calls = Pattern.compile("(?s)```java\n(store\\.put.*?)```").matcher(page);
+        assertTrue(calls.find());
+        String hello = Files.readString(Programs.ROOT.resolve("examples/hello/HelloStore.java"));
+        String body = Matcher.quoteReplacement(calls.group(1));
+        String program = hello.replaceFirst("long runs.*\n.*\n", body);
+        Path folder = OneNode.folder();
+        Files.writeString(folder.resolve("Calls.java"), "import java.time.*;\n" + program);
+        Programs.Ended ended =
+                Programs.run(folder, "-cp", Programs.binding().toString(), "Calls.java");
+        assertEquals("on -30 DELETE flags/dark-mode\n", ended.out(), ended.err());
+    }
+
     /** Runs the first program of a page twice: the second run must continue the count. */
     private static void runTwice(String page, String file) throws Exception {
         String text = Files.readString(Programs.ROOT.resolve(page));
@@ -29,6 +53,10 @@ class ReadmeTest {
         assertTrue(program.find());
         Path folder = OneNode.folder();
         Files.writeString(folder.resolve(file), program.group(1));
+        runTwice(folder, file);
+    }
+
+    private static void runTwice(Path folder, String file) throws Exception {
         for (int count = 1; count <= 2; count++) {
             Programs.Ended ended =
                     Programs.run(folder, "-cp", Programs.binding().toString(), file);

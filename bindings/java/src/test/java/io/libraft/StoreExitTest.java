@@ -1,0 +1,91 @@
+package io.libraft;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.Arrays;
+import java.util.List;
+
+/** Stores in processes of their own: how these end, and what a small heap can take. */
+@Timeout(120)
+class StoreExitTest {
+    @ParameterizedTest
+    @CsvSource({"return, 0", "exit, 3"})
+    void theVirtualMachineEndsWithAHeldLockAndWaitingCalls(String how, int code) throws Exception {
+        Path folder = OneNode.folder();
+        Programs.Ended ended = run(folder, how);
+        assertEquals(code, ended.code(), ended.err());
+        assertEquals(List.of("ending", "lost"), ended.lines(), ended.err());
+        try (Store store = OneStore.open(folder.resolve("data"))) {
+            assertEquals("v", store.get("k").await().orElseThrow().valueText());
+            store.lock("x").await().close();
+        }
+    }
+
+    @Test
+    void aRangeThatExceedsTheHeapIsRefusedAndCallsLeaveNothingInIt() throws Exception {
+        Programs.Ended ended = run(OneNode.folder(), "heap");
+        assertEquals(List.of("TOO_LARGE", "40"), ended.lines(), ended.err());
+    }
+
+    private static Programs.Ended run(Path folder, String how) throws Exception {
+        String classes =
+                Programs.binding() + ":" + Programs.ROOT.resolve("target/java/test-classes");
+        String program = Program.class.getName();
+        return Programs.run(
+                folder, "-Xmx24m", "-XX:TieredStopAtLevel=1", "-cp", classes, program, how);
+    }
+
+    static final class Program {
+        public static void main(String[] arguments) throws Exception {
+            NodeOptions node =
+                    new NodeOptions("test", 1, Path.of("data")).tick(Duration.ofMillis(20));
+            Store store = Store.open(node, new GroupOptions(1).initialMember(1, "127.0.0.1:0"));
+            if (arguments[0].equals("heap")) {
+                fill(store);
+                return;
+            }
+            store.put("k", "v").await();
+            LockOptions options = new LockOptions().ttl(Duration.ofSeconds(4));
+            Pending<Void> lost = store.lock("x", options).await().lost();
+            store.lock("x", options);
+            store.watch(KeyRange.all()).await().forEachAsync(event -> {});
+            // The lock is renewed, and this hook waits, until the library's hook closes the store.
+            Runnable hook = () -> lost.thenRun(() -> System.out.println("lost")).join();
+            Runtime.getRuntime().addShutdownHook(new Thread(hook));
+            System.out.println("ending");
+            if (arguments[0].equals("exit")) {
+                System.exit(3);
+            }
+        }
+
+        private static void fill(Store store) throws InterruptedException {
+            for (int i = 0; i < 40; i++) {
+                store.put("k" + i, new byte[1 << 20]).await();
+            }
+            try {
+                store.range(KeyRange.all()).await();
+            } catch (UsageException e) {
+                System.out.println(e.code());
+            }
+            // The heap would not hold what these calls refer to.
+            for (int i = 0; i < 100; i++) {
+                byte[] ballast = new byte[1 << 20];
+                Watch watch = store.watch(KeyRange.key("k")).await();
+                watch.forEachAsync(event -> Arrays.fill(ballast, (byte) 2));
+                watch.close();
+                try (Lock lock = store.lock("x").await()) {
+                    lock.lost().thenRun(() -> Arrays.fill(ballast, (byte) 1));
+                }
+            }
+            Page keys = store.range(KeyRange.all(), new RangeOptions().keysOnly(true)).await();
+            System.out.println(keys.items().size());
+        }
+    }
+}
