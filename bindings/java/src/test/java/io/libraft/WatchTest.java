@@ -25,6 +25,8 @@ import java.util.function.Consumer;
 
 /** The three ways to read a watch, and how each of them ends. */
 class WatchTest extends OneStore {
+    private static final Duration TICK = Duration.ofMillis(20);
+
     @Test
     void aLoopSeesEveryChangeAndAnotherWatchResumesAtItsRevision() throws Exception {
         store.put("f/before", "").await();
@@ -122,6 +124,35 @@ class WatchTest extends OneStore {
         store.put("b", "2").await();
         assertThrows(NumberFormatException.class, feed::await);
         assertEquals("b", watch.poll(TIMEOUT).orElseThrow().keyText());
+    }
+
+    @Test
+    void aWatchOnAMemberThatWasCutOffContinuesWithoutAGap() throws Exception {
+        try (Node one = Node.open(OneNode.options(OneNode.folder()));
+                Node two = Node.open(new NodeOptions("test", 2, OneNode.folder()).tick(TICK))) {
+            GroupOptions options =
+                    new GroupOptions(1)
+                            .initialMember(1, one.status().address())
+                            .initialMember(2, two.status().address());
+            Store watched = one.startStore(options);
+            Store other = two.startStore(options);
+            watched.waitReady(TIMEOUT).await();
+            Watch watch = watched.watch(KeyRange.all()).await();
+            other.close();
+            assertTrue(assertFails(ErrorCode.NO_LEADER, watch.iterator()::hasNext).retriable());
+
+            other = two.startStore(options);
+            other.waitReady(TIMEOUT).await();
+            other.put("k", "v", new WriteOptions().idempotencyKey("put")).await();
+            while (true) {
+                try {
+                    assertEquals("k", watch.iterator().next().keyText());
+                    return;
+                } catch (UnavailableException e) {
+                    Thread.sleep(TICK.toMillis());
+                }
+            }
+        }
     }
 
     @Test
