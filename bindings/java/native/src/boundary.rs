@@ -6,9 +6,9 @@
 
 use std::panic::{catch_unwind, AssertUnwindSafe};
 
-use jni::errors::ThrowRuntimeExAndDefault;
+use jni::errors::{JniError, ThrowRuntimeExAndDefault};
 use jni::objects::JByteArray;
-use jni::{Env, EnvUnowned};
+use jni::{jni_str, Env, EnvUnowned};
 use libraft::{Code, Error};
 
 use crate::error;
@@ -81,7 +81,12 @@ pub fn new_array<'local>(
     env: &mut Env<'local>,
     bytes: &[u8],
 ) -> jni::errors::Result<JByteArray<'local>> {
-    let array = JByteArray::new(env, bytes.len())?;
+    let array = JByteArray::new(env, bytes.len());
+    if let Err(jni::errors::Error::JniCall(JniError::NoMemory)) = array {
+        // The `jni` crate has cleared the JVM's error, and Java retries only after that one.
+        env.throw_new(jni_str!("java/lang/OutOfMemoryError"), jni_str!("Java heap space"))?;
+    }
+    let array = array?;
     // SAFETY: i8 and u8 have the same size and alignment, and every bit pattern is a value of both.
     let bytes = unsafe { std::slice::from_raw_parts(bytes.as_ptr().cast::<i8>(), bytes.len()) };
     array.set_region(env, 0, bytes)?;

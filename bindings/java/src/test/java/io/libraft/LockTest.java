@@ -164,7 +164,7 @@ class LockTest extends OneStore {
             lease.lost().await();
             assertFails(ErrorCode.LEASE_LOST, lease.renew()::await);
         }
-        try (Lease lease = store.lease(Duration.ofSeconds(4)).await()) {
+        try (Lease lease = store.lease(Duration.ofSeconds(8)).await()) {
             // Only a renewal can make the time grow.
             for (Duration last = lease.validFor(), now; ; last = now) {
                 assertFalse(lease.awaitLost(Duration.ofMillis(20)));

@@ -9,6 +9,7 @@ import org.junit.jupiter.params.provider.CsvSource;
 
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
 
@@ -34,12 +35,25 @@ class StoreExitTest {
         assertEquals(List.of("TOO_LARGE", "40"), ended.lines(), ended.err());
     }
 
+    @Test
+    void aResultWaitsUntilTheHeapHasRoomForIt() throws Exception {
+        Programs.Ended ended = run(OneNode.folder(), "shortage");
+        assertEquals(List.of("5"), ended.lines(), ended.err());
+    }
+
     private static Programs.Ended run(Path folder, String how) throws Exception {
         String classes =
                 Programs.binding() + ":" + Programs.ROOT.resolve("target/java/test-classes");
         String program = Program.class.getName();
         return Programs.run(
-                folder, "-Xmx24m", "-XX:TieredStopAtLevel=1", "-cp", classes, program, how);
+                folder,
+                "-Xmx24m",
+                "-XX:+UseSerialGC",
+                "-XX:TieredStopAtLevel=1",
+                "-cp",
+                classes,
+                program,
+                how);
     }
 
     static final class Program {
@@ -49,6 +63,10 @@ class StoreExitTest {
             Store store = Store.open(node, new GroupOptions(1).initialMember(1, "127.0.0.1:0"));
             if (arguments[0].equals("heap")) {
                 fill(store);
+                return;
+            }
+            if (arguments[0].equals("shortage")) {
+                readWithoutRoom(store);
                 return;
             }
             store.put("k", "v").await();
@@ -63,6 +81,34 @@ class StoreExitTest {
             if (arguments[0].equals("exit")) {
                 System.exit(3);
             }
+        }
+
+        private static void readWithoutRoom(Store store) throws InterruptedException {
+            for (int i = 0; i < 5; i++) {
+                store.put("k" + i, new byte[1 << 20]).await();
+            }
+            Thread delivery =
+                    Thread.getAllStackTraces().keySet().stream()
+                            .filter(thread -> thread.getName().equals("libraft-delivery-1"))
+                            .findFirst()
+                            .orElseThrow();
+            List<byte[]> ballast = new ArrayList<>(1_000);
+            try {
+                while (true) {
+                    ballast.add(new byte[64 << 10]);
+                }
+            } catch (OutOfMemoryError e) {
+                for (int i = 0; i < 48; i++) {
+                    ballast.set(i, null);
+                }
+            }
+            Pending<Page> page = store.range(KeyRange.all());
+            // The thread pauses only between its attempts.
+            while (delivery.isAlive() && delivery.getState() != Thread.State.TIMED_WAITING) {
+                Thread.sleep(5);
+            }
+            ballast.clear();
+            System.out.println(delivery.isAlive() ? page.await().items().size() : -1);
         }
 
         private static void fill(Store store) throws InterruptedException {
