@@ -28,6 +28,8 @@ interface Waiter {
   reject(error: unknown): void;
   /** The state machine that an error of the call may come from. */
   host: MachineHost | undefined;
+  /** The call does not keep the process alive. */
+  isInBackground?: true;
 }
 
 /** The waiting calls by their number. Free numbers are used again. */
@@ -54,7 +56,7 @@ process.on('exit', () => bridge.end());
 export function expect(waiter: Waiter): number {
   const call = free.pop() ?? waiters.length;
   waiters[call] = waiter;
-  keepAlive();
+  if (!waiter.isInBackground) keepAlive();
   return call;
 }
 
@@ -69,6 +71,13 @@ export async function ask<T>(begin: (call: number) => void, host?: MachineHost):
     Error.captureStackTrace(error as LibraftError);
     throw error;
   }
+}
+
+/** Like `ask`, but the call does not keep the process alive. */
+export function askInBackground<T>(begin: (call: number) => void): Promise<T> {
+  return new Promise<unknown>((resolve, reject) => {
+    begin(expect({ resolve, reject, host: undefined, isInBackground: true }));
+  }) as Promise<T>;
 }
 
 /** Keeps the process alive until `letEnd` was called once for each call of this function. */
@@ -113,7 +122,7 @@ function settle(call: number): Waiter {
   const waiter = waiters[call]!;
   waiters[call] = undefined;
   free.push(call);
-  letEnd();
+  if (!waiter.isInBackground) letEnd();
   return waiter;
 }
 
@@ -157,8 +166,8 @@ function deliver(delivery: Delivery): void {
       waiter.resolve(results);
       return;
     }
-    case Kind.Opened:
-      return settle(delivery.call).resolve(delivery.node);
+    case Kind.Answered:
+      return settle(delivery.call).resolve(delivery.value);
     case Kind.Done:
       return settle(delivery.call).resolve(undefined);
     case Kind.Chunk:

@@ -5,8 +5,8 @@
 /**
  * libraft: a program becomes a member of a Raft cluster.
  *
- * Open a {@link Node}, start a {@link Group} on it with a {@link StateMachine}, and propose
- * entries. The README has a complete program.
+ * Open a {@link Store} for keys, watches and locks. For a {@link StateMachine} of your own, open a
+ * {@link Node}, start a {@link Group} on it, and propose entries. The README has complete programs.
  */
 
 import { native } from './native';
@@ -49,6 +49,33 @@ export { Node } from './node';
 export type { Change, Id, SnapshotLimits } from './options';
 export type { FlatResults, Result, Results } from './results';
 export type { Storage } from './storage';
+export type { Changes, Item, Page, WatchEvent } from './store/item';
+export { Lease } from './store/lease';
+export { Lock } from './store/lock';
+export type {
+  Bytes,
+  ChangesOptions,
+  KeyRange,
+  LeaseOptions,
+  LockOptions,
+  PutOptions,
+  ReadOptions,
+  StoreOptions,
+  TryLockOptions,
+  WatchOptions,
+  WriteOptions,
+} from './store/options';
+export type { LeaseInfo, Limits, StoreStatus } from './store/status';
+export { Store } from './store/store';
+export {
+  Compare,
+  Operation,
+  type OperationResult,
+  type Relation,
+  type Txn,
+  type TxnResult,
+} from './store/txn';
+export { Watch } from './store/watch';
 
 /** The version of the library, such as `'0.1.0'`. */
 export const version: string = native.version();

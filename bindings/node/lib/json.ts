@@ -27,5 +27,5 @@ export function jsonOf(properties: object): object {
 }
 
 function exact(value: bigint): number | string {
-  return value <= Number.MAX_SAFE_INTEGER ? Number(value) : String(value);
+  return Number.isSafeInteger(Number(value)) ? Number(value) : String(value);
 }

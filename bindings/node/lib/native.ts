@@ -9,13 +9,14 @@ import type { Health } from './health';
 import type { Code, Leader, Outcome } from './interface/error';
 import type { GroupEvent } from './interface/event';
 import type { SnapshotInfo } from './machine';
+import type { NativeStore } from './store/native';
 
 /** What the native half delivers; the numbers are those of `src/delivery.rs`. */
 export const enum Kind {
   Completed = 1,
   Failed = 2,
   BatchCompleted = 3,
-  Opened = 4,
+  Answered = 4,
   Done = 5,
   Chunk = 6,
   Names = 7,
@@ -115,7 +116,7 @@ export type Delivery =
       call: number;
       errors: { position: number; error: NativeError }[];
     } & Rows)
-  | { kind: Kind.Opened; call: number; node: NativeNode }
+  | { kind: Kind.Answered; call: number; value: unknown }
   | { kind: Kind.Done; call: number }
   | { kind: Kind.Chunk; call: number; data: ArrayBuffer }
   | { kind: Kind.Names; call: number; names: string[] }
@@ -136,6 +137,8 @@ export interface NativeBridge {
   keepAlive(on: boolean): void;
   end(): void;
   openNode(call: number, options: object): void;
+  openStore(call: number, options: object): void;
+  attachStore(call: number, directory: string, groupId: bigint): void;
   setLogLevel(level: number): NativeError | null;
   applied(request: number, data: Uint8Array, offsets: Uint32Array): void;
   opened(request: number, appliedIndex: bigint): void;
@@ -159,6 +162,7 @@ export interface NativeBridge {
 
 export interface NativeNode {
   startGroup(options: object, host: number, kind: string): NativeGroup | NativeError;
+  startStore(options: object): NativeStore | NativeError;
   status(): object | NativeError;
   forgetGroup(call: number, groupId: bigint): void;
   limitSnapshots(sendBytesPerSecond: number, receiveBytesPerSecond: number): NativeError | null;

@@ -23,6 +23,8 @@ import {
 } from './options';
 import { toStatus } from './status';
 import { StorageHost } from './storage-host';
+import { Lifetime } from './store/lifetime';
+import { Store } from './store/store';
 
 /**
  * An open node: this process as a member of a cluster. {@link Node.open} creates one.
@@ -34,6 +36,7 @@ import { StorageHost } from './storage-host';
 export class Node implements AsyncDisposable {
   readonly #native: NativeNode;
   readonly #groups = new Set<Group>();
+  readonly #stores = new Set<Store>();
   /** The storage that the program supplied for snapshots. */
   readonly #storage: StorageHost | undefined;
   readonly #connector: ConnectorHost | undefined;
@@ -105,6 +108,23 @@ export class Node implements AsyncDisposable {
     );
     this.#groups.add(group);
     return group;
+  }
+
+  /**
+   * Starts a {@link Store} as a group of this node, beside any other groups. Resolves at once.
+   * Other processes can use it with `Store.attach`. Closing the node closes the store.
+   *
+   * Rejects as {@link Node.startGroup} does.
+   */
+  async startStore(options: GroupOptions): Promise<Store> {
+    const checked = checkGroupOptions(options);
+    const lifetime = new Lifetime(checked);
+    const native = this.#native.startStore({ ...checked, ...lifetime.natives() });
+    if (isNativeError(native)) throw fromNative(native);
+    const store = new Store(native, lifetime);
+    this.#stores.add(store);
+    lifetime.onClosed = () => this.#stores.delete(store);
+    return store;
   }
 
   /**
@@ -203,11 +223,14 @@ export class Node implements AsyncDisposable {
   async close(): Promise<void> {
     this.unref();
     this.#closing = true;
+    // A failure of the node is reported below, not by each of its stores.
+    const stores = Promise.allSettled([...this.#stores].map((store) => store.close()));
     await Group.stopAll(this.#groups, (call) => {
       this.#native.close(call);
       this.#storage?.stop();
       this.#connector?.stop();
     });
+    await stores;
     const failure = this.#failure;
     this.#failure = undefined;
     if (failure !== undefined && !failure.isReported) throw failure.error;

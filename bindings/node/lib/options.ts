@@ -1,5 +1,6 @@
 /** Checks the names and types of options. The core then checks their values. */
 
+import { isUint8Array } from 'node:util/types';
 import type { FindBackupOptions } from './backup';
 import { invalidArgument, LibraftError } from './error';
 import {
@@ -53,7 +54,20 @@ export interface ChangeOptions {
   force?: boolean;
 }
 
-type Type = 'flag' | 'function' | 'id' | 'members' | 'number' | 'storage' | 'text' | 'texts';
+type Type =
+  | 'any'
+  | 'bytes'
+  | 'flag'
+  | 'function'
+  | 'id'
+  | 'list'
+  | 'members'
+  | 'number'
+  | 'signal'
+  | 'size'
+  | 'storage'
+  | 'text'
+  | 'texts';
 
 /** @internal The properties that an object may have, and those that it must have. */
 export interface Shape<T> {
@@ -74,12 +88,17 @@ const WITH_ADDRESS = ['add-learner', 'add-voter', 'set-address'];
 const KINDS = [...WITH_ADDRESS, 'promote', 'demote', 'remove'];
 
 const CHECKS: Record<Type, (name: string, value: unknown) => unknown> = {
+  any: (_, value) => value,
+  bytes: toBytes,
   flag: toBoolean,
   function: toFunction,
   id: toId,
+  list: toArray,
   members: (name, value) =>
     toArray(name, value).map((member, i) => checked(`member ${i} of ${name}`, member, MEMBER)),
   number: toInteger,
+  signal: toSignal,
+  size: toSize,
   storage: checkStorage,
   text: toText,
   texts: toTexts,
@@ -166,8 +185,10 @@ export function checkChanges(given: unknown): object[] {
  * Checks the properties of an object, and returns those that are set. Refuses unknown properties,
  * because the name of an option is easily misspelt. But if all properties of the type are required,
  * others are ignored, so that the status of a node can be used as an initial member.
+ *
+ * @internal
  */
-function checked<T>(what: string, given: unknown, shape: Shape<T>): Record<string, unknown> {
+export function checked<T>(what: string, given: unknown, shape: Shape<T>): Record<string, unknown> {
   if (typeof given !== 'object' || given === null) {
     throw invalidArgument(`${what} must be an object, not ${kindOf(given)}`);
   }
@@ -221,6 +242,25 @@ export function toText(name: string, value: unknown): string {
   return value;
 }
 
+/** @internal A size, a count or a duration. */
+export function toSize(name: string, value: unknown): number {
+  const size = toInteger(name, value);
+  if (size < 0) throw invalidArgument(`${name} is ${size}, but must not be negative`);
+  return size;
+}
+
+/** @internal Does not copy an array. */
+export function toBytes(name: string, value: unknown): Uint8Array {
+  if (isUint8Array(value)) return value;
+  if (typeof value === 'string') return Buffer.from(toText(name, value));
+  throw invalidArgument(`${name} must be a Uint8Array, a Buffer or a string, not ${kindOf(value)}`);
+}
+
+function toSignal(name: string, value: unknown): AbortSignal {
+  if (value instanceof AbortSignal) return value;
+  throw invalidArgument(`${name} must be an AbortSignal, not ${kindOf(value)}`);
+}
+
 function toTexts(name: string, value: unknown): string[] {
   const items = toArray(name, value);
   return Array.from(items, (item, i) => toText(`item ${i + 1} of ${items.length} in ${name}`, item));
@@ -233,7 +273,8 @@ function toBoolean(name: string, value: unknown): boolean {
   return value;
 }
 
-function toFunction(name: string, value: unknown): unknown {
+/** @internal */
+export function toFunction(name: string, value: unknown): unknown {
   if (typeof value !== 'function') {
     throw invalidArgument(`${name} must be a function, not ${kindOf(value)}`);
   }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use libraft::logging::LogLevel;
 use libraft::machine::{AnyReply, Opened};
-use libraft::{Code, Error};
+use libraft::{Code, Error, Node, Store};
 use libraft_delivery::{LogQueue, Requests};
 use napi::bindgen_prelude::{BigInt, Function, Object};
 use napi::{Env, Result};
@@ -17,13 +17,15 @@ use crate::connector::{duplicate, JsConnector, NativeConnector};
 use crate::delivery::deliver;
 use crate::directory::LazyDirectory;
 use crate::error::NativeError;
-use crate::interface::options::node_options;
+use crate::interface::options::{group_options, node_options};
 use crate::machine::Prepared;
 use crate::mailbox::{Item, LogNotice, Mailbox};
-use crate::node::OpenNodes;
+use crate::node::NativeNode;
 use crate::options::{id, invalid};
 use crate::request::{answer, RequestId, Unanswered};
+use crate::resources::Resources;
 use crate::storage::{object, Answer, JsStorage, NativeStorage};
+use crate::store::NativeStore;
 use crate::stream::Command;
 use crate::wake::ThreadsafeFunction;
 
@@ -33,7 +35,7 @@ const END_TIMEOUT: Duration = Duration::from_secs(4);
 
 pub struct Shared {
     pub mailbox: Arc<Mailbox>,
-    pub nodes: Arc<OpenNodes>,
+    resources: Arc<Resources>,
     pub log: Arc<LogQueue<LogNotice>>,
     requests: Requests<Unanswered>,
 }
@@ -49,7 +51,7 @@ impl Bridge {
         let mailbox = Arc::new(Mailbox::new(ThreadsafeFunction::new(&env, &wake)?));
         let log = LogQueue::new(LogNotice(mailbox.clone()));
         let shared =
-            Arc::new(Shared { mailbox, nodes: Arc::default(), log, requests: Requests::new() });
+            Arc::new(Shared { mailbox, resources: Arc::default(), log, requests: Requests::new() });
         env.add_env_cleanup_hook(shared.clone(), |shared| shared.end())?;
         Ok(Bridge(shared))
     }
@@ -66,7 +68,7 @@ impl Bridge {
         self.0.mailbox.keep_alive(&env, on)
     }
 
-    /// Closes all nodes, and waits for them for a limited time. Nothing is delivered after that.
+    /// Closes all nodes and stores, and waits for a limited time. Nothing is delivered after that.
     #[napi(catch_unwind)]
     pub fn end(&self) {
         self.0.end();
@@ -74,10 +76,24 @@ impl Bridge {
 
     #[napi(catch_unwind)]
     pub fn open_node(&self, call: u32, options: Object<'_>) {
-        match node_options(&options) {
-            Ok(options) => self.0.nodes.open(&self.0.mailbox, call, options),
-            Err(error) => self.0.mailbox.post(Item::Failed(call, error)),
-        }
+        let options = node_options(&options);
+        let open = move || Node::open(options?);
+        self.0.resources.open(&self.0.mailbox, call, open, NativeNode::new);
+    }
+
+    /// `options` has those of the node and those of the group.
+    #[napi(catch_unwind)]
+    pub fn open_store(&self, call: u32, options: Object<'_>) {
+        let (node, group) = (node_options(&options), group_options(&options));
+        let open = move || Store::open(node?, group?);
+        self.0.resources.open(&self.0.mailbox, call, open, NativeStore::new);
+    }
+
+    #[napi(catch_unwind)]
+    pub fn attach_store(&self, call: u32, directory: String, group_id: BigInt) {
+        let group_id = id("groupId", &group_id);
+        let open = move || Store::attach(directory, group_id?);
+        self.0.resources.open(&self.0.mailbox, call, open, NativeStore::new);
     }
 
     /// Delivers log records of `level` and of more severe levels. Level 0 ends this.
@@ -262,7 +278,7 @@ impl Shared {
     /// node does not wait for callbacks in JavaScript, but it waits for transfers of snapshots. So
     /// all requests are dropped, which ends the transfers, and the calls of storages.
     fn end(&self) {
-        let closing = self.nodes.end();
+        let closing = self.resources.end();
         self.log.close();
         self.mailbox.close();
         self.requests.clear();

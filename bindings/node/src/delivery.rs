@@ -20,7 +20,7 @@ use crate::storage::{StorageCall, StorageId, StorageReply};
 const COMPLETED: u32 = 1;
 const FAILED: u32 = 2;
 const BATCH_COMPLETED: u32 = 3;
-const OPENED: u32 = 4;
+const ANSWERED: u32 = 4;
 const DONE: u32 = 5;
 const CHUNK: u32 = 6;
 const NAMES: u32 = 7;
@@ -49,9 +49,9 @@ pub fn deliver<'env>(env: &'env Env, shared: &Shared, item: Item) -> Result<Obje
         Item::Completed(completions) => completed(env, &completions),
         Item::Failed(call, error) => failed(env, call, error),
         Item::BatchCompleted(call, results) => batch_completed(env, call, &results),
-        Item::Opened(call, node, number) => {
-            let node = shared.nodes.native(node, number, &shared.mailbox);
-            with(numbered(env, OPENED, "call", call)?, "node", node)
+        Item::Answered(call, set_value) => {
+            let mut object = numbered(env, ANSWERED, "call", call)?;
+            set_value(&mut object).map(|()| object)
         }
         Item::Done(call) => numbered(env, DONE, "call", call),
         Item::Chunk(call, bytes) => {

@@ -35,8 +35,21 @@ impl From<Error> for NativeError {
             number: error.code.number(),
             outcome: outcome_name(error.outcome),
             retriable: error.retriable(),
-            message: error.message_spelled(spelled),
+            message: error.message_spelled(|name| spelled(name).or_else(|| spelled_in_store(name))),
             leader: error.leader.map(NativeLeader::from),
         }
     }
+}
+
+/// The JavaScript spelling of the store's own options.
+fn spelled_in_store(name: &str) -> Option<&'static str> {
+    Some(match name {
+        "idempotency_key" => "idempotencyKey",
+        "quota_bytes" => "quotaBytes",
+        "history_ms" => "historyMs",
+        "idempotency_window_ms" => "idempotencyWindowMs",
+        "idempotency_bytes_max" => "idempotencyBytesMax",
+        "lock_ttl_ms_max" => "lockTtlMsMax",
+        _ => return None,
+    })
 }

@@ -15,6 +15,8 @@
 //! | `storage.rs`, `directory.rs` | snapshot storages: custom ones, and the built-in one |
 //! | `connector.rs` | connections that the program supplies |
 //! | `node.rs`, `group.rs`, `options.rs`, `error.rs` | the library's nouns |
+//! | `store/` | the store, with its leases and locks |
+//! | `resources.rs` | the nodes and stores that are closed when the environment ends |
 //! | `interface/` | options, statuses and events, generated from the core |
 
 mod bridge;
@@ -30,7 +32,9 @@ mod mailbox;
 mod node;
 mod options;
 mod request;
+mod resources;
 mod storage;
+mod store;
 mod stream;
 mod wake;
 

@@ -5,8 +5,9 @@ use std::sync::Arc;
 
 use libraft::backup::ArchivedBackup;
 use libraft::lock::Mutex;
-use libraft::{Backup, Completion, Error, GroupEvent, Node, NodeId, Result};
+use libraft::{Backup, Completion, Error, GroupEvent, NodeId, Pending, Result};
 use libraft_delivery::{Queue, Wake};
+use napi::bindgen_prelude::{Object, ToNapiValue};
 use napi::Env;
 
 use crate::connector::{ConnectorId, ConnectorReply};
@@ -24,8 +25,7 @@ pub enum Item {
     Completed(Vec<(CallId, Completion)>),
     Failed(CallId, Error),
     BatchCompleted(CallId, Vec<Result<Completion>>),
-    /// A node, and its number among those of the environment.
-    Opened(CallId, Node, u64),
+    Answered(CallId, SetValue),
     Done(CallId),
     /// A part of a snapshot that JavaScript reads. Empty at the end of the snapshot.
     Chunk(CallId, Vec<u8>),
@@ -54,6 +54,23 @@ pub enum Item {
     GroupEventsEnded(HostId, u32),
     /// The log queue has records.
     Logged,
+}
+
+/// Converts the result of a call on JavaScript's thread, and makes it the `value` of an object.
+pub type SetValue = Box<dyn FnOnce(&mut Object<'_>) -> napi::Result<()> + Send>;
+
+impl Item {
+    /// The item that completes a call. `convert` runs on JavaScript's thread.
+    pub fn answering<T: Send + 'static, N: ToNapiValue>(
+        call: CallId,
+        result: Result<T>,
+        convert: impl FnOnce(T) -> N + Send + 'static,
+    ) -> Item {
+        match result {
+            Ok(value) => Item::Answered(call, Box::new(|to| to.set("value", convert(value)))),
+            Err(error) => Item::Failed(call, error),
+        }
+    }
 }
 
 /// How many events may wait for JavaScript. Further ones are dropped. The limits of the groups
@@ -115,6 +132,20 @@ impl Mailbox {
             }
             _ => Some(Item::Completed(vec![(call, completion)])),
         });
+    }
+
+    /// Submits `pending`, and completes the call with its result: see [`Item::answering`].
+    pub fn answer<T: Send + 'static, N: ToNapiValue>(
+        self: &Arc<Self>,
+        call: CallId,
+        pending: Result<Pending<'_, T>>,
+        convert: impl FnOnce(T) -> N + Send + 'static,
+    ) {
+        let mailbox = self.clone();
+        let complete = move |result| mailbox.post(Item::answering(call, result, convert));
+        if let Err(error) = pending.and_then(|pending| pending.on_complete_quick(complete)) {
+            self.post(Item::Failed(call, error));
+        }
     }
 
     /// Completes a call that has no result.

@@ -1,23 +1,21 @@
-//! A node, and the nodes that an environment has open.
+//! A node.
 
-use std::collections::HashMap;
-use std::sync::mpsc::{self, RecvTimeoutError};
 use std::sync::Arc;
-use std::time::Duration;
 
-use libraft::lock::{Mutex, MutexGuard};
-use libraft::{Code, Credentials, Error, Health, Node, NodeOptions, Result};
+use libraft::{Credentials, Health, Node, Result, Store};
 use napi::bindgen_prelude::{BigInt, Either, Object};
 use napi_derive::napi;
 
 use crate::connector::{accept, duplicate};
-use crate::error::{caught, NativeError};
+use crate::error::NativeError;
 use crate::group::NativeGroup;
 use crate::interface::options::group_options;
 use crate::interface::status::NativeNodeStatus;
 use crate::machine::{self, HostId, JsMachine};
-use crate::mailbox::{CallId, Item, Mailbox};
+use crate::mailbox::Mailbox;
 use crate::options::{id, invalid, size};
+use crate::resources::Registered;
+use crate::store::NativeStore;
 
 #[napi(object, object_from_js = false)]
 pub struct NativeHealth {
@@ -26,16 +24,25 @@ pub struct NativeHealth {
     pub problems: Vec<String>,
 }
 
+impl From<Health> for NativeHealth {
+    fn from(Health { healthy, can_stop, problems }: Health) -> NativeHealth {
+        NativeHealth { healthy, can_stop, problems }
+    }
+}
+
 #[napi]
 pub struct NativeNode {
     node: Node,
-    number: u64,
-    nodes: Arc<OpenNodes>,
+    registered: Registered,
     mailbox: Arc<Mailbox>,
 }
 
 #[napi]
 impl NativeNode {
+    pub(crate) fn new(node: Node, registered: Registered, mailbox: Arc<Mailbox>) -> NativeNode {
+        NativeNode { node, registered, mailbox }
+    }
+
     /// Starts a group, whose state machine has the number `host` in JavaScript. `MachineDropped`
     /// follows exactly once, even if the group cannot be started.
     #[napi(catch_unwind)]
@@ -59,6 +66,16 @@ impl NativeNode {
         let group =
             self.node.start_group(group_options(options)?, libraft::Machine::deferred(machine))?;
         Ok(NativeGroup::new(group, host, self.mailbox.clone()))
+    }
+
+    #[napi(catch_unwind)]
+    pub fn start_store(&self, options: Object<'_>) -> Either<NativeStore, NativeError> {
+        let started = group_options(&options).and_then(|options| {
+            let store = Store::start(&self.node, options)?;
+            let registered = self.registered.resources.register(store.clone().into())?;
+            Ok(NativeStore::new(store, registered, self.mailbox.clone()))
+        });
+        started.map_or_else(|error| Either::B(error.into()), Either::A)
     }
 
     #[napi(catch_unwind)]
@@ -107,9 +124,7 @@ impl NativeNode {
     #[napi(catch_unwind)]
     pub fn health(&self) -> Either<NativeHealth, NativeError> {
         match self.node.health() {
-            Ok(Health { healthy, can_stop, problems }) => {
-                Either::A(NativeHealth { healthy, can_stop, problems })
-            }
+            Ok(health) => Either::A(health.into()),
             Err(error) => Either::B(error.into()),
         }
     }
@@ -135,98 +150,6 @@ impl NativeNode {
 
     #[napi(catch_unwind)]
     pub fn close(&self, call: u32) {
-        let (mailbox, nodes, number) = (self.mailbox.clone(), self.nodes.clone(), self.number);
-        let closing = self.node.close().on_complete(move |result| {
-            nodes.forget(number);
-            mailbox.finish(call, result);
-        });
-        if let Err(error) = closing {
-            self.mailbox.finish(call, Err(error));
-        }
+        self.registered.close(&self.mailbox, call, self.node.clone().into());
     }
-}
-
-/// The open nodes of one environment. They must be closed when it ends.
-#[derive(Default)]
-pub struct OpenNodes(Mutex<State>);
-
-#[derive(Default)]
-struct State {
-    last: u64,
-    nodes: HashMap<u64, Node>,
-    /// The environment is ending.
-    ended: bool,
-}
-
-impl OpenNodes {
-    /// Opens a node on a separate thread, because that takes a while, and posts the result.
-    pub fn open(self: &Arc<Self>, mailbox: &Arc<Mailbox>, call: CallId, options: NodeOptions) {
-        let (nodes, opening) = (self.clone(), mailbox.clone());
-        let body = move || {
-            let opened = caught(|| Node::open(options).and_then(|node| nodes.remember(node)));
-            opening.post(match opened {
-                Ok((node, number)) => Item::Opened(call, node, number),
-                Err(error) => Item::Failed(call, error),
-            });
-        };
-        let spawned = std::thread::Builder::new().name("libraft-opening".to_owned()).spawn(body);
-        if let Err(error) = spawned {
-            let error = Error::of_system("cannot start a thread", &error);
-            mailbox.post(Item::Failed(call, error));
-        }
-    }
-
-    fn remember(&self, node: Node) -> Result<(Node, u64)> {
-        let mut state = self.lock();
-        if state.ended {
-            drop(state);
-            return node.close().wait().and(Err(ended()));
-        }
-        state.last += 1;
-        let number = state.last;
-        state.nodes.insert(number, node.clone());
-        Ok((node, number))
-    }
-
-    fn forget(&self, number: u64) {
-        let node = self.lock().nodes.remove(&number);
-        drop(node);
-    }
-
-    pub fn native(self: &Arc<Self>, node: Node, number: u64, mailbox: &Arc<Mailbox>) -> NativeNode {
-        NativeNode { node, number, nodes: self.clone(), mailbox: mailbox.clone() }
-    }
-
-    /// Begins to close all nodes. Use the returned value to wait for them.
-    pub fn end(&self) -> Closing {
-        let mut state = self.lock();
-        state.ended = true;
-        let nodes = std::mem::take(&mut state.nodes);
-        drop(state);
-        let (sender, receiver) = mpsc::channel();
-        for node in nodes.into_values() {
-            let sender = sender.clone();
-            // Dropping the last sender ends the wait. A refused close drops it too.
-            let _ = node.close().on_complete(move |_| drop(sender));
-        }
-        Closing(receiver)
-    }
-
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.0.lock()
-    }
-}
-
-/// Nodes that are being closed. Each one holds a sender until it is closed.
-pub struct Closing(mpsc::Receiver<()>);
-
-impl Closing {
-    /// Returns whether all nodes were closed in time.
-    pub fn wait(self, timeout: Duration) -> bool {
-        self.0.recv_timeout(timeout) == Err(RecvTimeoutError::Disconnected)
-    }
-}
-
-pub fn ended() -> Error {
-    Error::rejected(Code::Closed, "the JavaScript environment is ending: nothing can be opened")
 }
