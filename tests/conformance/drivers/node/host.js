@@ -3,20 +3,23 @@
 // The nodes and groups of this process, and the commands that operate on them.
 
 const { LibraftError, Node, setLogger, version } = require('../../../../bindings/node');
-const { DriverError, hex, printLine, unhex } = require('./line.js');
+const { DriverError, hex, nodeAt, printLine, split, unhex } = require('./line.js');
 const { LedgerMachine } = require('./machine.js');
 const { misuse } = require('./misuse.js');
 const status = require('./status.js');
+const { Stores } = require('./store.js');
 
 class Host {
   /** Nodes by their number. */
   #nodes = new Map();
   /** `{ group, state machine, events }` by node and group. */
   #started = new Map();
+  #stores = new Stores((request) => this.#node(request));
   #logged = 0;
 
   /** Executes a request; resolves to the named values of the answer. */
   async serve(request) {
+    if (request.command.startsWith('store_')) return (await this.#stores.serve(request)) ?? [];
     if (!COMMANDS.has(request.command)) {
       throw new DriverError(`there is no command '${request.command}'`);
     }
@@ -240,18 +243,6 @@ COMMANDS.delete('serve');
 
 function keyOf(request) {
   return `${request.text('node')}/${request.text('group')}`;
-}
-
-/** `ID@ADDRESS`. */
-function nodeAt(text) {
-  const [id, address] = split(text, '@');
-  return { nodeId: BigInt(id), address };
-}
-
-function split(text, separator) {
-  const at = text.indexOf(separator);
-  if (at < 0) throw new DriverError(`'${text}' has no '${separator}'`);
-  return [text.slice(0, at), text.slice(at + 1)];
 }
 
 module.exports = { Host };

@@ -69,6 +69,18 @@ function unhex(text) {
   return text === '-' ? Buffer.alloc(0) : Buffer.from(text, 'hex');
 }
 
+/** `ID@ADDRESS`. */
+function nodeAt(text) {
+  const [id, address] = split(text, '@');
+  return { nodeId: BigInt(id), address };
+}
+
+function split(text, separator) {
+  const at = text.indexOf(separator);
+  if (at < 0) throw new DriverError(`'${text}' has no '${separator}'`);
+  return [text.slice(0, at), text.slice(at + 1)];
+}
+
 /** Writes a line synchronously, so that it is delivered whatever happens next. */
 function printLine(line) {
   let rest = Buffer.from(`${line}\n`);
@@ -100,4 +112,4 @@ function answer(id, result) {
   }
 }
 
-module.exports = { DriverError, answer, hex, parse, printLine, unhex };
+module.exports = { DriverError, answer, hex, nodeAt, parse, printLine, split, unhex };
