@@ -57,3 +57,20 @@ test('every program in the README is strict TypeScript, and JavaScript that can 
   const files = lines.filter((line) => /script-\d/.test(line));
   assert.equal(files.length, all.length + checkedTwice.length);
 });
+
+test('the first program with the store counts its runs', async (t) => {
+  const path = project(t);
+  copyFileSync(join(ROOT, 'examples/hello/store.mjs'), join(path, 'store.mjs'));
+  for (const count of [1, 2]) {
+    const output = await run(process.execPath, ['store.mjs'], { cwd: path });
+    assert.deepEqual(output, { stdout: `the counter is ${count}\n`, stderr: '' });
+  }
+});
+
+test('the program in the README with a watch and a lock prints what it says', async (t) => {
+  const path = project(t);
+  const { text } = programs().find((program) => program.text.includes('withLock'));
+  writeFileSync(join(path, 'shop.mjs'), text);
+  const output = await run(process.execPath, ['shop.mjs'], { cwd: path });
+  assert.deepEqual(output, { stdout: 'put flags/dark-mode on\n', stderr: '' });
+});

@@ -5,7 +5,9 @@
 const { mkdirSync, readFileSync, readdirSync, rmSync } = require('node:fs');
 const { join, resolve } = require('node:path');
 const { setImmediate: nextTurn, setTimeout: sleep } = require('node:timers/promises');
-const { Node, generateClusterKey } = require('libraft');
+const { setFlagsFromString } = require('node:v8');
+const { runInNewContext } = require('node:vm');
+const { Node, Store, generateClusterKey } = require('libraft');
 
 const ROOT = resolve(__dirname, '../../..');
 /** The time limit of a test. It is generous, because the computer may be busy. */
@@ -65,6 +67,27 @@ async function openNode(path, nodeId = 1n, options = {}) {
   });
   opened.get(path).push(node);
   return node;
+}
+
+/** The options of a store whose only member has its data in a folder of `folder`. */
+function storeOptions(path) {
+  const directory = join(path, 'store');
+  const timing = { tickMs: 20, proposalTimeoutMs: TIMEOUT_MS };
+  return { cluster: 'tests', nodeId: 1, directory, members: { 1: '127.0.0.1:0' }, ...timing };
+}
+
+/** Opens a store with a single member, which is closed at the end of the test `t`. */
+async function openStore(t, path = folder(t), options = {}) {
+  const store = await Store.open({ ...storeOptions(path), segmentBytes: 1 << 20, ...options });
+  cleanup(t, () => store.close());
+  return store;
+}
+
+/** Runs the garbage collector, and the finalizers of what it has collected. */
+async function collectGarbage() {
+  setFlagsFromString('--expose-gc');
+  runInNewContext('gc')();
+  await nextTurn();
 }
 
 /** A node with a group of which it is the only member, ready. */
@@ -204,13 +227,16 @@ module.exports = {
   STABLE,
   alone,
   cleanup,
+  collectGarbage,
   errorOf,
   eventually,
   folder,
   leaderOf,
   libraryThreads,
   openNode,
+  openStore,
   startAlone,
+  storeOptions,
   textOf,
   three,
 };

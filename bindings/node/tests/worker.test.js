@@ -7,15 +7,13 @@ const { once } = require('node:events');
 const { readdirSync } = require('node:fs');
 const { join } = require('node:path');
 const test = require('node:test');
-const { setImmediate: nextTurn } = require('node:timers/promises');
-const { setFlagsFromString } = require('node:v8');
-const { runInNewContext } = require('node:vm');
 const { Worker } = require('node:worker_threads');
 const { Node, setLogger } = require('libraft');
 const {
   TIMEOUT_MS,
   Recorder,
   alone,
+  collectGarbage,
   errorOf,
   eventually,
   folder,
@@ -140,11 +138,8 @@ test('a worker that sets a logger does not take the log from the main thread', a
 test('nodes come and go by the hundred, and nothing of them stays', async (t) => {
   const path = folder(t);
   // A closed node releases its last resources when its JavaScript object is garbage-collected.
-  setFlagsFromString('--expose-gc');
-  const collect = runInNewContext('gc');
   const files = async () => {
-    collect();
-    await nextTurn();
+    await collectGarbage();
     return readdirSync('/proc/self/fd').length;
   };
   const cycle = async () => {

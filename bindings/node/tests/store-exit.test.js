@@ -1,0 +1,119 @@
+'use strict';
+
+// What keeps a program with a store alive, how it ends, and what stays behind.
+
+const assert = require('node:assert/strict');
+const { execFile } = require('node:child_process');
+const { once } = require('node:events');
+const { readdirSync } = require('node:fs');
+const { join } = require('node:path');
+const test = require('node:test');
+const { Worker } = require('node:worker_threads');
+const { Store } = require('libraft');
+const { TIMEOUT_MS, cleanup, collectGarbage, eventually, folder } = require('./support.js');
+const { libraryThreads, openStore, storeOptions } = require('./support.js');
+
+/** A program that opens the store in `path`, counts its run, and then runs the code in `rest`. */
+function program(path, rest) {
+  return `
+    const { Store } = require(${JSON.stringify(join(__dirname, '..'))});
+    const { parentPort } = require('node:worker_threads');
+    (async () => {
+      const store = await Store.open(${JSON.stringify(storeOptions(path))});
+      await store.increment('runs');
+      ${rest}
+    })();`;
+}
+
+/** Resolves to the exit code or signal of a process, and its output. */
+function run(text) {
+  return new Promise((resolve) => {
+    execFile(process.execPath, ['-e', text], { timeout: TIMEOUT_MS }, (error, stdout, stderr) =>
+      resolve([error?.signal ?? error?.code ?? 0, stdout + stderr]),
+    );
+  });
+}
+
+test('a program ends although it has an open store, a lock, a lease or an idle watch', async (t) => {
+  const path = folder(t);
+  const cases = [
+    ['', 0],
+    [`(await store.lock('a')).signal.onabort = () => console.log('lost'); await store.lease(9e3);`, 0],
+    [`await store.watch({ key: 'k' });`, 0],
+    [`for await (const event of (await store.watch({ key: 'k' })).unref());`, 0],
+    [`const watch = await store.watch({ key: 'k' }); watch.next(); await store.get('k'); watch.unref();`, 0],
+    [`store.ref().ref().unref();`, 0],
+    [`await store.ref().close(); store.ref();`, 0],
+    [
+      `(await store.lock('b')).lost(); store.lock('b'); (await store.watch({ key: 'k' })).next();
+       for (let i = 0; i < 100; i++) store.put('load', 'x');
+       await store.get('k');
+       process.exit(3);`,
+      3,
+    ],
+  ];
+  for (const [rest, code] of cases) assert.deepEqual(await run(program(path, rest)), [code, ''], rest);
+  const store = await openStore(t, path);
+  assert.equal(Number((await store.get('runs')).value), cases.length);
+});
+
+test('a program stays alive while it waits for the store, or has called ref', async (t) => {
+  const path = folder(t);
+  // This timer does not keep the process alive, so it fires only if something else does.
+  const later = (code) => `setTimeout(() => { console.log('alive'); ${code}; }, 300).unref();`;
+  for (const rest of [
+    `const watch = await store.watch({ key: 'k' }); ${later('store.put("k", "")')} await watch.next();`,
+    `const watch = await store.watch({ key: 'k' }); ${later('watch.close()')} watch.unref().next(); watch.ref();`,
+    `const lock = await store.lock('a'); ${later('lock.unlock()')} await lock.lost();`,
+    `const lock = await store.lock('b'); ${later('lock.unlock()')} await store.lock('b');`,
+    `store.ref(); ${later('store.close()')}`,
+  ]) {
+    assert.deepEqual(await run(program(path, rest)), [0, 'alive\n'], rest);
+  }
+});
+
+test('when the worker thread that runs the node is terminated, another thread takes over', async (t) => {
+  const path = folder(t);
+  const rest = `
+    (await store.watch({ key: 'k' })).next();
+    parentPort.postMessage((await store.lock('l', { ttlMs: 2000 })).token);
+    store.lock('l', { ttlMs: 2000 });
+    for (;;) await store.put('load', 'x');`;
+  const worker = new Worker(program(path, rest), { eval: true });
+  cleanup(t, () => worker.terminate());
+  const [token] = await once(worker, 'message');
+  const store = await openStore(t, path);
+  assert.throws(() => store.group, { code: 'NOT_FOUND' });
+  const changed = (await store.watch({ key: 'runs' })).next();
+  const locked = store.lock('l');
+  await worker.terminate();
+  assert.equal(await store.increment('runs', 1, { idempotencyKey: 'main' }), 2n);
+  assert.equal(String((await changed).value.value), '2');
+  assert.equal(store.group.status().role, 'leader');
+  assert.ok((await locked).token > token);
+});
+
+test('stores come and go, and no thread, file or object of theirs stays', async (t) => {
+  const options = storeOptions(folder(t));
+  const files = () => collectGarbage().then(() => readdirSync('/proc/self/fd').length);
+  const cycle = async (i) => {
+    const [store, second] = [await Store.open(options), await Store.open(options)];
+    const [lock, lease] = [await store.lock(`l${i}`), await second.lease(60_000)];
+    const watch = await second.watch({ key: 'k' });
+    const waits = Promise.allSettled([watch.next(), second.lock(`l${i}`), store.group.events().next()]);
+    const objects = [store, second, store.group, watch, lock.signal, lease.signal];
+    await second.close();
+    await store.close();
+    await waits;
+    return objects.map((object) => new WeakRef(object));
+  };
+  await cycle(0);
+  const [before, references] = [await files(), []];
+  for (let i = 1; i <= 20; i++) references.push(...(await cycle(i)));
+  await eventually('no thread is left', () => libraryThreads() === 0);
+  await eventually('no file is left', async () => (await files()) <= before);
+  await eventually('no object is left', async () => {
+    await collectGarbage();
+    return references.every((reference) => reference.deref() === undefined);
+  });
+});
