@@ -13,6 +13,8 @@ const { Store } = require('libraft');
 const { TIMEOUT_MS, cleanup, collectGarbage, eventually, folder } = require('./support.js');
 const { libraryThreads, openStore, storeOptions } = require('./support.js');
 
+const WATCH = `const watch = await store.watch({ key: 'k' });`;
+
 /** A program that opens the store in `path`, counts its run, and then runs the code in `rest`. */
 function program(path, rest) {
   return `
@@ -38,21 +40,23 @@ test('a program ends although it has an open store, a lock, a lease or an idle w
   const path = folder(t);
   const cases = [
     ['', 0],
-    [`(await store.lock('a')).signal.onabort = () => console.log('lost'); await store.lease(9e3);`, 0],
-    [`await store.watch({ key: 'k' });`, 0],
-    [`for await (const event of (await store.watch({ key: 'k' })).unref());`, 0],
-    [`const watch = await store.watch({ key: 'k' }); watch.next(); await store.get('k'); watch.unref();`, 0],
+    [`(await store.lock('a')).signal.onabort = () => undefined; await store.lease(9000);`, 0],
+    [WATCH, 0],
+    [`${WATCH} for await (const event of watch.unref());`, 0],
+    [`${WATCH} watch.next(); await store.get('k'); watch.unref();`, 0],
     [`store.ref().ref().unref();`, 0],
     [`await store.ref().close(); store.ref();`, 0],
     [
-      `(await store.lock('b')).lost(); store.lock('b'); (await store.watch({ key: 'k' })).next();
+      `(await store.lock('b')).lost(); store.lock('b'); ${WATCH} watch.next();
        for (let i = 0; i < 100; i++) store.put('load', 'x');
        await store.get('k');
        process.exit(3);`,
       3,
     ],
   ];
-  for (const [rest, code] of cases) assert.deepEqual(await run(program(path, rest)), [code, ''], rest);
+  for (const [rest, code] of cases) {
+    assert.deepEqual(await run(program(path, rest)), [code, ''], rest);
+  }
   const store = await openStore(t, path);
   assert.equal(Number((await store.get('runs')).value), cases.length);
 });
@@ -62,8 +66,8 @@ test('a program stays alive while it waits for the store, or has called ref', as
   // This timer does not keep the process alive, so it fires only if something else does.
   const later = (code) => `setTimeout(() => { console.log('alive'); ${code}; }, 300).unref();`;
   for (const rest of [
-    `const watch = await store.watch({ key: 'k' }); ${later('store.put("k", "")')} await watch.next();`,
-    `const watch = await store.watch({ key: 'k' }); ${later('watch.close()')} watch.unref().next(); watch.ref();`,
+    `${WATCH} ${later('store.put("k", "")')} await watch.next();`,
+    `${WATCH} ${later('watch.close()')} watch.unref().next(); watch.ref();`,
     `const lock = await store.lock('a'); ${later('lock.unlock()')} await lock.lost();`,
     `const lock = await store.lock('b'); ${later('lock.unlock()')} await store.lock('b');`,
     `store.ref(); ${later('store.close()')}`,
@@ -72,7 +76,7 @@ test('a program stays alive while it waits for the store, or has called ref', as
   }
 });
 
-test('when the worker thread that runs the node is terminated, another thread takes over', async (t) => {
+test('another thread takes over when the worker that runs the node is terminated', async (t) => {
   const path = folder(t);
   const rest = `
     (await store.watch({ key: 'k' })).next();
@@ -100,7 +104,8 @@ test('stores come and go, and no thread, file or object of theirs stays', async 
     const [store, second] = [await Store.open(options), await Store.open(options)];
     const [lock, lease] = [await store.lock(`l${i}`), await second.lease(60_000)];
     const watch = await second.watch({ key: 'k' });
-    const waits = Promise.allSettled([watch.next(), second.lock(`l${i}`), store.group.events().next()]);
+    const events = store.group.events();
+    const waits = Promise.allSettled([watch.next(), second.lock(`l${i}`), events.next()]);
     const objects = [store, second, store.group, watch, lock.signal, lease.signal];
     await second.close();
     await store.close();

@@ -41,7 +41,8 @@ test('a lock shows its holder, owns keys, and guards writes until its scope ends
   const store = await openStore(t);
   const lock = await store.tryLock('l', { ...LONG, value: 'me' });
   const { key, value, createRevision, lease } = await store.holder('l');
-  assert.deepEqual([key, `${value}`, createRevision, lease], [lock.key, 'me', lock.token, lock.leaseId]);
+  assert.deepEqual([key, createRevision, lease], [lock.key, lock.token, lock.leaseId]);
+  assert.equal(String(value), 'me');
   assert.equal(JSON.parse(JSON.stringify(lock)).token, Number(lock.token));
   assert.equal(await store.tryLock('l'), undefined);
   await assert.rejects(store.lock('l', { timeoutMs: 20 }), { code: 'TIMEOUT' });
@@ -124,7 +125,8 @@ test('a blocked event loop loses a lease that it must renew, but no other', asyn
   assert.ok(remainingMs <= automatic.ttlMs);
   assert.equal(await store.renewLease(automatic.id), 3000);
   await automatic[Symbol.asyncDispose]();
-  assert.deepEqual([await store.leaseInfo(automatic), await store.get('automatic')], [undefined, undefined]);
+  assert.equal(await store.leaseInfo(automatic), undefined);
+  assert.equal(await store.get('automatic'), undefined);
 });
 
 test('closing a store ends the waits for locks, and its locks count as lost', async (t) => {

@@ -6,7 +6,8 @@ const assert = require('node:assert/strict');
 const { getEventListeners } = require('node:events');
 const test = require('node:test');
 const { Operation } = require('libraft');
-const { collectGarbage, errorOf, eventually, openStore } = require('./support.js');
+const { TIMEOUT_MS, collectGarbage, errorOf, eventually, folder } = require('./support.js');
+const { openNode, openStore } = require('./support.js');
 
 const DONE = { value: undefined, done: true };
 
@@ -77,7 +78,7 @@ test('closing a watch ends its loop and its wait in the store', async (t) => {
   }
 });
 
-test('a signal ends a watch and a wait for changes with its reason, and keeps no listener', async (t) => {
+test('a signal ends a watch and `changes` with its reason, and keeps no listener', async (t) => {
   const store = await openStore(t);
   const controller = new AbortController();
   const { signal } = controller;
@@ -104,7 +105,25 @@ test('changes returns the history, or nothing after its timeout', async (t) => {
   assert.deepEqual(none, { events: [], revision: 3n });
 });
 
-test('a watch reports that its history is compacted or its store closed, and then ends', async (t) => {
+test('the same watch continues without a gap after its member had no leader', async (t) => {
+  const path = folder(t);
+  const nodes = [await openNode(path, 1n), await openNode(path, 2n)];
+  const initialMembers = nodes.map((node) => node.status());
+  const options = { groupId: 1, initialMembers, proposalTimeoutMs: TIMEOUT_MS };
+  const [store, other] = await Promise.all(nodes.map((node) => node.startStore(options)));
+  const watch = await store.watch({ key: 'k' });
+  await other.close();
+  const loop = async () => {
+    for await (const { value } of watch) return String(value);
+  };
+  await assert.rejects(loop(), { code: 'NO_LEADER', retriable: true });
+  await nodes[1].startStore(options);
+  await store.put('k', 'first', { idempotencyKey: '1' });
+  await store.put('k', 'second', { idempotencyKey: '2' });
+  assert.equal(await loop(), 'first');
+});
+
+test('a watch reports compacted history or a closed store, and then ends', async (t) => {
   const store = await openStore(t);
   for (let i = 0; i < 3; i++) await store.increment('k');
   await store.compact(4);

@@ -53,6 +53,7 @@ test('a range is a key, a prefix, or a start with an optional end', async (t) =>
 
 test('every kind of write with an idempotency key is applied once', async (t) => {
   const store = await openStore(t);
+  const then = [Operation.put('c', '')];
   const writes = [
     [(options) => store.put('a', '1', options), 2n],
     [(options) => store.increment('a', 2, options), 3n],
@@ -60,7 +61,7 @@ test('every kind of write with an idempotency key is applied once', async (t) =>
     [(options) => store.compareAndSet('b', undefined, '', options), true],
     [(options) => store.delete('a', options), true],
     [(options) => store.deleteRange({ prefix: '', ...options }), 1],
-    [async (options) => (await store.txn({ then: [Operation.put('c', '')], ...options })).revision, 8n],
+    [async (options) => (await store.txn({ then, ...options })).revision, 8n],
   ];
   for (const [i, [write, result]] of writes.entries()) {
     const options = { idempotencyKey: `request-${i}` };
@@ -189,7 +190,7 @@ test('the group of a store has events and backups, from which a store is restore
   assert.equal(String((await restored.get('k')).value), 'v');
 });
 
-test('a store shares a node with other groups, can be attached to, and closes with it', async (t) => {
+test('a store shares a node with groups, can be attached to, and closes with it', async (t) => {
   const path = folder(t);
   const node = await openNode(path);
   const group = await startAlone(node, new Recorder());

@@ -100,7 +100,7 @@ export class Loss {
     letEnd();
   }
 
-  /** A holder calls this before a release, so that its work stops before the next holder's begins. */
+  /** Called before a release, so that the holder's work stops before the next holder's begins. */
   report(): void {
     if (this.signal.aborted) return;
     const message = `${this.#what} is no longer held: it was released, or not renewed in time`;

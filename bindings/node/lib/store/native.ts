@@ -62,8 +62,8 @@ export interface NativeChanges {
 }
 
 /**
- * Makes a call that each of `signals` can end. It then rejects with the reason of the signal, unless
- * the call has succeeded first.
+ * Makes a call that each of `signals` can end. It then rejects with the reason of the signal,
+ * unless the call has succeeded first.
  */
 export async function askCancellable<T>(
   begin: (call: number) => NativeCanceller,

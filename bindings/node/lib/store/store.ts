@@ -27,9 +27,9 @@ import { Watch } from './watch';
  * one. `docs/store.md` has its guarantees and their limits.
  *
  * Calls that are in flight together take effect in any order. A call waits through elections, and
- * retries where that is safe, for up to `proposalTimeoutMs`. Then it rejects with `TIMEOUT`, or with
- * `UNREACHABLE` if no process runs the node. A write without an idempotency key may end with the
- * outcome `'unknown'`. Any call may also reject with `INVALID_ARGUMENT`, `TOO_LARGE`, `BUSY`,
+ * retries where that is safe, for up to `proposalTimeoutMs`. Then it rejects with `TIMEOUT`, or
+ * with `UNREACHABLE` if no process runs the node. A write without an idempotency key may end with
+ * the outcome `'unknown'`. Any call may also reject with `INVALID_ARGUMENT`, `TOO_LARGE`, `BUSY`,
  * `CLOSED`, or the failure of the group.
  *
  * Only pending calls keep the process alive, an open store does not: see {@link Store.ref}. If a
@@ -260,9 +260,9 @@ export class Store implements AsyncDisposable {
   }
 
   /**
-   * Waits until this call holds the lock `name`, also through elections and outages. Waiters acquire
-   * it in the order of their arrival. A lock is not reentrant: two calls of one program exclude each
-   * other. Release it with `unlock` or `await using`, or use {@link Store.withLock}.
+   * Waits until this call holds the lock `name`, also through elections and outages. Waiters
+   * acquire it in the order of their arrival. A lock is not reentrant: two calls of one program
+   * exclude each other. Release it with `unlock` or `await using`, or use {@link Store.withLock}.
    *
    * Rejects with `TIMEOUT` and `QUOTA_EXCEEDED`. The call then leaves the queue.
    */

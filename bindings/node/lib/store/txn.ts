@@ -36,7 +36,7 @@ export interface TxnResult {
   revision: bigint;
 }
 
-/** The result of an {@link Operation}. `range` has that of `get`, `deleteRange` that of `delete`. */
+/** The result of an {@link Operation}. Those on ranges have the kinds `'get'` and `'delete'`. */
 export type OperationResult =
   | {
       kind: 'get';

@@ -79,7 +79,7 @@ export class Watch implements AsyncIterableIterator<WatchEvent>, AsyncDisposable
     this.close();
   }
 
-  /** Lets the process end while the watch waits, as for a cache that is updated in the background. */
+  /** Lets the process end while the watch waits, for example if it only updates a cache. */
   unref(): this {
     this.#set(false, this.#waiting);
     return this;

@@ -7,11 +7,11 @@ const { DriverError, hex, nodeAt, unhex } = require('./line.js');
 
 const RELATIONS = { equal: '==', not_equal: '!=', less: '<', greater: '>' };
 const FIELDS = {
-  value: (key, relation, operand) => Compare.value(key, relation, unhex(operand)),
-  version: (key, relation, operand) => Compare.version(key, relation, BigInt(operand)),
-  create_revision: (key, relation, operand) => Compare.createRevision(key, relation, BigInt(operand)),
-  mod_revision: (key, relation, operand) => Compare.modRevision(key, relation, BigInt(operand)),
-  lease: (key, relation, operand) => Compare.lease(key, relation, BigInt(operand)),
+  value: (key, relation, text) => Compare.value(key, relation, unhex(text)),
+  version: (key, relation, text) => Compare.version(key, relation, BigInt(text)),
+  create_revision: (key, relation, text) => Compare.createRevision(key, relation, BigInt(text)),
+  mod_revision: (key, relation, text) => Compare.modRevision(key, relation, BigInt(text)),
+  lease: (key, relation, text) => Compare.lease(key, relation, BigInt(text)),
 };
 const OPERATIONS = {
   get: (key) => Operation.get(key),
@@ -115,7 +115,7 @@ class Stores {
   }
 
   async store_txn(request) {
-    const parts = (name) => (request.get(name) ? request.list(name) : []).map((it) => it.split(':'));
+    const parts = (name) => (request.get(name) ? request.list(name).map((it) => it.split(':')) : []);
     const branch = (name) =>
       parts(name).map(([verb, key, ...rest]) => OPERATIONS[verb](unhex(key), ...rest));
     const compares = parts('compares').map(([key, field, relation, operand]) =>
@@ -214,7 +214,7 @@ class Stores {
 
   #store(request) {
     const store = this.#stores.get(request.text('node'));
-    if (store === undefined) throw new DriverError(`there is no store ${request.text('node')} here`);
+    if (store === undefined) throw new DriverError(`there is no store ${request.text('node')}`);
     return store;
   }
 
