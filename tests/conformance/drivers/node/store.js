@@ -62,8 +62,11 @@ class Stores {
   }
 
   async store_start(request) {
-    const initialMembers = request.list('members').map(nodeAt);
-    const options = { groupId: request.id64('group'), initialMembers };
+    const options = {
+      groupId: request.id64('group'),
+      initialMembers: request.list('members').map(nodeAt),
+      proposalTimeoutMs: request.number('proposal_timeout_ms'),
+    };
     this.#stores.set(request.text('node'), await this.#nodeOf(request).startStore(options));
   }
 
