@@ -230,6 +230,36 @@ bugs! {
     ReadBeforeACommitInTheTerm,
     /// A leader returns a read index without confirming its leadership with a quorum.
     ReadWithoutAQuorum,
+
+    // The store.
+    /// A linearizable read of a range returns what the member has applied, without a read index.
+    ReadARangeWithoutAReadIndex,
+    /// A transaction that fails keeps the changes of its earlier operations.
+    KeepHalfATransaction,
+    /// A write without an idempotency key is repeated although its outcome is unknown.
+    RepeatAWriteWithoutAKey,
+    /// A write is reported as rejected although one of its attempts may still be applied.
+    RejectAfterAnUnknownAttempt,
+    /// A restored snapshot lacks the idempotency keys.
+    RestoreWithoutIdempotencyKeys,
+    /// A delayed transaction is applied although its idempotency key may have expired meanwhile.
+    ApplyAfterTheKeyHasExpired,
+    /// Idempotency keys expire after half of their window.
+    ExpireKeysEarly,
+    /// Compacted versions are freed while a snapshot that needs them is being saved.
+    SweepWhatIsPinned,
+    /// Watchers keep waiting when a snapshot replaces the state.
+    LetWatchersSleepThroughASnapshot,
+    /// A lease expires although it was renewed after the leader had decided on its expiry.
+    ExpireARenewedLease,
+    /// A holder counts its lease from the acknowledgement of a renewal, not from its sending.
+    CountALeaseFromTheAcknowledgement,
+    /// The leases of a restored snapshot never expire, unless they are renewed again.
+    NeverExpireRestoredLeases,
+    /// The revision is not raised to the Unix time after a restore or a recovery.
+    KeepTheRevisionOfABackup,
+    /// Locks are granted at once after a restore or a recovery.
+    GrantLocksRightAfterARestore,
 }
 
 #[cfg(not(feature = "deliberate-bugs"))]

@@ -14,6 +14,7 @@ use super::request::{content, WriteKind};
 use super::state::lease_ended;
 use super::waiting::{detach, unless, Deadline, Latch};
 use super::{Command, LeaseId, Response, Store};
+use crate::deliberate::{is_on, Bug};
 use crate::os::lock::Mutex;
 use crate::{Code, Error, Pending, Result};
 
@@ -237,6 +238,9 @@ impl Holder {
             return Err(self.lost_error());
         }
         *renewed_at = Some(sent_at).max(*renewed_at);
+        if is_on(Bug::CountALeaseFromTheAcknowledgement) {
+            *renewed_at = Some(self.client.scheduler.uptime());
+        }
         Ok(())
     }
 

@@ -8,7 +8,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::client::{Client, Pauses};
+use super::client::{closed, Client, Pauses};
 use super::lease::{without_effect, Holder, Lease, Renewal};
 use super::range::{check_length, KEY_BYTES_MAX};
 use super::request::{content, WriteKind};
@@ -198,7 +198,7 @@ impl Contender {
         let holder = &lock.claim.lease.holder;
         let waiting = async {
             while let Some((key, revision)) = self.predecessor(&lock).await? {
-                wait_for_deletion(&self.client, key, revision).await;
+                wait_for_deletion(&self.client, key, revision).await?;
             }
             Ok(())
         };
@@ -263,15 +263,18 @@ async fn watch_own_key(holder: Arc<Holder>, key: Bytes, revision: Revision) {
 }
 
 /// Completes when a key that exists at `revision` has been deleted. It waits through outages.
-async fn wait_for_deletion(client: &Client, key: Bytes, mut revision: Revision) {
+/// **Errors**: `Closed`, once the node's timers are.
+async fn wait_for_deletion(client: &Client, key: Bytes, mut revision: Revision) -> Result<()> {
     let (range, mut pauses) = (KeyRange::Key(key), Pauses::new(&client.scheduler));
     loop {
         match client.changes(&range, revision, Duration::MAX).await {
-            Ok(changes) if changes.events.iter().any(|it| it.kind == EventKind::Delete) => return,
+            Ok(changes) if changes.events.iter().any(|it| it.kind == EventKind::Delete) => {
+                return Ok(())
+            }
             Ok(changes) => revision = changes.revision,
             Err(error) if error.code == Code::Compacted => {
                 match client.range(Query::new(range.clone()).with_keys_only(true)).await {
-                    Ok(page) if page.items.is_empty() => return,
+                    Ok(page) if page.items.is_empty() => return Ok(()),
                     Ok(page) => revision = page.revision,
                     Err(_) => {}
                 }
@@ -279,7 +282,7 @@ async fn wait_for_deletion(client: &Client, key: Bytes, mut revision: Revision) 
             Err(_) => {}
         }
         if !pauses.next(Deadline::after(&client.scheduler, Duration::MAX)).await {
-            return;
+            return Err(closed());
         }
     }
 }

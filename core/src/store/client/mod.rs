@@ -19,6 +19,7 @@ use super::request::{content, Answer, Freshness, Request, WriteKind};
 use super::waiting::{detach, unless, Deadline, Latch};
 use super::{Changes, Command, KeyRange, Page, Query, Response, Revision, StoreStatus};
 use super::{Txn, TxnResult};
+use crate::deliberate::{is_on, Bug};
 use crate::os::lock::Mutex;
 use crate::{Code, Error, Group, Outcome, Result, Scheduler};
 
@@ -189,7 +190,8 @@ impl Client {
                 // The connection broke during the wait, which does not count toward the timeout.
                 deadline = self.deadline();
             }
-            let is_safe = !may_have_effect || request.is_repeatable();
+            let is_safe =
+                !may_have_effect || request.is_repeatable() || is_on(Bug::RepeatAWriteWithoutAKey);
             // A watcher is told that its member is cut off, so that it can move to another.
             let is_cut_off =
                 matches!((request, error.code), (Request::Changes { .. }, Code::NoLeader));
@@ -199,7 +201,8 @@ impl Client {
         };
         // An attempt whose outcome is unknown may still be applied after one that was refused.
         if may_have_effect {
-            error.outcome = Outcome::Unknown;
+            let is_forgotten = is_on(Bug::RejectAfterAnUnknownAttempt);
+            error.outcome = if is_forgotten { Outcome::Rejected } else { Outcome::Unknown };
         } else if !request.is_write() {
             error.outcome = Outcome::Rejected;
         }

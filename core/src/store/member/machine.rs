@@ -4,6 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use super::watchers::Watchers;
+use crate::deliberate::{is_on, Bug};
 use crate::machine::{
     AppliedEntry, ConcurrentStateMachine, MachineResult, PreparedSnapshot, SnapshotReader,
     SnapshotWriter,
@@ -115,7 +116,9 @@ impl ConcurrentStateMachine for StoreMachine {
         let restored = Current::of(restore(reader)?);
         let revision = restored.status.revision;
         let replaced = std::mem::replace(&mut *self.0.current.lock(), restored);
-        self.0.watchers.jump(revision).send();
+        if !is_on(Bug::LetWatchersSleepThroughASnapshot) {
+            self.0.watchers.jump(revision).send();
+        }
         drop(replaced);
         Ok(())
     }

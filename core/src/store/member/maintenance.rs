@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use super::expiry::Timeline;
 use super::Member;
+use crate::deliberate::{is_on, Bug};
 use crate::store::request::WriteKind;
 use crate::store::state::State;
 use crate::store::waiting::{unless, Deadline};
@@ -107,6 +108,7 @@ impl Maintenance {
         let expired = self.expired_leases(&mut state);
         let compaction = self.compaction(&state, &status);
         let window = Duration::from_millis(status.limits.idempotency_window_ms);
+        let window = if is_on(Bug::ExpireKeysEarly) { window / 2 } else { window };
         let aged_index = self.indexes.advance(self.now, status.applied_index, window);
         let has_aged_keys = state.idempotency.oldest_index().is_some_and(|at| at <= aged_index);
         drop(state);

@@ -25,6 +25,7 @@ use super::request::{handler_name, Answer, Freshness, Identity, Request, WriteKi
 use super::state::State;
 use super::waiting::{detach, unless, Deadline, Latch};
 use super::{Command, LeaseId, LeaseInfo, Response};
+use crate::deliberate::{is_on, Bug};
 use crate::os::lock::Mutex;
 use crate::{
     Bytes, Code, Error, Group, GroupOptions, GroupStatus, Index, Machine, Node, Outcome,
@@ -105,7 +106,7 @@ impl Member {
                 Answer::Write(self.propose(command, *kind, deadline).await?)
             }
             Request::Range(query) => {
-                match query.local {
+                match query.local || is_on(Bug::ReadARangeWithoutAReadIndex) {
                     true => self.wait_replayed(deadline).await?,
                     false => self.reach(Freshness::Linearizable, deadline).await?,
                 }

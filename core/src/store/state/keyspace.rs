@@ -10,6 +10,7 @@ use std::sync::{Arc, Weak};
 use super::history::{Change, History};
 use super::record::{Header, Record};
 use super::versions::Versions;
+use crate::deliberate::{is_on, Bug};
 use crate::os::lock::Mutex;
 use crate::store::{Changes, KeyRange, LeaseId, Page, Query, Revision};
 use crate::{Code, Error, Result};
@@ -262,6 +263,9 @@ impl Keyspace {
         self.pins
             .lock()
             .retain(|pin| pin.upgrade().inspect(|at| floor = floor.min(**at)).is_some());
+        if floor < self.compacted && is_on(Bug::SweepWhatIsPinned) {
+            floor = self.compacted;
+        }
         for _ in 0..changes_max {
             let Some(Change { record, previous, .. }) = self.history.pop_before(floor) else {
                 break;

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use crate::deliberate::{is_on, Bug};
 use crate::store::LeaseId;
 use crate::Index;
 
@@ -30,7 +31,8 @@ pub(in crate::store) struct Grant {
 
 impl Leases {
     pub(super) fn restore(last_id: LeaseId, table: BTreeMap<LeaseId, Grant>) -> Leases {
-        Leases { changed: table.keys().copied().collect(), table, last_id }
+        let changed = table.keys().copied().filter(|_| !is_on(Bug::NeverExpireRestoredLeases));
+        Leases { changed: changed.collect(), table, last_id }
     }
 
     pub fn get(&self, id: LeaseId) -> Option<Grant> {

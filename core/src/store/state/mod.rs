@@ -21,6 +21,7 @@ use self::keyspace::Keyspace;
 use self::leases::{Leases, LEASE_BYTES};
 use super::command::encode;
 use super::{invalid, quoted, Command, LeaseId, Limits, Response, StoreStatus, Txn};
+use crate::deliberate::{is_on, Bug};
 use crate::{Bytes, Code, Error, Index, Result};
 
 /// A clock that is absurdly wrong must not exhaust the revisions, which some languages hold in
@@ -51,6 +52,9 @@ impl State {
                 result
             }
             Err(error) => {
+                if is_on(Bug::KeepHalfATransaction) {
+                    self.keyspace.commit();
+                }
                 self.keyspace.roll_back();
                 Response::encode(Err(error))
             }
@@ -98,7 +102,8 @@ impl State {
             Command::Revoke(id) => self.end_lease(id).ok_or_else(|| lease_ended(id))?,
             Command::Expire(leases) => {
                 for (id, index) in leases {
-                    if self.leases.get(id).is_some_and(|grant| grant.renewed_at == index) {
+                    let is_due = |at| at == index || is_on(Bug::ExpireARenewedLease);
+                    if self.leases.get(id).is_some_and(|grant| is_due(grant.renewed_at)) {
                         self.end_lease(id);
                     }
                 }
@@ -134,7 +139,9 @@ impl State {
                 Error::rejected(Code::IdempotencyConflict, message)
             });
         }
-        if self.idempotency.receipts().expired_through > proposed_at {
+        if self.idempotency.receipts().expired_through > proposed_at
+            && !is_on(Bug::ApplyAfterTheKeyHasExpired)
+        {
             let message = format!(
                 "the transaction with the idempotency key {} was delayed for longer than \
                  `idempotency_window_ms`, so an earlier attempt may have been applied and forgotten",
@@ -164,7 +171,8 @@ impl State {
                  is renewed while it is held, or raise `lock_ttl_ms_max`"
             )));
         }
-        if let Some(barrier) = self.leases.get(self.lock_barrier).filter(|_| is_lock) {
+        let barrier = self.leases.get(self.lock_barrier).filter(|_| is_lock);
+        if let Some(barrier) = barrier.filter(|_| !is_on(Bug::GrantLocksRightAfterARestore)) {
             let message = format!(
                 "the group was restored or recovered, and a holder from before may still count its \
                  lock as valid: no lock is granted until {} ms have passed since then",
@@ -200,7 +208,7 @@ impl State {
             ttl_ms = ttl_ms.max(if grant.is_lock { grant.ttl_ms } else { 0 });
             self.end_lease(id);
         }
-        self.keyspace.jump_to(unix_time_us);
+        self.keyspace.jump_to(if is_on(Bug::KeepTheRevisionOfABackup) { 0 } else { unix_time_us });
         let barrier = Grant { ttl_ms, renewed_at: self.applied_index, is_lock: true };
         self.lock_barrier = self.leases.grant(barrier);
     }

@@ -14,6 +14,7 @@ use super::keyspace::{Keyspace, Pin};
 use super::leases::{Grant, Leases};
 use super::record::Record;
 use super::State;
+use crate::deliberate::{is_on, Bug};
 use crate::os::lock::RwLock;
 use crate::store::command::{decode, encode};
 use crate::store::{LeaseId, Limits, Revision, RESULT_BYTES_MAX};
@@ -104,7 +105,8 @@ pub(in crate::store) fn restore(reader: impl Read) -> io::Result<State> {
     let header: Header = read_values(&mut input)?.pop().ok_or_else(malformed)?;
 
     let mut idempotency = IdempotencyTable::new(header.keys_expired_through);
-    receipts.into_iter().for_each(|receipt| idempotency.record(receipt));
+    let receipts = receipts.into_iter().filter(|_| !is_on(Bug::RestoreWithoutIdempotencyKeys));
+    receipts.for_each(|receipt| idempotency.record(receipt));
     let keyspace = Keyspace::restore(header.revision, header.compacted, records);
     Ok(State {
         keyspace: keyspace.ok_or_else(malformed)?,

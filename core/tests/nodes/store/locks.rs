@@ -1,7 +1,7 @@
 use std::sync::Mutex;
 
 use libraft::store::*;
-use libraft::Code;
+use libraft::{Code, Node};
 
 use super::*;
 
@@ -112,4 +112,23 @@ fn a_close_finishes_a_release_but_does_not_release_what_is_held() {
     assert_eq!((is_held("held"), is_held("dropped")), (true, false));
     let error = store.lock("long", options().with_ttl(2 * LONG_TTL)).wait().unwrap_err();
     assert!(error.message.contains("`lock_ttl_ms_max`"), "{error}");
+}
+
+#[test]
+fn a_node_closes_while_a_call_to_its_store_waits_for_a_lock() {
+    let folder = Folder::new();
+    let node = Node::open(node_options(&folder, 1)).unwrap();
+    let store = Store::start(&node, super::options(&folder, 1)).unwrap();
+    // The waiter's lease must not be what ends its wait.
+    limit(&store, |limits| limits.lock_ttl_ms_max = TTL_MAX.as_millis() as u64);
+    let options = options().with_ttl(TTL_MAX);
+    let _held = store.lock("job", options.clone()).wait().unwrap();
+    let mut waiting = store.lock("job", options).submit().unwrap();
+    let is_waiting = || store.status().wait().unwrap().watchers == 3;
+    eventually("the watches of both keys, and of the waiter", || is_waiting().then_some(()));
+
+    let mut closing = node.close().submit().unwrap();
+    let error = waiting.wait_timeout(TIMEOUT).expect("the wait ends").unwrap_err();
+    assert_eq!(error.code, Code::Closed, "{error}");
+    closing.wait_timeout(TIMEOUT).expect("the node closes").unwrap();
 }
