@@ -56,9 +56,9 @@ impl Running {
         self.lines.next().map(Result::unwrap)
     }
 
-    fn terminate(&self) {
+    fn kill(&self, signal: i32) {
         // SAFETY: takes no pointers.
-        unsafe { libc::kill(self.child.id() as i32, libc::SIGTERM) };
+        unsafe { libc::kill(self.child.id() as i32, signal) };
     }
 
     /// Waits until all processes that have its output have ended.
@@ -159,9 +159,22 @@ fn a_signal_reaches_the_command_or_ends_the_wait_and_frees_the_lock() {
     let mut waiter = site.start(&arguments);
     queue.next().unwrap().unwrap();
     for running in [&mut waiter, &mut holder] {
-        running.terminate();
+        running.kill(libc::SIGTERM);
         assert_eq!(running.code(), Some(128 + libc::SIGTERM));
     }
     let brief = LockOptions::default().with_timeout(Duration::from_secs(30));
     drop(site.store.lock("job", brief).wait().unwrap());
+}
+
+#[test]
+fn the_children_of_a_command_end_with_raftctl_however_it_ends() {
+    let site = Site::new("orphans");
+    for signal in [libc::SIGKILL, libc::SIGQUIT, libc::SIGTERM] {
+        let script = "ulimit -c 0; (trap '' TERM QUIT; echo started; cat >/dev/null) <&3 & wait";
+        let (name, script) = (signal.to_string(), format!("exec 3<&0; {script}"));
+        let mut running = site.start(&["lock", &name, "--ttl", "60", "--", "sh", "-c", &script]);
+        running.line();
+        running.kill(signal);
+        running.code();
+    }
 }

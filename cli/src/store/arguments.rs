@@ -74,12 +74,15 @@ pub enum StoreCommand {
     ///
     /// The command gets the fencing token in LIBRAFT_LOCK_TOKEN. If the lock cannot be renewed, the
     /// command gets SIGTERM a fifth of the TTL before it is lost, and then SIGKILL. Unless the
-    /// standard input is a terminal, these signals also reach its children. --timeout limits the
-    /// wait for the lock. The exit code is 75 if the lock was not acquired in time, or was lost.
+    /// standard input is a terminal, it has a process group of its own, which is killed when the
+    /// command or raftctl ends. --timeout limits the wait for the lock. The exit code is 75 if the
+    /// lock was not acquired, or was lost.
     #[command(
         after_help = "Example, in the crontab of every node:\n  raftctl lock --no-wait report -- ./send-report"
     )]
     Lock(LockArguments),
+    #[command(hide = true)]
+    LockWatchdog,
     /// Show the size and the limits of a store, or change its limits
     #[command(after_help = "Example:\n  raftctl store --quota-bytes 4000000000")]
     Store {

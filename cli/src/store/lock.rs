@@ -4,7 +4,7 @@ use std::io::IsTerminal;
 use std::mem::MaybeUninit;
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::process::{CommandExt, ExitStatusExt};
-use std::process::{Child, Command, ExitCode};
+use std::process::{Child, Command, ExitCode, Stdio};
 use std::time::Duration;
 
 use libraft::store::{Lock, LockOptions};
@@ -46,11 +46,14 @@ fn acquire(
 ) -> Outcome<Result<Lock, u8>> {
     let options = LockOptions::default().with_ttl(*ttl).with_value(value.as_bytes());
     if *no_wait {
-        let lock = store.try_lock(name.as_bytes(), options).wait()?;
-        if lock.is_none() {
-            eprintln!("raftctl: the lock '{}' has another holder", escaped(name.as_bytes()));
+        let name = name.as_bytes();
+        match store.try_lock(name, options).wait() {
+            Ok(Some(lock)) => return Ok(Ok(lock)),
+            Ok(None) => eprintln!("raftctl: the lock '{}' has another holder", escaped(name)),
+            Err(error) if error.retriable() => eprintln!("raftctl: {error}"),
+            Err(error) => return Err(error.into()),
         }
-        return Ok(lock.ok_or(TRY_AGAIN));
+        return Ok(Err(TRY_AGAIN));
     }
     let options = options.with_timeout(timeout.unwrap_or(Duration::MAX));
     let mut waiting = store.lock(name.as_bytes(), options).submit()?;
@@ -75,8 +78,6 @@ fn hold(lock: &Lock, arguments: &LockArguments, signals: &Signals) -> Outcome<u8
     loop {
         if let Some(status) = job.child.try_wait()? {
             if is_ending {
-                // Its children may have ignored SIGTERM.
-                job.kill_group(libc::SIGKILL);
                 return Ok(TRY_AGAIN);
             }
             let code = status.code().map(|code| code as u8);
@@ -90,9 +91,10 @@ fn hold(lock: &Lock, arguments: &LockArguments, signals: &Signals) -> Outcome<u8
         if valid_for.is_zero() {
             job.kill(libc::SIGKILL);
         }
-        // A terminal sends Ctrl-C to the command itself.
+        // A terminal sends its signals to the command itself.
+        let is_for_raftctl = |signal: &i32| ![libc::SIGINT, libc::SIGQUIT].contains(signal);
         let received = signals.next(CHECK_INTERVAL);
-        if let Some(signal) = received.filter(|it| job.has_own_group || *it != libc::SIGINT) {
+        if let Some(signal) = received.filter(|it| job.watchdog.is_some() || is_for_raftctl(it)) {
             job.kill(signal);
         }
     }
@@ -102,19 +104,67 @@ fn code_of_signal(signal: i32) -> u8 {
     128 + signal as u8
 }
 
+/// Runs as `raftctl lock-watchdog`, in the process group of a command, with the signals that are
+/// forwarded to it blocked. Its input ends when `raftctl lock` does, even by SIGKILL.
+pub fn run_watchdog() -> Outcome<()> {
+    // SAFETY: takes no pointers.
+    if unsafe { libc::getpgrp() } as u32 != std::process::id() || std::io::stdin().is_terminal() {
+        return Err("only `raftctl lock` starts this command".into());
+    }
+    // Any end of the input has the same effect.
+    let _ = std::io::copy(&mut std::io::stdin(), &mut std::io::sink());
+    // SAFETY: takes no pointers.
+    unsafe { libc::killpg(0, libc::SIGKILL) };
+    Ok(())
+}
+
+/// Dropping it kills all that the command has left running.
 struct Job {
     child: Child,
-    /// Not on a terminal, from which a process group in the background could not read.
-    has_own_group: bool,
+    /// Leads the command's process group. There is none on a terminal, from which a process group
+    /// in the background could not read.
+    watchdog: Option<Watchdog>,
+}
+
+struct Watchdog(Child);
+
+impl Watchdog {
+    fn start(signals: &Signals) -> std::io::Result<Watchdog> {
+        let (mut command, blocked) = (Command::new("/proc/self/exe"), signals.0);
+        command.arg0("raftctl").arg("lock-watchdog").env_remove("LIBRAFT_TIMEOUT").process_group(0);
+        // SAFETY: the closure makes only a system call, which a forked child may do.
+        unsafe {
+            command.pre_exec(move || {
+                libc::sigprocmask(libc::SIG_BLOCK, &blocked, std::ptr::null_mut());
+                Ok(())
+            })
+        };
+        command.stdin(Stdio::piped()).stdout(Stdio::null()).spawn().map(Watchdog)
+    }
+
+    fn kill_group(&self, signal: i32) {
+        // SAFETY: takes no pointers. The id is not reused before the watchdog is waited for.
+        unsafe { libc::killpg(self.0.id() as i32, signal) };
+    }
+}
+
+impl Drop for Watchdog {
+    fn drop(&mut self) {
+        self.kill_group(libc::SIGKILL);
+        // Its status is always that of SIGKILL.
+        let _ = self.0.wait();
+    }
 }
 
 impl Job {
     fn start(arguments: &LockArguments, token: u64, signals: &Signals) -> Outcome<Job> {
         let [program, rest @ ..] = &arguments.command[..] else { return Err("no command".into()) };
-        let (mut command, has_own_group) = (Command::new(program), !std::io::stdin().is_terminal());
+        let mut command = Command::new(program);
         command.args(rest).env("LIBRAFT_LOCK_TOKEN", token.to_string());
-        if has_own_group {
-            command.process_group(0);
+        let watchdog = (!std::io::stdin().is_terminal()).then(|| Watchdog::start(signals));
+        let watchdog = watchdog.transpose()?;
+        if let Some(Watchdog(leader)) = &watchdog {
+            command.process_group(leader.id() as i32);
         }
         let (blocked, parent) = (signals.0, std::process::id());
         // SAFETY: the closure makes only system calls, which a forked child may do.
@@ -128,22 +178,15 @@ impl Job {
             })
         };
         let failed = |error| format!("cannot run {}: {error}", escaped(program.as_bytes()));
-        Ok(Job { child: command.spawn().map_err(failed)?, has_own_group })
+        Ok(Job { child: command.spawn().map_err(failed)?, watchdog })
     }
 
     /// Only before the child has been waited for.
     fn kill(&self, signal: i32) {
-        if self.has_own_group {
-            return self.kill_group(signal);
-        }
-        // SAFETY: takes no pointers.
-        unsafe { libc::kill(self.child.id() as i32, signal) };
-    }
-
-    fn kill_group(&self, signal: i32) {
-        if self.has_own_group {
+        match &self.watchdog {
+            Some(watchdog) => watchdog.kill_group(signal),
             // SAFETY: takes no pointers.
-            unsafe { libc::killpg(self.child.id() as i32, signal) };
+            None => _ = unsafe { libc::kill(self.child.id() as i32, signal) },
         }
     }
 }
@@ -158,7 +201,7 @@ impl Signals {
         // SAFETY: `sigemptyset` initialises the set before the other calls read it.
         unsafe {
             libc::sigemptyset(set.as_mut_ptr());
-            for signal in [libc::SIGINT, libc::SIGTERM, libc::SIGHUP] {
+            for signal in [libc::SIGINT, libc::SIGQUIT, libc::SIGTERM, libc::SIGHUP] {
                 libc::sigaddset(set.as_mut_ptr(), signal);
             }
             libc::pthread_sigmask(libc::SIG_BLOCK, set.as_ptr(), std::ptr::null_mut());

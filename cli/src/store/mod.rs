@@ -32,6 +32,7 @@ pub fn run(command: StoreCommand, timeout: Option<Duration>) -> Outcome<ExitCode
             return get(&group, &keys, query.with_keys_only(keys_only).with_local(local));
         }
         StoreCommand::Lock(arguments) => return lock::run(&arguments, timeout),
+        StoreCommand::LockWatchdog => lock::run_watchdog(),
         StoreCommand::Put { group, key, value } => put(&group, &key, value),
         StoreCommand::Delete { group, keys, yes } => delete(&group, &keys, yes),
         StoreCommand::Watch { group, keys, after } => watch(&group, &keys, after),
