@@ -4,54 +4,62 @@ import contextlib
 import queue
 import runpy
 import threading
+from collections.abc import Callable, Iterator
 from pathlib import Path
-
-import pytest
+from typing import Any, TypeVar
 
 import libraft
+import pytest
+from libraft import Store
 
 RECIPES = Path(__file__).resolve().parents[3] / "examples/python/store"
 TIMEOUT = 60
+T = TypeVar("T")
 
 
-def recipe(file, name):
+def found(value: T | None) -> T:
+    assert value is not None
+    return value
+
+
+def recipe(file: str, name: str) -> Any:
     return runpy.run_path(str(RECIPES / f"{file}.py"))[name]
 
 
 @pytest.fixture
-def stores(tmp_path):
+def stores(tmp_path: Path) -> Iterator[list[Store]]:
     """Three handles that share a node, as three workers do."""
-    options = {"cluster": "recipes", "node_id": 1, "directory": tmp_path, "tick_ms": 20}
+    options: dict[str, Any] = {"cluster": "recipes", "node_id": 1, "directory": tmp_path, "tick_ms": 20}
     with contextlib.ExitStack() as opened:
         yield [
-            opened.enter_context(libraft.Store.open(members={1: "127.0.0.1:0"}, **options))
+            opened.enter_context(Store.open(members={1: "127.0.0.1:0"}, **options))
             for _ in range(3)
         ]
 
 
-def until_closed(function, *arguments):
-    def run():
+def until_closed(function: Callable[..., None], *arguments: object) -> None:
+    def run() -> None:
         with contextlib.suppress(libraft.ClosedError):
             function(*arguments)
 
     threading.Thread(target=run, daemon=True).start()
 
 
-def test_an_elected_job_moves_on_when_its_holder_is_deposed_and_no_period_runs_twice(stores):
-    runs, slots = queue.Queue(), stores[0].watch("runs/report")
+def test_an_elected_job_moves_on_when_its_holder_is_deposed_and_no_period_runs_twice(stores: list[Store]) -> None:
+    runs, slots = queue.Queue[int](), stores[0].watch("runs/report")
     for store in stores[1:]:
         until_closed(recipe("elected_job", "run_elected"), store, "report", 0.05, runs.put)
     first = runs.get(timeout=TIMEOUT)
-    stores[0].revoke_lease(stores[0].holder("locks/report").lease)
+    stores[0].revoke_lease(found(stores[0].holder("locks/report")).lease)
     tokens = [first]
     while tokens.count(tokens[-1]) < 3 or tokens[-1] == first:
         tokens.append(runs.get(timeout=TIMEOUT))
-    periods = [int(slots.next(TIMEOUT).text) for _ in tokens]
+    periods = [int(found(slots.next(TIMEOUT)).text) for _ in tokens]
     assert periods == sorted(set(periods))
     assert tokens[-1] > first
 
 
-def test_flags_are_followed_across_a_compaction(stores):
+def test_flags_are_followed_across_a_compaction(stores: list[Store]) -> None:
     store = stores[0]
     store.put("flags/a", "1")
     flags = recipe("flags", "follow")(stores[1], "flags/")
@@ -63,15 +71,15 @@ def test_flags_are_followed_across_a_compaction(stores):
     assert next(flags) == {}
 
 
-def test_a_service_registers_again_after_it_has_lost_its_lease(stores):
+def test_a_service_registers_again_after_it_has_lost_its_lease(stores: list[Store]) -> None:
     changes = stores[0].watch(prefix="services/")
     until_closed(recipe("discovery", "announce"), stores[1], "api", "10.0.0.1:80")
-    stores[0].revoke_lease(changes.next(TIMEOUT).item.lease)
-    assert [changes.next(TIMEOUT).kind for _ in range(2)] == ["delete", "put"]
+    stores[0].revoke_lease(found(changes.next(TIMEOUT)).item.lease)
+    assert [found(changes.next(TIMEOUT)).kind for _ in range(2)] == ["delete", "put"]
     assert recipe("discovery", "addresses")(stores[2], "api") == ["10.0.0.1:80"]
 
 
-def test_a_repeated_transfer_moves_the_money_once(stores):
+def test_a_repeated_transfer_moves_the_money_once(stores: list[Store]) -> None:
     transfer = recipe("payments", "transfer")
     assert [transfer(store, "r1", "ada", "bob", 30) for store in stores] == [-30] * 3
-    assert stores[0].get("balances/bob").text == "30"
+    assert found(stores[0].get("balances/bob")).text == "30"

@@ -15,7 +15,8 @@ const MAGIC: [u8; 2] = [0xF7, 1];
 ///
 /// The library may propose a deposed leader's entries again, much later. So each command that a
 /// leader decides on names the state that justified it, and is harmless once that has changed.
-// The position of a variant is its number in the log: add new ones at the end.
+// The position of a variant is its number in the log: add new ones at the end. An older member
+// would refuse such an entry and diverge, so propose it only under a higher `machine_version`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Command {

@@ -18,6 +18,7 @@ use super::{LockOptions, Operation, OperationResult, Page, Query, Renewal, Respo
 use super::{StoreMachine, StoreStatus, Txn, TxnResult, Watch};
 use crate::{
     Code, Error, Group, GroupId, GroupOptions, Health, Machine, Node, NodeOptions, Pending, Result,
+    Scheduler,
 };
 
 /// A replicated key-value store: see [the module](super). All clones refer to the same store. When
@@ -220,7 +221,11 @@ impl Store {
     }
 
     /// The next changes of `range` after the revision `after`. Waits for up to `timeout` if there
-    /// are none, and then returns no events. A member that has not reached `after` waits too.
+    /// are none. A member that has not reached `after` waits too.
+    ///
+    /// The result may have no events, also before the timeout: every 15 seconds, and before an
+    /// error, it reports how far other keys have advanced. Continue after its revision, and their
+    /// compaction does not fail the watch.
     ///
     /// **Errors**: `Compacted`; `NoLeader` if this member has lost contact with its group.
     pub fn changes(
@@ -368,6 +373,10 @@ impl Store {
     fn new(client: Arc<Client>, site: Option<Arc<Site>>) -> Store {
         let owner = Owner { client, site, forked: OnceLock::new() };
         Store { owner: Arc::new(owner), cancelled: Vec::new() }
+    }
+
+    pub(super) fn scheduler(&self) -> Scheduler {
+        self.owner.client(false).scheduler.clone()
     }
 
     fn run<T: Send + 'static, F>(

@@ -30,6 +30,13 @@ pub struct Item {
     pub lease: LeaseId,
 }
 
+impl Item {
+    /// What it counts toward the limits on a result.
+    pub(super) fn size_bytes(&self) -> usize {
+        48 + self.key.len() + self.value.len()
+    }
+}
+
 /// The result of a [`Query`](super::Query).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]

@@ -271,7 +271,10 @@ async fn wait_for_deletion(client: &Client, key: Bytes, mut revision: Revision) 
             Ok(changes) if changes.events.iter().any(|it| it.kind == EventKind::Delete) => {
                 return Ok(())
             }
-            Ok(changes) => revision = changes.revision,
+            Ok(changes) => {
+                revision = changes.revision;
+                continue;
+            }
             Err(error) if error.code == Code::Compacted => {
                 match client.range(Query::new(range.clone()).with_keys_only(true)).await {
                     Ok(page) if page.items.is_empty() => return Ok(()),

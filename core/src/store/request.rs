@@ -17,9 +17,19 @@ pub(super) fn handler_name(group_id: GroupId) -> String {
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) enum Request {
     Identify,
-    Write { command: Bytes, kind: WriteKind },
+    Write {
+        command: Bytes,
+        kind: WriteKind,
+    },
+    /// Over the socket, the answer may be only the first part of the items.
     Range(Query),
-    Changes { range: KeyRange, after: Revision, wait: Duration },
+    /// A further part. The answer's count means nothing.
+    RestOfRange(Query),
+    Changes {
+        range: KeyRange,
+        after: Revision,
+        wait: Duration,
+    },
     Status(Freshness),
     Lease(LeaseId),
     Leases,

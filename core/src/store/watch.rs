@@ -7,6 +7,7 @@ use std::pin::Pin;
 use std::task::{ready, Context, Poll};
 use std::time::Duration;
 
+use super::waiting::Deadline;
 use super::{Canceller, Changes, Event, KeyRange, Revision, Store};
 use crate::{InFlight, Result};
 
@@ -42,9 +43,11 @@ impl Watch {
 
     /// Like `next`, but returns `None` also if there is no event within `timeout`.
     pub fn next_timeout(&mut self, timeout: Duration) -> Option<Result<Event>> {
-        if self.events.is_empty() && !self.has_ended {
+        let scheduler = self.store.scheduler();
+        let deadline = Deadline::after(&scheduler, timeout);
+        while self.events.is_empty() && !self.has_ended {
             let changes = match self.wait() {
-                Ok(waiting) => waiting.wait_timeout(timeout)?,
+                Ok(waiting) => waiting.wait_timeout(deadline.left())?,
                 Err(error) => Err(error),
             };
             if let Err(error) = self.receive(changes) {
@@ -89,7 +92,7 @@ impl futures_core::Stream for Watch {
     type Item = Result<Event>;
 
     fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
-        if self.events.is_empty() && !self.has_ended {
+        while self.events.is_empty() && !self.has_ended {
             let changes = match self.wait() {
                 Ok(waiting) => ready!(Pin::new(waiting).poll(context)),
                 Err(error) => Err(error),

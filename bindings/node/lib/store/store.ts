@@ -199,7 +199,8 @@ export class Store implements AsyncDisposable {
   }
 
   /**
-   * The next changes of a range after a revision. Resolves without events after `timeoutMs`.
+   * The next changes of a range after a revision. Resolves without events after `timeoutMs`, or
+   * earlier to report how far other keys have advanced: continue after the result's revision.
    * Rejects with `COMPACTED`, and with `NO_LEADER` if this member has lost contact with its group.
    */
   async changes(range: KeyRange & ChangesOptions): Promise<Changes> {

@@ -27,6 +27,8 @@ const REQUEST_BYTES_MAX: usize = 64 << 20;
 const ANSWER_BYTES_MAX: usize = 2_000 << 20;
 /// With this much unsent, a node reads no further requests, and a client refuses calls.
 const UNSENT_BYTES_MAX: usize = 64 << 20;
+/// An answer that is no longer than an error is sent even then.
+const SMALL_ANSWER_BYTES: usize = 256;
 /// A read or a write waits until the connection ends, in steps of this length.
 const IO_STEP: Duration = Duration::from_secs(3600);
 /// The id of the frame that answers `call`. Its bytes cannot begin a line of the other requests.
@@ -90,7 +92,8 @@ impl ControlClient {
     /// answer, or with the connection.
     ///
     /// **Errors**: those of the handler; `Unreachable` if the connection has ended, with an unknown
-    /// outcome if the call was in flight; `Busy` if the node does not read; `TooLarge`; `Forked`.
+    /// outcome if the call was in flight; `Busy` if the node does not read, or with an unknown
+    /// outcome if 64 MiB of earlier answers are unread; `TooLarge`; `Forked`.
     pub fn call<'a>(&'a self, request: &'a [u8]) -> Pending<'a, Bytes> {
         Pending::new(move |callback| {
             let caller = &*self.0;
@@ -256,6 +259,11 @@ impl Outbox {
             Ok(bytes) if bytes.len() > ANSWER_BYTES_MAX => {
                 let error = too_large("answer", bytes.len(), ANSWER_BYTES_MAX);
                 self.push(id, Err(&Error { outcome: Outcome::Unknown, ..error }))
+            }
+            // Any number of requests may have been read before the first answer was ready.
+            Ok(bytes) if bytes.len() > SMALL_ANSWER_BYTES && self.is_full() => {
+                let message = "the answer was discarded, because earlier ones have not been read";
+                self.push(id, Err(&Error::unknown(Code::Busy, message)))
             }
             answer => self.push(id, answer.as_deref()),
         }

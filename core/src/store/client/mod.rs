@@ -14,6 +14,7 @@ pub(super) use self::site::Site;
 
 use self::renewals::Renewals;
 use self::route::{Backend, Route};
+use super::command::unexpected_answer;
 use super::member::Member;
 use super::request::{content, Answer, Freshness, Request, WriteKind};
 use super::waiting::{detach, unless, Deadline, Latch};
@@ -127,7 +128,41 @@ impl Client {
 
     pub async fn range(&self, query: Query) -> Result<Page> {
         query.range.check()?;
-        content!(self.call(&Request::Range(query), self.deadline()).await, Answer::Range)
+        let (deadline, request) = (self.deadline(), Request::Range(query.clone()));
+        loop {
+            let mut page = content!(self.call(&request, deadline).await, Answer::Range)?;
+            match self.read_rest(&query, &mut page).await {
+                // The caller has named no revision, so a later one will do.
+                Err(error) if error.code == Code::Compacted && query.revision == 0 => {}
+                read => return read.map(|()| page),
+            }
+            if deadline.has_passed() {
+                let message = "the range was compacted each time it was read: read it in pages";
+                return Err(Error::rejected(Code::Timeout, message));
+            }
+        }
+    }
+
+    /// Completes a page that has only the first part of its items.
+    async fn read_rest(&self, query: &Query, page: &mut Page) -> Result<()> {
+        let wanted = if query.limit == 0 { page.count } else { page.count.min(query.limit) };
+        while let Some(last) = page.items.last().filter(|_| (page.items.len() as u64) < wanted) {
+            // The limit ends it where the range does.
+            let rest = Query {
+                range: KeyRange::From([&last.key[..], &[0]].concat().into()),
+                revision: if query.revision == 0 { page.revision } else { query.revision },
+                limit: wanted - page.items.len() as u64,
+                ..query.clone()
+            };
+            let part = self.call(&Request::RestOfRange(rest), self.deadline()).await;
+            let items = content!(part, Answer::Range)?.items;
+            if items.is_empty() {
+                return Err(unexpected_answer());
+            }
+            page.items.extend(items);
+        }
+        page.more = wanted < page.count;
+        Ok(())
     }
 
     pub async fn changes(
@@ -137,15 +172,14 @@ impl Client {
         wait: Duration,
     ) -> Result<Changes> {
         range.check()?;
-        let (end, mut after) = (Deadline::after(&self.scheduler, wait), after);
+        let end = Deadline::after(&self.scheduler, wait);
         loop {
             let wait = end.left().min(WAIT_MAX);
             let request = Request::Changes { range: range.clone(), after, wait };
             let changes = content!(self.call(&request, self.deadline()).await, Answer::Changes)?;
-            if !changes.events.is_empty() || end.has_passed() {
+            if changes.revision > after || end.has_passed() {
                 return Ok(changes);
             }
-            after = changes.revision;
         }
     }
 
@@ -176,8 +210,8 @@ impl Client {
         decode: impl Fn(Answer) -> Result<T>,
     ) -> Result<T> {
         let (mut pauses, mut may_have_effect) = (Pauses::new(&self.scheduler), false);
-        let mut has_waited = !request.wait().is_zero();
         let mut error = loop {
+            let waits_remotely = !request.wait().is_zero() && self.route.is_remote();
             let error = match self.route.send(&self.scheduler, request, deadline).await {
                 Ok(answer) => match decode(answer) {
                     Ok(decoded) => return Ok(decoded),
@@ -186,7 +220,7 @@ impl Client {
                 Err(error) => error,
             };
             may_have_effect |= error.outcome == Outcome::Unknown && request.is_write();
-            if std::mem::take(&mut has_waited) && error.code == Code::Unreachable {
+            if waits_remotely && error.code == Code::Unreachable {
                 // The connection broke during the wait, which does not count toward the timeout.
                 deadline = self.deadline();
             }
@@ -224,7 +258,13 @@ impl Closer {
 /// Whether the error may be over after a change of leader, or of the process that runs the node.
 fn is_transient(error: &Error) -> bool {
     use Code::{NoLeader, NotLeader, OutcomeLost, Overwritten, Timeout, Unreachable};
-    matches!(error.code, NoLeader | NotLeader | Overwritten | OutcomeLost | Timeout | Unreachable)
+    // The process that runs the node had no room for the answer.
+    let is_unanswered = (error.code, error.outcome) == (Code::Busy, Outcome::Unknown);
+    is_unanswered
+        || matches!(
+            error.code,
+            NoLeader | NotLeader | Overwritten | OutcomeLost | Timeout | Unreachable
+        )
 }
 
 /// The growing pauses between attempts.

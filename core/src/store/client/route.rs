@@ -33,6 +33,10 @@ impl Route {
         self.0.lock().as_ref().ok().cloned()
     }
 
+    pub fn is_remote(&self) -> bool {
+        matches!(*self.0.lock(), Ok(Backend::Remote(_)))
+    }
+
     pub fn set(&self, backend: Backend) {
         self.replace(Ok(backend));
     }

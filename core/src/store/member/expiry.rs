@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
+use super::machine::LeaseChanges;
 use crate::store::state::Grant;
 use crate::store::LeaseId;
 use crate::Index;
@@ -23,12 +24,17 @@ pub(super) struct LeaseDeadlines {
 }
 
 impl LeaseDeadlines {
-    pub fn set_time(&mut self, now: Duration) {
+    pub fn advance(&mut self, now: Duration, LeaseChanges { changed, is_complete }: LeaseChanges) {
         self.now = now;
+        if is_complete {
+            let existing: BTreeSet<_> = changed.iter().map(|(id, _)| *id).collect();
+            self.by_lease.retain(|id, _| existing.contains(id));
+            self.by_deadline.retain(|(_, id)| existing.contains(id));
+        }
+        changed.into_iter().for_each(|(id, grant)| self.update(id, grant));
     }
 
-    /// Takes note of the state of a lease; `None` if it has ended.
-    pub fn update(&mut self, id: LeaseId, grant: Option<Grant>) {
+    fn update(&mut self, id: LeaseId, grant: Option<Grant>) {
         let known = self.by_lease.get(&id).copied();
         if known.map(|(_, index)| index) == grant.map(|grant| grant.renewed_at) {
             return;

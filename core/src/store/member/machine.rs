@@ -3,6 +3,8 @@
 use std::fmt;
 use std::sync::Arc;
 
+use futures_channel::oneshot;
+
 use super::watchers::Watchers;
 use crate::deliberate::{is_on, Bug};
 use crate::machine::{
@@ -10,10 +12,10 @@ use crate::machine::{
     SnapshotWriter,
 };
 use crate::os::lock::{Mutex, RwLock};
-use crate::store::state::{restore, Snapshot, State};
+use crate::store::state::{restore, Grant, Snapshot, State, Summary};
 use crate::store::waiting::Latch;
-use crate::store::StoreStatus;
-use crate::Bytes;
+use crate::store::{LeaseId, StoreStatus};
+use crate::{Bytes, Registration};
 
 /// Readers get a turn after this many entries.
 const STEP_ENTRIES: usize = 256;
@@ -33,47 +35,106 @@ pub struct StoreSnapshot {
 }
 
 /// What the state machine has applied.
+///
+/// No task waits for the lock of the state. One `apply` may hold it for a long time, and the tasks'
+/// threads also serve other groups.
 pub(super) struct Applied {
     current: Mutex<Current>,
+    /// The tasks that have found the state locked.
+    readers: Mutex<Vec<oneshot::Sender<()>>>,
     pub watchers: Watchers,
     /// Set when the state machine is dropped.
     pub ended: Latch,
+    handlers: Mutex<Vec<Registration>>,
 }
 
 struct Current {
     /// A restore replaces the whole lock, so that reads and saves in progress finish on the old
     /// state.
     state: Arc<RwLock<State>>,
-    /// Copies, for those who must not wait for that lock.
-    status: StoreStatus,
-    formation: [u8; 16],
+    summary: Summary,
+    leases: LeaseChanges,
+}
+
+/// What has happened to the leases since the member last looked.
+#[derive(Default)]
+pub(super) struct LeaseChanges {
+    /// `None` for a lease that has ended.
+    pub changed: Vec<(LeaseId, Option<Grant>)>,
+    /// After a restore: all other leases have ended.
+    pub is_complete: bool,
 }
 
 impl Current {
-    fn of(state: State) -> Current {
-        let (status, formation) = (state.status(), state.formation());
-        Current { state: Arc::new(RwLock::new(state)), status, formation }
+    fn of(mut state: State) -> Current {
+        let leases = LeaseChanges { changed: state.leases.take_changed(), is_complete: true };
+        Current { summary: state.summary(), leases, state: Arc::new(RwLock::new(state)) }
     }
 }
 
 impl Applied {
     pub fn new() -> Applied {
         let current = Current::of(State::default());
-        let watchers = Watchers::new(current.status.revision);
-        Applied { current: Mutex::new(current), watchers, ended: Latch::default() }
+        let watchers = Watchers::new(current.summary.status.revision);
+        let (readers, ended, handlers) = Default::default();
+        Applied { current: Mutex::new(current), readers, watchers, ended, handlers }
     }
 
     pub fn state(&self) -> Arc<RwLock<State>> {
         self.current.lock().state.clone()
     }
 
-    pub fn status(&self) -> StoreStatus {
-        let status = self.current.lock().status;
-        StoreStatus { watchers: self.watchers.count(), ..status }
+    /// If `state` is locked, continues on the thread that unlocks it.
+    pub async fn read<T>(&self, state: &RwLock<State>, read: impl FnOnce(&State) -> T) -> T {
+        let mut unlocked = None;
+        loop {
+            if let Some(state) = state.try_read() {
+                return read(&state);
+            }
+            match unlocked.take() {
+                // The sender is dropped.
+                Some(unlocked) => drop::<Result<(), _>>(unlocked.await),
+                // It tries again before it waits, since the writer may just have finished.
+                None => {
+                    let (sender, receiver) = oneshot::channel();
+                    self.readers.lock().push(sender);
+                    unlocked = Some(receiver);
+                }
+            }
+        }
     }
 
-    pub fn formation(&self) -> [u8; 16] {
-        self.current.lock().formation
+    /// Frees compacted history, unless the state is in use.
+    pub fn sweep(&self, changes_max: usize) {
+        if let Some(mut state) = self.state().try_write() {
+            state.keyspace.sweep(changes_max);
+        }
+        self.wake_readers();
+    }
+
+    pub fn summary(&self) -> Summary {
+        self.current.lock().summary
+    }
+
+    pub fn status(&self) -> StoreStatus {
+        StoreStatus { watchers: self.watchers.count(), ..self.summary().status }
+    }
+
+    pub fn take_lease_changes(&self) -> LeaseChanges {
+        std::mem::take(&mut self.current.lock().leases)
+    }
+
+    /// The handlers are removed before a stop of the group completes, so it can be started again.
+    pub fn keep_until_end(&self, handlers: Vec<Registration>) {
+        let mut kept = self.handlers.lock();
+        if !self.ended.is_set() {
+            *kept = handlers;
+        }
+    }
+
+    fn wake_readers(&self) {
+        let readers = std::mem::take(&mut *self.readers.lock());
+        drop(readers);
     }
 }
 
@@ -99,9 +160,11 @@ impl ConcurrentStateMachine for StoreMachine {
             };
             state.keyspace.sweep(2 * changes.max(step.len()));
             let mut current = applied.current.lock();
-            (current.status, current.formation) = (state.status(), state.formation());
+            current.summary = state.summary();
+            current.leases.changed.append(&mut state.leases.take_changed());
             drop((current, state));
             wakeups.send();
+            applied.wake_readers();
         }
         Ok(results)
     }
@@ -114,7 +177,7 @@ impl ConcurrentStateMachine for StoreMachine {
 
     fn restore_snapshot(&mut self, reader: &mut SnapshotReader) -> MachineResult<()> {
         let restored = Current::of(restore(reader)?);
-        let revision = restored.status.revision;
+        let revision = restored.summary.status.revision;
         let replaced = std::mem::replace(&mut *self.0.current.lock(), restored);
         if !is_on(Bug::LetWatchersSleepThroughASnapshot) {
             self.0.watchers.jump(revision).send();
@@ -127,6 +190,10 @@ impl ConcurrentStateMachine for StoreMachine {
 impl Drop for StoreMachine {
     fn drop(&mut self) {
         self.0.ended.set();
+        let handlers = std::mem::take(&mut *self.0.handlers.lock());
+        drop(handlers);
+        // A panic may have unlocked the state.
+        self.0.wake_readers();
     }
 }
 
@@ -145,5 +212,26 @@ impl fmt::Debug for StoreMachine {
 impl fmt::Debug for StoreSnapshot {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("StoreSnapshot").finish_non_exhaustive()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::future::Future;
+    use std::task::{Context, Poll, Waker};
+
+    use super::*;
+
+    #[test]
+    fn nothing_that_the_scheduler_runs_waits_for_a_long_apply() {
+        let applied = Applied::new();
+        let (state, mut context) = (applied.state(), Context::from_waker(Waker::noop()));
+        let applying = state.write();
+        applied.sweep(1);
+        let mut read = std::pin::pin!(applied.read(&state, |state| state.keyspace.revision()));
+        assert_eq!(read.as_mut().poll(&mut context), Poll::Pending);
+        drop(applying);
+        applied.wake_readers();
+        assert_eq!(read.poll(&mut context), Poll::Ready(1));
     }
 }

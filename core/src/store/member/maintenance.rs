@@ -6,12 +6,13 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use super::expiry::Timeline;
+use super::machine::LeaseChanges;
 use super::Member;
 use crate::deliberate::{is_on, Bug};
 use crate::store::request::WriteKind;
-use crate::store::state::State;
+use crate::store::state::Summary;
 use crate::store::waiting::{unless, Deadline};
-use crate::store::{Command, Revision, StoreStatus};
+use crate::store::{Command, LeaseId, Revision};
 use crate::{Code, Error, InFlight, Index, Role, Term};
 
 const SWEPT_PER_TICK: usize = 8192;
@@ -99,19 +100,16 @@ impl Maintenance {
     fn on_tick(&mut self) {
         let member = self.member.clone();
         let Ok(group) = member.group.status() else { return };
-        let lock = member.applied.state();
-        let mut state = lock.write();
-        // After the lock: every renewal in the state was sent before this time.
+        member.applied.sweep(SWEPT_PER_TICK);
+        let (summary, leases) = (member.applied.summary(), member.applied.take_lease_changes());
+        // After those: every entry that they reflect was proposed before this time.
         self.advance_clock();
-        state.keyspace.sweep(SWEPT_PER_TICK);
-        let status = state.status();
-        let expired = self.expired_leases(&mut state);
-        let compaction = self.compaction(&state, &status);
+        let (status, compaction) = (summary.status, self.compaction(&summary));
+        let expired = self.expired_leases(leases);
         let window = Duration::from_millis(status.limits.idempotency_window_ms);
         let window = if is_on(Bug::ExpireKeysEarly) { window / 2 } else { window };
         let aged_index = self.indexes.advance(self.now, status.applied_index, window);
-        let has_aged_keys = state.idempotency.oldest_index().is_some_and(|at| at <= aged_index);
-        drop(state);
+        let has_aged_keys = summary.oldest_key_index.is_some_and(|at| at <= aged_index);
 
         if !member.caught_up.is_set() {
             member.check_replayed(&group);
@@ -142,28 +140,22 @@ impl Maintenance {
         self.now += elapsed.min(2 * self.tick);
     }
 
-    fn expired_leases(&self, state: &mut State) -> Vec<(u64, Index)> {
+    fn expired_leases(&self, changes: LeaseChanges) -> Vec<(LeaseId, Index)> {
         let mut deadlines = self.member.lease_deadlines.lock();
-        deadlines.set_time(self.now);
-        // A lease that is due may have ended in a snapshot, which does not report that.
-        let due: Vec<_> = deadlines.due().take(EXPIRED_PER_ENTRY).map(|(id, _)| id).collect();
-        for id in state.leases.take_changed().into_iter().chain(due) {
-            deadlines.update(id, state.leases.get(id));
-        }
+        deadlines.advance(self.now, changes);
         deadlines.due().take(EXPIRED_PER_ENTRY).collect()
     }
 
-    fn compaction(&mut self, state: &State, status: &StoreStatus) -> Option<Revision> {
+    fn compaction(
+        &mut self,
+        Summary { status, crowded_revision, .. }: &Summary,
+    ) -> Option<Revision> {
         let by_age = match status.limits.history_ms {
             0 => 0,
             ms => self.revisions.advance(self.now, status.revision, Duration::from_millis(ms)),
         };
-        let live_bytes = status.used_bytes - status.history_bytes;
-        let budget_bytes = status.limits.quota_bytes.saturating_sub(live_bytes) / 2;
-        let is_over = status.history_bytes > budget_bytes;
-        let by_size = is_over.then(|| state.keyspace.revision_leaving(budget_bytes / 2)).flatten();
         // Revision 1 has no history before it.
-        Some(by_age.max(by_size.unwrap_or(0))).filter(|to| *to > status.compacted_revision.max(1))
+        Some(by_age.max(*crowded_revision)).filter(|to| *to > status.compacted_revision.max(1))
     }
 
     /// A member that applies nothing cannot tell an idle group from a lost one. A linearizable read

@@ -32,6 +32,10 @@ use crate::{
     Registration, Result, Scheduler,
 };
 
+/// An answer for another process is copied, often on the event loop. So the items of a range are
+/// sent in parts of about this size.
+const PART_BYTES: usize = 1 << 20;
+
 pub(super) struct Member {
     node: Node,
     group: Group,
@@ -49,6 +53,8 @@ pub(super) struct Member {
     replayed: Latch,
     /// In addition, a linearizable read has succeeded. All other requests wait for this.
     caught_up: Latch,
+    /// Those of a shared node outlive its state machine, so that other processes learn why it has
+    /// failed.
     handlers: Mutex<Vec<Registration>>,
 }
 
@@ -78,7 +84,8 @@ impl Member {
             handlers: Mutex::default(),
         });
         match member.add_handlers() {
-            Ok(handlers) => *member.handlers.lock() = handlers,
+            Ok(handlers) if is_shared => *member.handlers.lock() = handlers,
+            Ok(handlers) => member.applied.keep_until_end(handlers),
             Err(error) => return member.group.stop().on_complete_quick(drop).and(Err(error)),
         }
         detach(&member.scheduler, Maintenance::run(member.clone()));
@@ -99,18 +106,28 @@ impl Member {
 
     /// Answers within `timeout`, plus the wait that the request asks for.
     pub async fn serve(&self, request: &Request, timeout: Duration) -> Result<Answer> {
+        self.serve_in_parts(request, timeout, usize::MAX).await
+    }
+
+    async fn serve_in_parts(
+        &self,
+        request: &Request,
+        timeout: Duration,
+        part_bytes: usize,
+    ) -> Result<Answer> {
         let deadline = Deadline::after(&self.scheduler, timeout);
         Ok(match request {
             Request::Write { command, kind } => {
                 self.reach(Freshness::CaughtUp, deadline).await?;
                 Answer::Write(self.propose(command, *kind, deadline).await?)
             }
-            Request::Range(query) => {
+            Request::Range(query) | Request::RestOfRange(query) => {
                 match query.local || is_on(Bug::ReadARangeWithoutAReadIndex) {
                     true => self.wait_replayed(deadline).await?,
                     false => self.reach(Freshness::Linearizable, deadline).await?,
                 }
-                Answer::Range(reads::range(&self.applied, &self.scheduler, query).await?)
+                let part = (part_bytes, matches!(request, Request::Range(_)));
+                Answer::Range(reads::range(&self.applied, &self.scheduler, query, part).await?)
             }
             Request::Changes { range, after, wait } => {
                 let end = Deadline::after(&self.scheduler, *wait);
@@ -158,7 +175,7 @@ impl Member {
         let unknown = || Error::rejected(Code::NewerFormat, unexpected_answer().message);
         let member = member.upgrade().ok_or_else(stopped)?;
         let (request, timeout): (Request, Duration) = decode(&request).ok_or_else(unknown)?;
-        member.serve(&request, timeout).await.map(|answer| encode(&answer))
+        member.serve_in_parts(&request, timeout, PART_BYTES).await.map(|answer| encode(&answer))
     }
 
     /// Returns the encoded response.
@@ -209,7 +226,7 @@ impl Member {
             self.read_index(deadline).await?;
             group = self.group.status()?;
         }
-        if self.applied.formation() != group.formation.0 {
+        if self.applied.summary().formation != group.formation.0 {
             let form = Command::Form {
                 formation: group.formation.0,
                 has_predecessor: group.has_predecessor,
@@ -235,7 +252,9 @@ impl Member {
     fn check_replayed(&self, group: &GroupStatus) {
         if !group.formation.is_nil() && group.commit_index > 0 {
             let start_index = *self.start_index.get_or_init(|| group.commit_index);
-            if group.applied_index >= start_index && self.applied.formation() == group.formation.0 {
+            if group.applied_index >= start_index
+                && self.applied.summary().formation == group.formation.0
+            {
                 self.replayed.set();
             }
         }
@@ -245,9 +264,7 @@ impl Member {
     async fn inspect<T>(&self, end: Deadline<'_>, read: impl FnOnce(&State) -> T) -> Result<T> {
         self.reach(Freshness::Linearizable, end).await?;
         self.scheduler.sleep(Duration::ZERO).await?;
-        let state = self.applied.state();
-        let found = read(&state.read());
-        Ok(found)
+        Ok(self.applied.read(&self.applied.state(), read).await)
     }
 
     fn lease_info(&self, state: &State, id: LeaseId) -> Option<LeaseInfo> {

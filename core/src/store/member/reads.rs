@@ -1,7 +1,7 @@
 //! Reads of ranges and of the history, beside `apply`.
 //!
-//! A read usually begins on the event loop, so its first step is short and does not wait for the
-//! lock. Further steps run on the scheduler's thread, and let `apply` in between.
+//! A read usually begins on the event loop, so its first step is short. Further steps run on the
+//! scheduler's thread, or between two steps of `apply`.
 
 use std::time::Duration;
 
@@ -17,6 +17,7 @@ const FIRST_STEP: usize = 128;
 const LATER_STEP: usize = 2048;
 
 struct Steps<'a> {
+    applied: &'a Applied,
     scheduler: &'a Scheduler,
     is_first: bool,
 }
@@ -28,21 +29,27 @@ impl Steps<'_> {
         state: &RwLock<State>,
         step: impl FnOnce(&State, usize) -> T,
     ) -> Result<T> {
-        if std::mem::take(&mut self.is_first) {
-            if let Some(state) = state.try_read() {
-                return Ok(step(&state, FIRST_STEP));
-            }
+        let mut size = FIRST_STEP;
+        if !std::mem::take(&mut self.is_first) {
+            self.scheduler.sleep(Duration::ZERO).await?;
+            size = LATER_STEP;
         }
-        self.scheduler.sleep(Duration::ZERO).await?;
-        Ok(step(&state.read(), LATER_STEP))
+        Ok(self.applied.read(state, |state| step(state, size)).await)
     }
 }
 
-pub(super) async fn range(applied: &Applied, scheduler: &Scheduler, query: &Query) -> Result<Page> {
+/// Returns items of about `bytes_max`. With `counts_all`, it also counts those after them.
+pub(super) async fn range(
+    applied: &Applied,
+    scheduler: &Scheduler,
+    query: &Query,
+    (bytes_max, counts_all): (usize, bool),
+) -> Result<Page> {
     query.range.check()?;
-    let (state, mut steps) = (applied.state(), Steps { scheduler, is_first: true });
+    let (state, mut steps) = (applied.state(), Steps { applied, scheduler, is_first: true });
     let begin = |state: &State, keys_max| -> Result<_> {
         let mut scan = state.keyspace.begin_scan(query)?;
+        (scan.bytes_left, scan.counts_all) = (bytes_max, counts_all);
         let is_complete = state.keyspace.continue_scan(&mut scan, keys_max);
         Ok((scan, (!is_complete).then(|| state.keyspace.pin())))
     };
@@ -56,39 +63,43 @@ pub(super) async fn range(applied: &Applied, scheduler: &Scheduler, query: &Quer
     Ok(scan.page)
 }
 
-/// Waits until there are events, or until `deadline`.
+/// Waits until there are events, or until `deadline`. Reports progress before it reports an error.
 pub(super) async fn changes(
     applied: &Applied,
     scheduler: &Scheduler,
     range: &KeyRange,
-    mut after: Revision,
+    start: Revision,
     deadline: Deadline<'_>,
 ) -> Result<Changes> {
     range.check()?;
-    let mut steps = Steps { scheduler, is_first: true };
+    let (mut steps, mut after) = (Steps { applied, scheduler, is_first: true }, start);
     // Even without a wait, an empty result covers what was applied before the call.
     let known = applied.status().revision;
-    loop {
+    let progress = |revision| Changes { events: Vec::new(), revision };
+    let error = loop {
         let step = |state: &State, changes_max| state.keyspace.changes(range, after, changes_max);
-        let changes = steps.next(&applied.state(), step).await??;
-        if !changes.events.is_empty() {
-            return Ok(changes);
+        match steps.next(&applied.state(), step).await.and_then(|changes| changes) {
+            Ok(changes) if changes.events.is_empty() => after = changes.revision,
+            Ok(changes) => return Ok(changes),
+            Err(error) if error.code == Code::Compacted => return Err(error),
+            Err(error) => break error,
         }
-        after = changes.revision;
-        let Some(mut waiting) = applied.watchers.wait(range, after)? else {
-            if after >= known && deadline.has_passed() {
-                return Ok(changes);
-            }
-            continue;
+        let mut waiting = match applied.watchers.wait(range, after) {
+            Ok(Some(waiting)) => waiting,
+            Ok(None) if after >= known && deadline.has_passed() => return Ok(progress(after)),
+            Ok(None) => continue,
+            Err(error) => break error,
         };
-        let woken = match deadline.limit(&mut waiting.woken).await? {
-            Some(woken) => woken,
-            None => match waiting.give_up() {
-                Some(revision) => return Ok(Changes { events: Vec::new(), revision }),
+        let woken = match deadline.limit(&mut waiting.woken).await {
+            Ok(Some(woken)) => woken,
+            ended => match waiting.give_up() {
+                Some(revision) if revision > start => return Ok(progress(revision)),
+                Some(revision) => return ended.map(|_| progress(revision)),
                 None => (&mut waiting.woken).await,
             },
         };
-        after = woken.map_err(|_| Error::rejected(Code::Internal, "a watcher was dropped"))??;
+        after = woken.map_err(|_| Error::rejected(Code::Internal, "a watcher was dropped"))?;
         steps.is_first = true;
-    }
+    };
+    (after > start).then(|| progress(after)).ok_or(error)
 }

@@ -37,7 +37,7 @@ struct Watcher {
     sender: Sender,
 }
 
-type Sender = oneshot::Sender<Result<Revision>>;
+type Sender = oneshot::Sender<Revision>;
 
 /// A place among the watchers. Dropping it gives it up.
 pub(super) struct Waiting<'a> {
@@ -45,13 +45,13 @@ pub(super) struct Waiting<'a> {
     range: &'a KeyRange,
     number: u64,
     /// Yields the revision after which to read the history.
-    pub woken: oneshot::Receiver<Result<Revision>>,
+    pub woken: oneshot::Receiver<Revision>,
 }
 
 /// Watchers to wake. They run at once and read the state, so release its lock first.
 #[must_use]
 #[derive(Default)]
-pub(super) struct Wakeups(Vec<(Sender, Result<Revision>)>);
+pub(super) struct Wakeups(Vec<(Sender, Revision)>);
 
 impl Wakeups {
     pub fn send(self) {
@@ -104,7 +104,7 @@ impl Watchers {
         for (revision, key) in changes {
             for (prefix, number) in table.matching(revision, key) {
                 let watcher = table.remove(prefix, number);
-                wakeups.0.extend(watcher.map(|watcher| (watcher.sender, Ok(revision - 1))));
+                wakeups.0.extend(watcher.map(|watcher| (watcher.sender, revision - 1)));
             }
         }
         table.revision = revision;
@@ -115,13 +115,14 @@ impl Watchers {
     pub fn jump(&self, revision: Revision) -> Wakeups {
         let mut table = self.0.lock();
         let before = std::mem::replace(&mut table.revision, revision);
-        table.remove_all(|watcher| Ok(watcher.after.max(before)))
+        table.remove_all(before)
     }
 
     /// While there is an outage, every wait fails with its error.
     pub fn set_outage(&self, outage: Option<Error>) {
         let mut table = self.0.lock();
-        let wakeups = outage.as_ref().map(|error| table.remove_all(|_| Err(error.clone())));
+        let revision = table.revision;
+        let wakeups = outage.is_some().then(|| table.remove_all(revision));
         table.outage = outage;
         drop(table);
         wakeups.unwrap_or_default().send();
@@ -163,10 +164,11 @@ impl Table {
         Some(watcher)
     }
 
-    fn remove_all(&mut self, answer: impl Fn(&Watcher) -> Result<Revision>) -> Wakeups {
+    /// Nothing has changed for them through `revision`.
+    fn remove_all(&mut self, revision: Revision) -> Wakeups {
         self.count = 0;
         let all = std::mem::take(&mut self.buckets).into_values().flat_map(BTreeMap::into_values);
-        Wakeups(all.map(|it| (answer(&it), it.sender)).map(|(after, to)| (to, after)).collect())
+        Wakeups(all.map(|watcher| (watcher.sender, watcher.after.max(revision))).collect())
     }
 }
 

@@ -1,10 +1,10 @@
 //! The keys, with all their versions since the last compaction.
 //!
-//! Compaction only moves a number. [`Keyspace::sweep`] frees the memory later, in small steps, and
-//! not while a reader has pinned it. No result depends on how far a member has swept.
+//! Compaction only moves a number. [`Keyspace::sweep`] frees the memory later, in small steps,
+//! except what a reader has pinned. No result depends on how far a member has swept.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Bound;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::ops::{Bound, RangeInclusive};
 use std::sync::{Arc, Weak};
 
 use super::history::{Change, History};
@@ -29,11 +29,20 @@ pub(in crate::store) struct Keyspace {
     compacted_bytes: u64,
     live_keys: u64,
     live_bytes: u64,
-    pins: Mutex<Vec<Weak<Revision>>>,
+    pins: Mutex<Vec<Weak<RangeInclusive<Revision>>>>,
+    /// The compacted changes whose predecessors are still pinned, in order.
+    unswept: VecDeque<Unswept>,
 }
 
-/// While it exists, what a read at its revision needs is not swept.
-pub(in crate::store) struct Pin(#[allow(dead_code)] Arc<Revision>);
+/// While it exists, what reads at these revisions need is not swept. Later versions are, so a slow
+/// reader keeps at most one state in memory.
+pub(in crate::store) struct Pin(#[allow(dead_code)] Arc<RangeInclusive<Revision>>);
+
+struct Unswept {
+    key: Box<[u8]>,
+    revision: Revision,
+    is_tombstone: bool,
+}
 
 /// A read of a range, which may release the lock of the state between its steps.
 pub(in crate::store) struct Scan<'a> {
@@ -41,6 +50,10 @@ pub(in crate::store) struct Scan<'a> {
     revision: Revision,
     /// The key at which the next step begins, after the first.
     next: Option<Box<[u8]>>,
+    /// No further item is returned once this is used up.
+    pub bytes_left: usize,
+    /// Whether it continues beyond the last item, for the count.
+    pub counts_all: bool,
     pub page: Page,
 }
 
@@ -57,6 +70,7 @@ impl Default for Keyspace {
             live_keys: 0,
             live_bytes: 0,
             pins: Mutex::default(),
+            unswept: VecDeque::new(),
         }
     }
 }
@@ -108,7 +122,7 @@ impl Keyspace {
             revision => revision,
         };
         let page = Page { revision: self.revision(), ..Page::default() };
-        Ok(Scan { query, revision, next: None, page })
+        Ok(Scan { query, revision, next: None, bytes_left: usize::MAX, counts_all: true, page })
     }
 
     /// Examines up to `keys_max` further keys. Returns whether the scan is complete.
@@ -118,9 +132,13 @@ impl Keyspace {
         let mut keys = self.keys_in(range, next.as_deref().unwrap_or(range.start()));
         for record in keys.by_ref().take(keys_max).filter_map(|(_, all)| all.at(scan.revision)) {
             scan.page.count += 1;
-            scan.page.more = *limit != 0 && scan.page.count > *limit;
+            scan.page.more = scan.bytes_left == 0 || (*limit != 0 && scan.page.count > *limit);
             if !scan.page.more {
-                scan.page.items.push(record.to_item(*keys_only));
+                let item = record.to_item(*keys_only);
+                scan.bytes_left = scan.bytes_left.saturating_sub(item.size_bytes());
+                scan.page.items.push(item);
+            } else if !scan.counts_all {
+                return true;
             }
         }
         scan.next = keys.next().map(|(key, _)| key.into());
@@ -129,9 +147,9 @@ impl Keyspace {
 
     /// Keeps all that can be read now from being swept.
     pub fn pin(&self) -> Pin {
-        let revision = Arc::new(self.compacted);
-        self.pins.lock().push(Arc::downgrade(&revision));
-        Pin(revision)
+        let revisions = Arc::new(self.compacted..=self.revision);
+        self.pins.lock().push(Arc::downgrade(&revisions));
+        Pin(revisions)
     }
 
     /// The events of `range` after the revision `after`, or the first of them. As in etcd, those of
@@ -259,25 +277,55 @@ impl Keyspace {
 
     /// Frees what up to `changes_max` compacted changes have superseded.
     pub fn sweep(&mut self, changes_max: usize) {
-        let mut floor = self.compacted;
-        self.pins
-            .lock()
-            .retain(|pin| pin.upgrade().inspect(|at| floor = floor.min(**at)).is_some());
-        if floor < self.compacted && is_on(Bug::SweepWhatIsPinned) {
-            floor = self.compacted;
-        }
+        let mut pins = Vec::new();
+        self.pins.lock().retain(|pin| pin.upgrade().map(|pin| pins.push(pin)).is_some());
+        let floor = pins.iter().map(|pin| *pin.start()).fold(self.compacted, Revision::min);
+        let is_ignored = floor < self.compacted && is_on(Bug::SweepWhatIsPinned);
+        let floor = if is_ignored { self.compacted } else { floor };
         for _ in 0..changes_max {
-            let Some(Change { record, previous, .. }) = self.history.pop_before(floor) else {
-                break;
-            };
-            if previous.is_none() {
+            if self.unswept.front().is_some_and(|change| change.revision < floor) {
+                let Some(change) = self.unswept.pop_front() else { break };
+                self.free_before(&change.key, change.revision, change.is_tombstone);
                 continue;
             }
-            let through = record.mod_revision() - u64::from(!record.is_tombstone());
-            if self.keys.get_mut(record.key()).is_some_and(|all| !all.remove_through(through)) {
-                self.keys.remove(record.key());
+            let Some(change) = self.history.pop_before(self.compacted) else { break };
+            let Some(previous) = change.previous.map(|it| it.mod_revision()) else { continue };
+            let record = change.record;
+            let (key, revision) = (record.key(), record.mod_revision());
+            if revision < floor {
+                self.free_before(key, revision, record.is_tombstone());
+                continue;
+            }
+            let is_pinned =
+                pins.iter().any(|pin| previous <= *pin.end() && revision >= *pin.start());
+            if is_pinned || !self.free_previous(key, previous, revision) {
+                let is_tombstone = record.is_tombstone();
+                self.unswept.push_back(Unswept { key: key.into(), revision, is_tombstone });
             }
         }
+    }
+
+    /// Frees all versions before a change, and the change itself if it is a deletion.
+    fn free_before(&mut self, key: &[u8], revision: Revision, is_tombstone: bool) {
+        let through = revision - u64::from(!is_tombstone);
+        if self.keys.get_mut(key).is_some_and(|all| !all.remove_through(through)) {
+            self.keys.remove(key);
+        }
+    }
+
+    /// Frees only the version that a change has superseded. Returns false if the change is a
+    /// deletion that must stay, because it hides an older version that is pinned.
+    fn free_previous(&mut self, key: &[u8], previous: Revision, revision: Revision) -> bool {
+        let Some(versions) = self.keys.get_mut(key) else { return true };
+        versions.remove_at(previous);
+        if versions.at(revision).is_some() {
+            return true;
+        }
+        let hides_nothing = versions.at(revision - 1).is_none();
+        if hides_nothing && !versions.remove_at(revision) {
+            self.keys.remove(key);
+        }
+        hides_nothing
     }
 
     /// Rebuilds a keyspace from the records of a snapshot. `None` if they are not in the order of

@@ -47,8 +47,9 @@ impl Leases {
         self.table.len() as u64
     }
 
-    pub fn take_changed(&mut self) -> Vec<LeaseId> {
-        std::mem::take(&mut self.changed)
+    /// `None` for a lease that has ended.
+    pub fn take_changed(&mut self) -> Vec<(LeaseId, Option<Grant>)> {
+        std::mem::take(&mut self.changed).into_iter().map(|id| (id, self.get(id))).collect()
     }
 
     pub(super) fn last_id(&self) -> LeaseId {

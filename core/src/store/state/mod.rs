@@ -20,7 +20,7 @@ use self::idempotency::{digest, IdempotencyTable, Receipt};
 use self::keyspace::Keyspace;
 use self::leases::{Leases, LEASE_BYTES};
 use super::command::encode;
-use super::{invalid, quoted, Command, LeaseId, Limits, Response, StoreStatus, Txn};
+use super::{invalid, quoted, Command, LeaseId, Limits, Response, Revision, StoreStatus, Txn};
 use crate::deliberate::{is_on, Bug};
 use crate::{Bytes, Code, Error, Index, Result};
 
@@ -32,7 +32,7 @@ const UNIX_TIME_US_MAX: u64 = 1 << 62;
 pub(super) struct State {
     pub keyspace: Keyspace,
     pub leases: Leases,
-    pub idempotency: IdempotencyTable,
+    idempotency: IdempotencyTable,
     limits: Limits,
     applied_index: Index,
     /// The formation under which the store serves; zero before the first.
@@ -40,6 +40,17 @@ pub(super) struct State {
     /// While this lease exists, no lock is granted. It stands for the locks of earlier formations,
     /// whose holders may be cut off and still count them as valid.
     lock_barrier: LeaseId,
+}
+
+/// What a member needs of the state without its lock.
+#[derive(Clone, Copy)]
+pub(super) struct Summary {
+    pub status: StoreStatus,
+    pub formation: [u8; 16],
+    /// That of the oldest idempotency key.
+    pub oldest_key_index: Option<Index>,
+    /// The revision to compact to for the quota's sake, or 0.
+    pub crowded_revision: Revision,
 }
 
 impl State {
@@ -63,6 +74,17 @@ impl State {
 
     pub fn formation(&self) -> [u8; 16] {
         self.formation
+    }
+
+    pub fn summary(&self) -> Summary {
+        // History may take half of what the keys leave free, and is then halved.
+        let status = self.status();
+        let live_bytes = status.used_bytes - status.history_bytes;
+        let budget_bytes = self.limits.quota_bytes.saturating_sub(live_bytes) / 2;
+        let is_over = status.history_bytes > budget_bytes;
+        let crowded = is_over.then(|| self.keyspace.revision_leaving(budget_bytes / 2)).flatten();
+        let (formation, oldest_key_index) = (self.formation, self.idempotency.oldest_index());
+        Summary { status, formation, oldest_key_index, crowded_revision: crowded.unwrap_or(0) }
     }
 
     /// All but the watchers, which are not part of the state.
@@ -175,8 +197,9 @@ impl State {
         if let Some(barrier) = barrier.filter(|_| !is_on(Bug::GrantLocksRightAfterARestore)) {
             let message = format!(
                 "the group was restored or recovered, and a holder from before may still count its \
-                 lock as valid: no lock is granted until {} ms have passed since then",
-                barrier.ttl_ms
+                 lock as valid: no lock is granted until {} ms have passed since then, or \
+                 lease {} is revoked",
+                barrier.ttl_ms, self.lock_barrier
             );
             return Err(Error::rejected(Code::Busy, message));
         }

@@ -194,6 +194,29 @@ fn a_sweep_frees_what_was_compacted() {
     assert_eq!(state.keyspace.changes_after(0).count(), 1);
 }
 
+#[test]
+fn a_slow_snapshot_keeps_only_the_versions_that_it_writes() {
+    let mut log = Log::default();
+    log.txn(Operation::put("k", "saved")).unwrap();
+    let (snapshot, expected) = (log.prepare(), log.bytes());
+    for number in 0..100 {
+        log.txn(Operation::put("k", "later")).unwrap();
+        log.txn(Operation::put(format!("{number}"), "later")).unwrap();
+        log.txn(Operation::Delete(KeyRange::all())).unwrap();
+    }
+    let versions = |log: &mut Log| {
+        log.txn(Operation::put("last", "")).unwrap();
+        log.apply(Command::Compact(log.status().revision)).unwrap();
+        let mut state = log.state.write();
+        state.keyspace.sweep(usize::MAX);
+        let all = state.keyspace.versions_from(b"").filter(|(key, _)| *key != b"last");
+        all.map(|(_, versions)| versions.needed(0, Revision::MAX).count()).sum::<usize>()
+    };
+    assert_eq!((versions(&mut log), log.items_at(0).len()), (2, 1));
+    assert_eq!(log.save(snapshot), expected);
+    assert_eq!(versions(&mut log), 0);
+}
+
 /// etcd #18089 and #19179.
 #[test]
 fn a_deletion_at_the_compacted_revision_is_still_an_event_also_after_a_restore() {

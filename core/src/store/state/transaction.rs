@@ -10,8 +10,8 @@ use crate::store::{
 };
 use crate::{Code, Error, Result};
 
-/// What an item counts toward `RESULT_BYTES_MAX`, besides its key and its value.
-const ITEM_BYTES: usize = 48;
+/// The reads of one transaction count at most this many keys. All members wait for them.
+const COUNTED_KEYS_MAX: u64 = 1_000_000;
 /// A read checks the size of its result after this many keys.
 const STEP_KEYS: usize = 1024;
 
@@ -19,10 +19,11 @@ const STEP_KEYS: usize = 1024;
 pub(super) fn execute(txn: &Txn, keyspace: &mut Keyspace, leases: &Leases) -> Result<TxnResult> {
     let succeeded = txn.compares.iter().all(|compare| holds(compare, keyspace.get(&compare.key)));
     let branch = if succeeded { &txn.then } else { &txn.otherwise };
-    let (mut results, mut result_bytes) = (Vec::with_capacity(branch.len()), 0);
+    let mut results = Vec::with_capacity(branch.len());
+    let mut budget = Budget { bytes: RESULT_BYTES_MAX, keys: COUNTED_KEYS_MAX };
     for operation in branch {
         results.push(match operation {
-            Operation::Get(query) => get(keyspace, query, &mut result_bytes)?,
+            Operation::Get(query) => get(keyspace, query, &mut budget)?,
             Operation::Put { lease, .. } if *lease != 0 && leases.get(*lease).is_none() => {
                 return Err(lease_ended(*lease));
             }
@@ -49,21 +50,27 @@ fn holds(compare: &Compare, record: Option<&Record>) -> bool {
     })
 }
 
-fn get(keyspace: &Keyspace, query: &Query, result_bytes: &mut usize) -> Result<OperationResult> {
+/// What the remaining reads of a transaction may use.
+struct Budget {
+    bytes: usize,
+    keys: u64,
+}
+
+fn get(keyspace: &Keyspace, query: &Query, budget: &mut Budget) -> Result<OperationResult> {
     let mut scan = keyspace.begin_scan(query)?;
+    scan.bytes_left = budget.bytes;
     loop {
-        let counted = scan.page.items.len();
         let is_complete = keyspace.continue_scan(&mut scan, STEP_KEYS);
-        let found = scan.page.items[counted..].iter();
-        *result_bytes += found.map(|it| ITEM_BYTES + it.key.len() + it.value.len()).sum::<usize>();
-        if *result_bytes > RESULT_BYTES_MAX {
+        if scan.bytes_left == 0 || scan.page.count > budget.keys {
             let message = format!(
-                "the reads of the transaction return more than {RESULT_BYTES_MAX} bytes: limit \
-                 them, or read the range outside the transaction, at its revision"
+                "the reads of the transaction cover more than {COUNTED_KEYS_MAX} keys, or return \
+                 {RESULT_BYTES_MAX} bytes: narrow them, or read outside the transaction, at its \
+                 revision"
             );
             return Err(Error::rejected(Code::TooLarge, message));
         }
         if is_complete {
+            *budget = Budget { bytes: scan.bytes_left, keys: budget.keys - scan.page.count };
             return Ok(OperationResult::Get(scan.page));
         }
     }

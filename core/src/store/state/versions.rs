@@ -51,7 +51,15 @@ impl Versions {
         (0..self.count_through(revision)).all(|_| self.remove(VecDeque::pop_front))
     }
 
-    fn remove(&mut self, pop: fn(&mut VecDeque<Record>) -> Option<Record>) -> bool {
+    /// Removes the record of `revision`, which must exist. Returns false if it is the only one:
+    /// remove the key instead.
+    pub fn remove_at(&mut self, revision: Revision) -> bool {
+        let position = self.count_through(revision).saturating_sub(1);
+        debug_assert_eq!(self.get(position).map(Record::mod_revision), Some(revision));
+        self.remove(|records| records.remove(position))
+    }
+
+    fn remove(&mut self, pop: impl FnOnce(&mut VecDeque<Record>) -> Option<Record>) -> bool {
         let Versions::Many(records) = self else { return false };
         pop(records);
         if records.len() == 1 {

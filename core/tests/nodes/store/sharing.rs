@@ -59,3 +59,29 @@ fn dropping_the_last_handle_releases_the_directory() {
     put(&alone(&folder), "k", "v");
     eventually("the release", || Node::open(node_options(&folder, 1)).ok());
 }
+
+#[test]
+fn a_large_range_reaches_another_process_whole() {
+    let folder = Folder::new();
+    let (owner, worker) = (alone(&folder), alone(&folder));
+    for number in 0..12 {
+        owner.put(format!("k/{number:02}"), vec![number; 400_000]).wait().unwrap();
+    }
+    put(&owner, "l", "beyond the range");
+    let all = Query::new(KeyRange::prefix("k/"));
+    for query in [all.clone().with_limit(7), all.clone().with_revision(10), all] {
+        let expected = owner.range(query.clone()).wait().unwrap();
+        assert!(worker.range(query.clone()).wait().unwrap() == expected, "{query:?}");
+    }
+}
+
+#[test]
+fn a_store_whose_group_was_stopped_starts_again() {
+    let folder = Folder::new();
+    let node = Node::open(node_options(&folder, 1)).unwrap();
+    let old = Store::start(&node, options(&folder, 1)).unwrap();
+    put(&old, "k", "v");
+    old.group().unwrap().stop().wait().unwrap();
+    let _new = Store::start(&node, options(&folder, 1)).unwrap();
+    assert_eq!(text(&Store::attach(folder.node(1), 1).unwrap(), "k").unwrap(), "v");
+}

@@ -152,3 +152,22 @@ fn cancelling_and_closing_end_a_wait() {
     store.close().wait().unwrap();
     assert_eq!(closed.wait().unwrap_err().code, Code::Closed);
 }
+
+#[test]
+fn a_quiet_watch_continues_after_an_outage_although_other_keys_were_compacted() {
+    let folder = Folder::new();
+    folder.expect_elections();
+    let [one, two, three] = three(&folder);
+    let mut watch = one.watch(KeyRange::key("quiet")).wait().unwrap();
+    assert!(watch.next_timeout(Duration::ZERO).is_none());
+    wait_for_watchers(&one, 1);
+    let newest = (0..5).map(|_| eventually("a write", || one.put("busy", "").wait().ok())).max();
+    eventually("a compaction", || one.compact(newest?).wait().ok());
+
+    [two, three].iter().for_each(|store| store.close().wait().unwrap());
+    assert_eq!(watch.next().unwrap().unwrap_err().code, Code::NoLeader);
+    assert!(Some(watch.revision()) >= newest);
+    let _two = open(&folder, 2, 3);
+    eventually("a write", || one.put("quiet", "now").wait().ok());
+    assert_eq!(eventually("the event", || watch.next().unwrap().ok()).item.value, "now");
+}

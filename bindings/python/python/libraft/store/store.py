@@ -169,7 +169,8 @@ class Store(BaseStore, Blocking):
     ) -> Changes:
         """The next changes of a range after the revision `after`.
 
-        Waits for up to `timeout` seconds if there are none, and then returns no events.
+        Waits for up to `timeout` seconds if there are none. The result may have no events, also
+        before the timeout, to report how far other keys have advanced: continue after its revision.
 
         Raises:
             UsageError: The history after `after` is incomplete (Code.COMPACTED).

@@ -176,7 +176,8 @@ public final class Store extends StoreKeys implements AutoCloseable {
      *
      * @param range the keys
      * @param after the revision after which they begin
-     * @param timeout after this time, the result has no events
+     * @param timeout after this time, the result has no events. It may have none earlier, to report
+     *     how far other keys have advanced: continue after its revision
      * @return the changes; fails with {@link ErrorCode#COMPACTED}, or with
      *     {@link ErrorCode#NO_LEADER} if this member has lost contact with its group
      */

@@ -170,8 +170,10 @@ public final class Watch implements Iterable<Event>, AutoCloseable {
         if (Thread.interrupted()) {
             throw new InterruptedException();
         }
-        Pending<Changes> call = request(timeout);
-        if (call != null) {
+        // A result may only report progress, before the timeout.
+        long start = System.nanoTime();
+        Duration left = timeout;
+        for (Pending<Changes> call; !left.isNegative() && (call = request(left)) != null; ) {
             Changes changes = null;
             try {
                 changes = call.await();
@@ -180,6 +182,7 @@ public final class Watch implements Iterable<Event>, AutoCloseable {
             } finally {
                 receive(changes);
             }
+            left = timeout.minusNanos(System.nanoTime() - start + 1);
         }
         synchronized (state) {
             return !isClosed && !events.isEmpty();
