@@ -9,6 +9,9 @@ use crate::arguments::{bytes, type_name};
 use crate::error::wrong_type;
 
 /// A log entry that the state machine must apply.
+///
+/// A unit test constructs entries to call `apply` directly: `Entry(b"+1", index=7)`.
+/// `libraft.testing.entries` makes a list of them.
 #[pyclass(frozen, module = "libraft")]
 pub struct Entry {
     /// The entry's index in the log. Indexes ascend, but may leave gaps.
@@ -27,6 +30,13 @@ pub struct Entry {
 
 #[pymethods]
 impl Entry {
+    #[new]
+    #[pyo3(signature = (data, *, index = 1, term = 1, machine_version = 0))]
+    fn new(data: &Bound<'_, PyAny>, index: u64, term: u64, machine_version: u64) -> PyResult<Self> {
+        let data = bytes(data, "the data of an entry")?.unbind();
+        Ok(Entry { index, term, data, machine_version })
+    }
+
     fn __repr__(&self, py: Python<'_>) -> PyResult<String> {
         let data = self.data.bind(py).repr()?.to_string();
         Ok(format!("Entry(index={}, term={}, data={data})", self.index, self.term))

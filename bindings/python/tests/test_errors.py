@@ -116,6 +116,6 @@ def test_sizes_that_cannot_be_are_refused(group: libraft.Group) -> None:
 
 
 def test_objects_of_the_library_are_made_by_the_library_only() -> None:
-    for owner in (libraft.Node, libraft.Group, libraft.Future, libraft.Entry, libraft.Completion):
+    for owner in (libraft.Node, libraft.Group, libraft.Future, libraft.Completion):
         with pytest.raises(TypeError):
             owner()

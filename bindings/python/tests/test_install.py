@@ -82,8 +82,9 @@ def test_the_wheel_says_truly_what_it_runs_on(wheel: Path) -> None:
 
 def test_the_wheel_has_all_parts_and_all_licences(wheel: Path) -> None:
     names = zipfile.ZipFile(wheel).namelist()
-    for module in (BINDING / "python/libraft").glob("*.py*"):
-        assert f"libraft/{module.name}" in names
+    for pattern in ("*.py", "*.pyi"):
+        for module in (BINDING / "python").rglob(pattern):
+            assert str(module.relative_to(BINDING / "python")) in names
     assert "libraft/py.typed" in names
     assert "libraft/_libraft.abi3.so" in names
     info = next(name.split("/")[0] for name in names if ".dist-info/" in name)
@@ -98,6 +99,9 @@ def test_the_wheel_works_where_there_is_nothing_else(wheel: Path, tmp_path: Path
     place = tmp_path / "site-packages"
     pip("install", "-q", "--no-index", "--target", place, wheel, cwd=tmp_path)
     try_it(place, tmp_path / "empty")
+    (tmp_path / "test_it.py").write_text("def test_it(libraft_cluster): libraft_cluster(print)")
+    code = f"import sys; sys.path.insert(0, {str(place)!r}); import pytest; sys.exit(pytest.main())"
+    run(sys.executable, "-I", "-c", code, "--basetemp", "data", "test_it.py", cwd=tmp_path)
 
 
 def test_pip_installs_the_checkout(tmp_path: Path) -> None:

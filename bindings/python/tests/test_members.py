@@ -1,14 +1,13 @@
 """Clusters: three nodes and more, in one process."""
 
 import subprocess
-import time
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
 import libraft
 import pytest
-from conftest import TIMEOUT_S, Counter, OpenNode, fails
+from conftest import TIMEOUT_S, Counter, OpenNode, fails, wait_for
 from libraft import Change
 
 KEY = libraft.generate_cluster_key()
@@ -24,13 +23,6 @@ class Member:
     def start(self, members: dict[int, str], **options: Any) -> None:
         options.setdefault("proposal_timeout_ms", 60_000)
         self.group = self.node.start_group(1, self.machine, initial_members=members, **options)
-
-
-def wait_for(condition: Callable[[], bool]) -> None:
-    deadline = time.monotonic() + TIMEOUT_S
-    while not condition():
-        assert time.monotonic() < deadline
-        time.sleep(0.01)
 
 
 def cluster(open_node: OpenNode, count: int, **options: Any) -> dict[int, Member]:

@@ -183,8 +183,15 @@ class CompletionQueue:
 
 @final
 class Entry:
-    """A log entry that the state machine must apply."""
+    """A log entry that the state machine must apply.
 
+    A unit test constructs entries to call `apply` directly: `Entry(b"+1", index=7)`.
+    `libraft.testing.entries` makes a list of them.
+    """
+
+    def __new__(
+        cls, data: ReadableBuffer, *, index: int = 1, term: int = 1, machine_version: int = 0
+    ) -> Entry: ...
     @property
     def index(self) -> int:
         """The entry's index in the log. Indexes ascend, but may leave gaps."""

@@ -1,0 +1,27 @@
+"""Tools for the tests of your program: a cluster in one process, and entries for `apply`.
+
+    def test_the_count_survives_the_leader(libraft_cluster):
+        cluster = libraft_cluster(lambda node: node.start_group(1, Counter()))
+        cluster[1].propose(b"+1").result()
+        cluster.stop(cluster.leader())
+        assert cluster[cluster.leader()].propose(b"+1").result().result == b"2"
+
+pytest finds the fixture `libraft_cluster` once libraft is installed. `Cluster` and `AsyncCluster`
+need no test framework.
+"""
+
+from libraft._libraft import Entry
+from libraft.testing.async_cluster import AsyncCluster
+from libraft.testing.cluster import Cluster, ClusterNode
+
+__all__ = ["AsyncCluster", "Cluster", "ClusterNode", "entries"]
+
+
+def entries(
+    *data: bytes, first_index: int = 1, term: int = 1, machine_version: int = 0
+) -> list[Entry]:
+    """Returns entries with consecutive indexes, to call a state machine's `apply` directly."""
+    return [
+        Entry(one, index=index, term=term, machine_version=machine_version)
+        for index, one in enumerate(data, first_index)
+    ]
