@@ -142,6 +142,32 @@ def test_the_counter_of_three_nodes_is_restored_from_a_snapshot(tmp_path: Path) 
         assert counter.count == count
 
 
+def program_with(text: str) -> str:
+    [program] = [program for program in PROGRAMS if text in program]
+    return str(program)
+
+
+def run_python(*arguments: str, cwd: Path) -> str:
+    command = [sys.executable, *arguments]
+    done = subprocess.run(command, cwd=cwd, capture_output=True, text=True, timeout=120)
+    assert done.returncode == 0, done.stdout + done.stderr
+    return done.stdout
+
+
+def test_the_bank_charges_once_when_it_is_run_again(tmp_path: Path) -> None:
+    (tmp_path / "bank.py").write_text(program_with("SqliteStateMachine"))
+    for _ in range(2):
+        assert run_python("bank.py", cwd=tmp_path) == "IntegrityError\n[('alice', 700)]\n"
+
+
+def test_the_tests_in_the_readme_pass(tmp_path: Path) -> None:
+    (tmp_path / "hello.py").write_text(PROGRAMS[0])
+    (tmp_path / "test_hello.py").write_text(program_with("libraft_cluster"))
+    plugin = ["-p", "libraft.testing.fixtures"]  # an installed package needs no option
+    output = run_python("-m", "pytest", *plugin, "--basetemp", "data", cwd=tmp_path)
+    assert "2 passed" in output
+
+
 def test_the_other_pieces_are_python(tmp_path: Path) -> None:
     for piece in re.findall(r"^```python\n(.*?)^```", README.read_text(), re.S | re.M)[1:]:
         body = "".join(f"    {line}\n" for line in piece.splitlines())

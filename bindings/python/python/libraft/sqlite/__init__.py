@@ -1,0 +1,37 @@
+"""A replicated SQLite database: you write one function, which gets a connection and a command.
+
+    class Bank(libraft.sqlite.SqliteStateMachine):
+        schema = "CREATE TABLE payments(account TEXT, cents INTEGER CHECK (cents > 0))"
+
+        def execute(self, connection, command):
+            return connection.execute("INSERT INTO payments VALUES (?, ?)", command).lastrowid
+
+    machine = Bank("data/bank.db")
+    bank = libraft.sqlite.Database(node.start_group(1, machine, initial_members=...), machine)
+    bank.propose(["alice", 500], idempotency_key="order-17")
+    with bank.read() as connection:
+        print(connection.execute("SELECT sum(cents) FROM payments").fetchone())
+
+docs/sqlite.md has the guarantees and their limits.
+"""
+
+import sys
+
+if sys.version_info < (3, 11):
+    raise ImportError(
+        "libraft.sqlite needs Python 3.11 or newer: older versions hide SQLite's error codes, "
+        "which distinguish a failed command from a failed disk"
+    )
+
+from libraft.sqlite.database import Database
+from libraft.sqlite.encoding import CommandError, decode_result, encode_command
+from libraft.sqlite.machine import Context, SqliteStateMachine
+
+__all__ = [
+    "CommandError",
+    "Context",
+    "Database",
+    "SqliteStateMachine",
+    "decode_result",
+    "encode_command",
+]

@@ -1,0 +1,254 @@
+"""Proposals and reads: the program's side of a replicated database."""
+
+import asyncio
+import collections
+import contextlib
+import sqlite3
+import threading
+import time
+import uuid
+from collections.abc import AsyncIterator, Callable, Generator, Iterator
+from typing import Any, TypeVar
+
+from libraft._libraft import Group
+from libraft.codes import Code, Outcome
+from libraft.errors import Error
+from libraft.exceptions import ArgumentTypeError, OutcomeUnknownError, UnavailableError
+from libraft.futures import Future
+from libraft.sqlite import encoding
+from libraft.sqlite.encoding import Position, Proposal
+from libraft.sqlite.machine import SqliteStateMachine
+
+_T = TypeVar("_T")
+# A call, written once for threads and for coroutines. It yields what it waits for: a future or
+# None, and the longest wait in seconds.
+_Steps = Generator[tuple[Future[Any] | None, float], None, _T]
+
+_RETRY_PAUSE_S = 0.05
+_SAMPLES_PER_WINDOW = 64
+
+
+class Database:
+    """Proposes commands to a SqliteStateMachine and reads its database, on any member.
+
+    Every method may be called from any thread. `propose` and `read` block; a coroutine uses
+    `apropose` and `aread`. Create one object for each group, and keep it: it times the keys.
+
+    Args:
+        group: The group that runs `machine` on this node.
+        machine: Its state machine.
+        idempotency_window_ms: How long an idempotency key and its result are kept at least. Give
+            all members the same value, because the shortest counts. By default 10 min.
+    """
+
+    def __init__(
+        self, group: Group, machine: SqliteStateMachine, *, idempotency_window_ms: int = 600_000
+    ) -> None:
+        if not isinstance(group, Group) or not isinstance(machine, SqliteStateMachine):
+            message = "Database takes a Group, and the SqliteStateMachine that it was started with"
+            raise ArgumentTypeError(message, code=Code.INVALID_ARGUMENT)
+        if not isinstance(idempotency_window_ms, int) or idempotency_window_ms < 1:
+            raise encoding.invalid("`idempotency_window_ms` must be an int of at least 1")
+        self.group = group
+        """The group, for its status, members and backups."""
+        self.machine = machine
+        """The state machine."""
+        self._window = _Window(idempotency_window_ms / 1000)
+        self._formation: bytes | None = None
+
+    def propose(
+        self,
+        command: Any,
+        *,
+        idempotency_key: str | None = None,
+        since: str | None = None,
+        timeout: float = 30.0,
+    ) -> Any:
+        """Has all members execute a command, and returns its result once this member has.
+
+        Retries what had no effect, for example while the group forms. With a key it also retries
+        after an unknown outcome.
+
+        Args:
+            command: Bytes, or a value that JSON can hold. `execute` gets it as `json.loads` returns
+                it, with the keys of dictionaries sorted.
+            idempotency_key: 1 to 1,024 bytes of UTF-8. Within the window, a repetition through any
+                member is not executed, and gets the first result or CommandError.
+            since: What `mark` returned before the first attempt with this key. With it, the command
+                is never executed twice, even after the window. Without it, a call after the window
+                is a new command.
+            timeout: How many seconds to wait in all.
+
+        Raises:
+            CommandError: `execute` raised an exception. The command changed nothing.
+            UsageError: An argument is wrong, or the key was used for another command.
+            UnavailableError: The time is up, and the command had no effect.
+            OutcomeUnknownError: The command may have been executed. Repeat it with the same key and
+                `since`. But after Code.OUTCOME_LOST its key may have expired: check the database.
+            Error: The group has stopped or failed on this node.
+        """
+        return _run(self._propose(command, idempotency_key, since, time.monotonic() + timeout))
+
+    async def apropose(
+        self,
+        command: Any,
+        *,
+        idempotency_key: str | None = None,
+        since: str | None = None,
+        timeout: float = 30.0,
+    ) -> Any:
+        """Like `propose`, but awaitable. If its task is cancelled, the outcome is unknown."""
+        deadline = time.monotonic() + timeout
+        return await _await(self._propose(command, idempotency_key, since, deadline))
+
+    def mark(self) -> str:
+        """Returns this member's position in the log, as a short text. Never blocks.
+
+        Take it before the first attempt of a command, store it with the idempotency key, and pass
+        it as `since` to every attempt, on any member.
+        """
+        formation = self._formation or uuid.UUID(self.group.status().formation).bytes
+        return str(Position(formation, self.machine.applied_index))
+
+    @contextlib.contextmanager
+    def read(self, *, local: bool = False, timeout: float = 30.0) -> Iterator[sqlite3.Connection]:
+        """Lends a read-only connection that sees one state, while commands are applied.
+
+        The read is linearizable: it sees every command that was acknowledged before, on any member.
+        With `local`, it sees what this member has applied, and needs no leader. Keep the block
+        short, because the write-ahead log grows meanwhile.
+
+        Raises:
+            UnavailableError: The group did not answer within `timeout` seconds.
+            Error: The group has stopped or failed on this node.
+        """
+        if not local:
+            _run(self._catch_up(time.monotonic() + timeout))
+        with self.machine.read() as connection:
+            yield connection
+
+    @contextlib.asynccontextmanager
+    async def aread(
+        self, *, local: bool = False, timeout: float = 30.0
+    ) -> AsyncIterator[sqlite3.Connection]:
+        """Like `read`, for `async with`. Queries block: run long ones with `asyncio.to_thread`."""
+        if not local:
+            await _await(self._catch_up(time.monotonic() + timeout))
+        with self.machine.read() as connection:
+            yield connection
+
+    def _propose(
+        self, command: Any, key: str | None, since: str | None, deadline: float
+    ) -> _Steps[Any]:
+        data, key_bytes = encoding.command_bytes(command), encoding.key_bytes(key)
+        if since is not None and key is None:
+            raise encoding.invalid("`since` needs an `idempotency_key`")
+        given = None if since is None else Position.parse(since)
+        if self._formation is None:
+            # Also brings the applied index up to date, which an expired key is compared with.
+            yield from self._catch_up(deadline)
+            self._formation = uuid.UUID(self.group.status().formation).bytes
+        applied_index, start = self.machine.applied_index, self.machine.formation_start
+        entry = Proposal(
+            command=data,
+            time_ms=time.time_ns() // 1_000_000,
+            key=key_bytes,
+            since=given or Position(self._formation, applied_index),
+            formation_start=start
+            if start.formation == self._formation
+            else Position(self._formation),
+            expire_through=self._window.expired_through(applied_index),
+        ).encode()
+        done = yield from _retry(
+            lambda: self.group.propose(entry), deadline, has_effect=True, is_idempotent=bool(key)
+        )
+        return encoding.decode_result(done.result)
+
+    def _catch_up(self, deadline: float) -> _Steps[int]:
+        return _retry(self.group.read_index, deadline, has_effect=False, is_idempotent=True)
+
+
+class _Window:
+    """Finds the index up to which keys may expire, by this process's monotonic clock.
+
+    The entries carry that index, so all members expire the same keys, and a wall clock that jumps
+    on one of them expires none early.
+    """
+
+    def __init__(self, length_s: float) -> None:
+        self._length_s = length_s
+        self._lock = threading.Lock()
+        self._samples: collections.deque[tuple[float, int]] = collections.deque()
+        self._expired_through = 0
+
+    def expired_through(self, applied_index: int) -> int:
+        """Notes that this index is applied by now. Returns one that was, a whole window ago."""
+        with self._lock:
+            now, samples = time.monotonic(), self._samples
+            while samples and now - samples[0][0] >= self._length_s:
+                _, self._expired_through = samples.popleft()
+            if not samples or now - samples[-1][0] >= self._length_s / _SAMPLES_PER_WINDOW:
+                samples.append((now, applied_index))
+            return self._expired_through
+
+
+def _retry(
+    call: Callable[[], Future[_T]], deadline: float, *, has_effect: bool, is_idempotent: bool
+) -> _Steps[_T]:
+    # After one unknown outcome, a later rejection does not mean that the call had no effect.
+    is_unknown = False
+    while True:
+        try:
+            future = call()
+            yield future, max(0.0, deadline - time.monotonic())
+            if future.done():
+                return future.result()
+            raise _timeout(has_effect)
+        except Error as error:
+            was_unknown, is_unknown = is_unknown, is_unknown or error.outcome == Outcome.UNKNOWN
+            may_retry = is_idempotent if isinstance(error, OutcomeUnknownError) else error.retriable
+            if not may_retry or time.monotonic() + _RETRY_PAUSE_S >= deadline:
+                if was_unknown and error.outcome != Outcome.UNKNOWN:
+                    message = f"an earlier attempt may have been applied; the last failed: {error}"
+                    raise _unknown(message, error.code) from error
+                raise
+        yield None, _RETRY_PAUSE_S
+
+
+def _timeout(has_effect: bool) -> Error:
+    if has_effect:
+        return _unknown("the command has timed out, and may still be applied", Code.TIMEOUT)
+    message = "the group has not answered in time: check that a majority of its members runs"
+    return UnavailableError(message, code=Code.TIMEOUT, retriable=True)
+
+
+def _unknown(message: str, code: Code) -> Error:
+    return OutcomeUnknownError(message, code=code, outcome=Outcome.UNKNOWN)
+
+
+def _run(steps: _Steps[_T]) -> _T:
+    while True:
+        try:
+            future, wait_s = next(steps)
+        except StopIteration as end:
+            result: _T = end.value
+            return result
+        if future is None:
+            time.sleep(wait_s)
+        else:
+            with contextlib.suppress(TimeoutError):
+                future.exception(wait_s)
+
+
+async def _await(steps: _Steps[_T]) -> _T:
+    while True:
+        try:
+            future, wait_s = next(steps)
+        except StopIteration as end:
+            result: _T = end.value
+            return result
+        if future is None:
+            await asyncio.sleep(wait_s)
+        else:
+            with contextlib.suppress(TimeoutError, Error):
+                await asyncio.wait_for(future, wait_s)

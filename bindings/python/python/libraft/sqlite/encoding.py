@@ -1,0 +1,173 @@
+"""The bytes of entries and of their results. docs/sqlite.md describes them."""
+
+import json
+import struct
+import uuid
+from typing import Any, NamedTuple
+
+from libraft.codes import Code, Outcome
+from libraft.exceptions import ArgumentTypeError, OutcomeUnknownError, UsageError
+
+KEY_BYTES_MAX = 1024
+NO_FORMATION = bytes(16)
+
+_MAGIC = b"LRSQ"
+_VERSION = 1
+_HEADER = struct.Struct("<4sBq16sqq16sqH")
+_TIME_MS_MAX = 253_402_300_799_999  # the end of the year 9999, and of SQLite's calendar
+_MESSAGE_CHARACTERS_MAX = 4096
+
+# The first byte of a command or a result.
+_JSON = b"j"
+_BYTES = b"b"
+RAISED = b"e"
+KEY_REUSED = b"r"
+KEY_EXPIRED = b"x"
+NO_COMMAND = b"n"
+
+
+class CommandError(Exception):
+    """`execute` raised an exception. The command has changed nothing, on any member."""
+
+    def __init__(self, type_name: str, message: str) -> None:
+        super().__init__(type_name, message)
+        self.type_name = type_name
+        """The name of the exception's class, such as `IntegrityError`."""
+        self.message = message
+        """The exception's text, cut after 4,096 characters."""
+
+    def __str__(self) -> str:
+        return f"{self.type_name}: {self.message}"
+
+
+class Position(NamedTuple):
+    """An index of the log. After a restore, indexes repeat, so the formation belongs to it."""
+
+    formation: bytes = NO_FORMATION
+    log_index: int = 0
+
+    def __str__(self) -> str:
+        return f"{uuid.UUID(bytes=self.formation)}/{self.log_index}"
+
+    @classmethod
+    def parse(cls, mark: str) -> "Position":
+        try:
+            formation, index = mark.split("/")
+            if 0 <= int(index) < 1 << 63:
+                return cls(uuid.UUID(formation).bytes, int(index))
+        except (AttributeError, TypeError, ValueError):
+            pass
+        raise invalid(f"`since` is {mark!r}, but must be a text that Database.mark has returned")
+
+
+class Proposal(NamedTuple):
+    """A command, with everything else that `apply` needs to know of its proposer."""
+
+    command: bytes
+    time_ms: int
+    key: bytes = b""
+    since: Position = Position()
+    """No earlier attempt with this key has an index at or below this."""
+    formation_start: Position = Position()
+    """The group's formation, and its first command in the proposer's database, or 0."""
+    expire_through: int = 0
+    """The keys that were recorded at or below this index are older than the window."""
+
+    def encode(self) -> bytes:
+        fields = (self.time_ms, *self.formation_start, self.expire_through, *self.since)
+        return _HEADER.pack(_MAGIC, _VERSION, *fields, len(self.key)) + self.key + self.command
+
+    @classmethod
+    def decode(cls, data: bytes) -> "Proposal | None":
+        """Returns None for bytes that are no proposal. Raises for one of a newer format."""
+        if len(data) < _HEADER.size or not data.startswith(_MAGIC):
+            return None
+        _, version, time_ms, *fields, key_bytes = _HEADER.unpack_from(data)
+        if version > _VERSION:
+            # Newer members execute it, so a refusal here would be a divergent result.
+            raise RuntimeError(f"the entry has format version {version}: upgrade libraft here")
+        key_end = _HEADER.size + key_bytes
+        key, command = data[_HEADER.size : key_end], data[key_end:]
+        if command[:1] not in (_JSON, _BYTES) or not 0 <= time_ms <= _TIME_MS_MAX:
+            return None
+        return cls(command, time_ms, key, Position(*fields[3:]), Position(*fields[:2]), fields[2])
+
+
+def encode_command(command: Any, *, idempotency_key: str | None = None, time_ms: int = 0) -> bytes:
+    """Returns the data of an entry with this command, for a unit test that calls `apply`.
+
+    `time_ms` is the time that the command sees, in milliseconds since the Unix epoch. Programs use
+    `Database.propose`, whose entries also expire keys and name the formation.
+    """
+    return Proposal(command_bytes(command), time_ms, key_bytes(idempotency_key)).encode()
+
+
+def decode_result(result: bytes) -> Any:
+    """Returns what `execute` has returned, given a result of `apply`.
+
+    Raises:
+        CommandError: `execute` raised an exception.
+        UsageError: The idempotency key belongs to another command, or the entry had no command.
+        OutcomeUnknownError: The idempotency key may have expired since the first attempt.
+    """
+    kind = result[:1]
+    if kind == RAISED:
+        raise CommandError(*json.loads(result[1:]))
+    if kind == KEY_REUSED:
+        raise invalid("the idempotency key was used for another command: give each its own key")
+    if kind == KEY_EXPIRED:
+        raise OutcomeUnknownError(
+            "this attempt had no effect, but an earlier one may have been applied: idempotency "
+            "keys that were recorded since the first attempt have expired. Check the database",
+            code=Code.OUTCOME_LOST,
+            outcome=Outcome.UNKNOWN,
+        )
+    if kind not in (_JSON, _BYTES):
+        raise invalid("the entry has no command: propose through libraft.sqlite.Database")
+    return decode_value(result)
+
+
+def encode_value(value: Any, *, sort_keys: bool = False) -> bytes:
+    if isinstance(value, bytes | bytearray | memoryview):
+        return _BYTES + bytes(value)
+    text = json.dumps(value, allow_nan=False, separators=(",", ":"), sort_keys=sort_keys)
+    return _JSON + text.encode()
+
+
+def decode_value(data: bytes) -> Any:
+    return data[1:] if data.startswith(_BYTES) else json.loads(data[1:])
+
+
+def encode_exception(error: Exception) -> bytes:
+    try:
+        message = str(error)[:_MESSAGE_CHARACTERS_MAX]
+    except MemoryError:
+        raise
+    except Exception:
+        message = "(the __str__ of the exception failed)"
+    return RAISED + json.dumps([type(error).__name__, message]).encode()
+
+
+def command_bytes(command: Any) -> bytes:
+    """Equal commands get equal bytes, so that a retry may build its dictionaries in any order."""
+    try:
+        return encode_value(command, sort_keys=True)
+    except (RecursionError, TypeError, ValueError) as error:
+        message = f"a command must be bytes, or a value that JSON can hold: {error}"
+        raise ArgumentTypeError(message, code=Code.INVALID_ARGUMENT) from None
+
+
+def key_bytes(key: str | None) -> bytes:
+    if key is None:
+        return b""
+    if not isinstance(key, str):
+        message = f"`idempotency_key` must be a str, not {type(key).__name__}"
+        raise ArgumentTypeError(message, code=Code.INVALID_ARGUMENT)
+    data = key.encode(errors="surrogatepass")
+    if not 1 <= len(data) <= KEY_BYTES_MAX:
+        raise invalid(f"`idempotency_key` has {len(data)} bytes: use 1 to {KEY_BYTES_MAX}")
+    return data
+
+
+def invalid(message: str) -> UsageError:
+    return UsageError(message, code=Code.INVALID_ARGUMENT)

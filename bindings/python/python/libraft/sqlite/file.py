@@ -1,0 +1,254 @@
+"""The database file and its write-ahead log (WAL): connections, checkpoints, views and restores."""
+
+import contextlib
+import os
+import sqlite3
+import struct
+import threading
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import ClassVar, NamedTuple
+
+from libraft.codes import Code
+from libraft.exceptions import ClosedError
+from libraft.snapshot import SnapshotReader, SnapshotWriter
+from libraft.sqlite.connection import BUSY_TIMEOUT_MS, Connection
+
+# Above this size, `apply` briefly waits for readers, so that the WAL can be truncated.
+WAL_BYTES_MAX = 64 << 20
+
+_CHECKPOINT_WAIT_MS = 100
+_COPY_BYTES = 1 << 20
+_IDLE_READERS_MAX = 8
+_PAGE_BYTES = 4096
+_WAL_HEADER_BYTES = 32
+_FRAME_HEADER_BYTES = 24
+_SNAPSHOT_MAGIC = b"LRSQSNP1"
+_SNAPSHOT_HEADER = struct.Struct("<8sQQ")
+
+
+class View(NamedTuple):
+    """The database at one index, while it changes: the file, and the beginning of the WAL.
+
+    While the transaction of `connection` is open, SQLite only appends to that part of the WAL, and
+    changes only those pages of the file that it contains.
+    """
+
+    connection: Connection
+    wal_bytes: int
+    """0 if the file alone has everything."""
+
+
+class DatabaseFile:
+    """An open database. Readers may be used on any thread, the rest by one thread at a time."""
+
+    def __init__(self, path: Path, configure: Callable[[sqlite3.Connection], None]) -> None:
+        self._path = path
+        self._wal = Path(f"{path}-wal")
+        self._received = path.with_stem(f"{path.stem}-received")
+        self._configure = configure
+        self._checkpoint_at_bytes = WAL_BYTES_MAX
+        self._lock = threading.Lock()
+        self._idle_readers: list[Connection] = []
+        self._is_closed = False
+        path.parent.mkdir(parents=True, exist_ok=True)
+        _sync(path.parent.parent)
+        self._remove_received()
+        self._descriptor = _Descriptor.of(path)
+        try:
+            self.writer = self._connect(is_writer=True)
+        except BaseException:
+            self._descriptor.release()
+            raise
+
+    def close(self) -> None:
+        """Readers that are in use are closed when they are returned."""
+        with self._lock:
+            self._is_closed = True
+            readers, self._idle_readers = self._idle_readers, []
+        # The writer is last, because it then checkpoints the WAL and deletes it.
+        for connection in (*readers, self.writer):
+            self._disconnect(connection)
+        self._descriptor.release()
+
+    def sync(self) -> None:
+        """Commits are not synced, since libraft has a log. SQLite syncs what leaves the WAL."""
+        _sync(self._wal)
+        _sync(self._path.parent)
+
+    def limit_wal(self) -> None:
+        """SQLite's automatic checkpoints never restart the WAL while reads keep overlapping."""
+        wal_bytes = self._wal.stat().st_size
+        if wal_bytes <= WAL_BYTES_MAX:
+            self._checkpoint_at_bytes = WAL_BYTES_MAX
+        elif wal_bytes > self._checkpoint_at_bytes:
+            self.writer.own(f"PRAGMA busy_timeout = {_CHECKPOINT_WAIT_MS}")
+            self.writer.own("PRAGMA wal_checkpoint(TRUNCATE)")
+            self.writer.own(f"PRAGMA busy_timeout = {BUSY_TIMEOUT_MS}")
+            # A long read or a view defeats the checkpoint, and must not delay every batch.
+            self._checkpoint_at_bytes = self._wal.stat().st_size + WAL_BYTES_MAX
+
+    def take_reader(self) -> Connection:
+        """Returns a connection whose transaction sees the present state, and no later one."""
+        with self._lock:
+            if self._is_closed:
+                raise ClosedError(f"{self._path} is closed: its group stopped", code=Code.STOPPED)
+            reader = self._idle_readers.pop() if self._idle_readers else None
+            # Keeps the descriptor valid while this connects outside of the lock.
+            self._descriptor.retain()
+        try:
+            reader = reader or self._connect(is_writer=False)
+            reader.own("BEGIN")
+            reader.own("SELECT entry FROM libraft_applied")
+            return reader
+        except BaseException:
+            if reader is not None:
+                self._disconnect(reader)
+            raise
+        finally:
+            self._descriptor.release()
+
+    def return_reader(self, reader: Connection) -> None:
+        with contextlib.suppress(sqlite3.Error):  # SQLite may have ended the transaction
+            reader.own("ROLLBACK")
+        with self._lock:
+            is_usable = not self._is_closed and not reader.in_transaction
+            if is_usable and len(self._idle_readers) < _IDLE_READERS_MAX:
+                return self._idle_readers.append(reader)
+        self._disconnect(reader)
+
+    def open_view(self) -> View:
+        # The transaction comes first, so that the WAL cannot restart after it was measured.
+        reader = self.take_reader()
+        try:
+            [(_, frames, moved)] = self.writer.own("PRAGMA wal_checkpoint(PASSIVE)")
+            if frames < 0:
+                raise RuntimeError(f"another process runs a checkpoint of {self._path}")
+        except BaseException:
+            self.return_reader(reader)
+            raise
+        # Older readers can keep SQLite from moving the whole WAL into the file.
+        wal_bytes = _WAL_HEADER_BYTES + frames * (_FRAME_HEADER_BYTES + _PAGE_BYTES)
+        return View(reader, wal_bytes if moved < frames else 0)
+
+    def save(self, view: View, writer: SnapshotWriter) -> None:
+        """Streams the files as they are, so that a snapshot needs no space on this disk."""
+        file_bytes = os.fstat(self._descriptor.number).st_size
+        writer.write(_SNAPSHOT_HEADER.pack(_SNAPSHOT_MAGIC, file_bytes, view.wal_bytes))
+        _send(self._descriptor.number, file_bytes, writer)
+        with open(self._wal, "rb") as wal:
+            _send(wal.fileno(), view.wal_bytes, writer)
+
+    @contextlib.contextmanager
+    def receive(self, reader: SnapshotReader) -> Iterator[sqlite3.Connection]:
+        """Yields the database of a snapshot, which then replaces this one in one transaction.
+
+        So a crash leaves the old state or the new one, and readers are not disturbed.
+        """
+        header = reader.read(_SNAPSHOT_HEADER.size)
+        if len(header) < _SNAPSHOT_HEADER.size or not header.startswith(_SNAPSHOT_MAGIC):
+            raise ValueError("the snapshot is of another state machine, or of a newer libraft")
+        _, file_bytes, wal_bytes = _SNAPSHOT_HEADER.unpack(header)
+        try:
+            _receive(reader, file_bytes, self._received)
+            _receive(reader, wal_bytes, Path(f"{self._received}-wal"))
+            with contextlib.closing(sqlite3.connect(self._received, isolation_level=None)) as copy:
+                copy.execute("PRAGMA synchronous = OFF")  # a crash discards it
+                yield copy
+                copy.backup(self.writer)
+            self.sync()
+        finally:
+            self._remove_received()
+
+    def _remove_received(self) -> None:
+        for suffix in ("-shm", "-wal", ""):
+            Path(f"{self._received}{suffix}").unlink(missing_ok=True)
+
+    def _connect(self, *, is_writer: bool) -> Connection:
+        connection = Connection(self._path, "rw" if is_writer else "ro")
+        self._descriptor.retain()
+        try:
+            if is_writer:
+                self._set_up_writer(connection)
+            with connection.configuring():
+                self._configure(connection)
+        except BaseException:
+            self._disconnect(connection)
+            raise
+        return connection
+
+    def _set_up_writer(self, writer: Connection) -> None:
+        writer.own(f"PRAGMA page_size = {_PAGE_BYTES}")
+        if writer.own("PRAGMA journal_mode = WAL") != [("wal",)]:
+            raise RuntimeError(f"SQLite cannot use a WAL for {self._path}: use a local disk")
+        writer.own(f"PRAGMA journal_size_limit = {WAL_BYTES_MAX}")
+        writer.own("PRAGMA synchronous = NORMAL")
+        writer.own("PRAGMA foreign_keys = ON")
+
+    def _disconnect(self, connection: Connection) -> None:
+        connection.dispose()
+        self._descriptor.release()
+
+
+class _Descriptor:
+    """A descriptor of a database file, shared in the process.
+
+    Closing any descriptor of a file releases all of the process's POSIX locks on it, and so those
+    of SQLite. Therefore each connection holds a reference, and the last one closes the descriptor.
+    """
+
+    _lock = threading.Lock()
+    _by_inode: ClassVar[dict[tuple[int, int], "_Descriptor"]] = {}
+
+    def __init__(self, path: Path) -> None:
+        self.number = os.open(path, os.O_RDONLY | os.O_CREAT, 0o666)
+        self._inode = _inode(os.fstat(self.number))
+        self._references = 0
+        self._by_inode[self._inode] = self
+
+    @classmethod
+    def of(cls, path: Path) -> "_Descriptor":
+        with cls._lock:
+            known = cls._by_inode.get(_inode(path.stat())) if path.exists() else None
+            descriptor = known or cls(path)
+            descriptor._references += 1
+            return descriptor
+
+    def retain(self) -> None:
+        with self._lock:
+            self._references += 1
+
+    def release(self) -> None:
+        with self._lock:
+            self._references -= 1
+            if self._references == 0:
+                del self._by_inode[self._inode]
+                os.close(self.number)
+
+
+def _inode(status: os.stat_result) -> tuple[int, int]:
+    return status.st_dev, status.st_ino
+
+
+def _send(descriptor: int, size_bytes: int, writer: SnapshotWriter) -> None:
+    offset = 0
+    while offset < size_bytes:
+        if not (data := os.pread(descriptor, min(_COPY_BYTES, size_bytes - offset), offset)):
+            raise EOFError("a file of the database has shrunk while it was saved")
+        offset += writer.write(data)
+
+
+def _receive(reader: SnapshotReader, size_bytes: int, path: Path) -> None:
+    with open(path, "wb") as file:
+        while file.tell() < size_bytes:
+            if not (data := reader.read(min(_COPY_BYTES, size_bytes - file.tell()))):
+                raise EOFError("the snapshot is truncated")
+            file.write(data)
+
+
+def _sync(path: Path) -> None:
+    descriptor = os.open(path, os.O_RDONLY)
+    try:
+        os.fsync(descriptor)
+    finally:
+        os.close(descriptor)

@@ -1,0 +1,283 @@
+"""The state machine: one transaction for each command."""
+
+import abc
+import contextlib
+import inspect
+import io
+import logging
+import os
+import random
+import sqlite3
+from collections.abc import Iterator
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any, ClassVar
+
+from libraft._libraft import Entry
+from libraft.codes import Code
+from libraft.exceptions import UnavailableError
+from libraft.machine import OnDiskStateMachine
+from libraft.snapshot import SnapshotReader, SnapshotWriter
+from libraft.sqlite import encoding
+from libraft.sqlite.connection import Connection, is_local
+from libraft.sqlite.encoding import Position, Proposal
+from libraft.sqlite.file import DatabaseFile, View
+from libraft.sqlite.functions import Functions
+from libraft.sqlite.tables import Tables, check_state
+
+_log = logging.getLogger("libraft.sqlite")
+
+
+@dataclass(frozen=True)
+class Context:
+    """What a command may depend on, apart from the database. It is the same on every member."""
+
+    index: int
+    """The index of the command's entry."""
+    time_ms: int
+    """When the command was proposed, in milliseconds since the Unix epoch, by the proposer's clock.
+
+    It is `now` in SQL. It may be earlier than the time of the previous command.
+    """
+    machine_version: int
+    """The active version of the state machine: see `machine_version` of a group."""
+    random: random.Random
+    """The source of `random()` in SQL. Its numbers are predictable: make no secrets of them."""
+
+
+class SqliteStateMachine(OnDiskStateMachine[View]):
+    """A state machine whose state is the SQLite database at `path`. Implement `execute`.
+
+    Pass an instance to `Node.start_group`, and then both to `Database`. The file and its folder are
+    created if they are missing. The file belongs to the node's data directory: keep, empty and
+    restore them together. Other programs may read it, but must never write to it.
+    """
+
+    schema: ClassVar[str] = ""
+    """SQL statements that set up a new database. Never edit them once a database exists, which is
+    refused: alter its tables with a command instead.
+    """
+
+    context: Context
+    """The index, time and random numbers of the command. Valid during `execute`."""
+
+    def __init__(self, path: str | os.PathLike[str]) -> None:
+        if inspect.iscoroutinefunction(self.execute):
+            raise encoding.invalid(f"{type(self).__name__}.execute must not be an `async def`")
+        self.path = Path(path).absolute()
+        """The database file."""
+        self.applied_index = 0
+        """The index of the last entry in the database."""
+        self.formation_start = Position()
+        """The formation of the last command in the database, and the index of its first one."""
+        self.__file: DatabaseFile | None = None
+
+    @abc.abstractmethod
+    def execute(self, connection: sqlite3.Connection, command: Any) -> Any:
+        """Executes a command in a transaction, and returns its result.
+
+        It runs on every member, on a thread of the library. The command and the result are bytes,
+        or values that JSON can hold. The transaction is committed when this returns. If this
+        raises, it is rolled back, and `Database.propose` raises a CommandError. An error of the
+        disk or of memory stops the group on this member instead, even if you catch it.
+
+        It must be deterministic: use only the database, the command and `self.context`, and keep no
+        state outside of the database. In SQL, `now` and `random()` are the same on all members.
+        """
+
+    def configure(self, connection: sqlite3.Connection) -> None:
+        """Called for each new connection, also of a reader, on any thread.
+
+        Override it to set a `row_factory`, limits, functions or collations. Write nothing here.
+        """
+
+    @contextlib.contextmanager
+    def read(self) -> Iterator[sqlite3.Connection]:
+        """Lends a read-only connection that sees one state: what this member has applied so far.
+
+        Any thread may call this, while commands are applied. `Database.read` is linearizable.
+
+        Raises:
+            UnavailableError: The database is not open yet.
+            ClosedError: The group has stopped.
+        """
+        file = self.__opened()
+        reader = file.take_reader()
+        try:
+            with reader.lent():
+                yield reader
+        finally:
+            file.return_reader(reader)
+
+    def open(self) -> int:
+        """Opens or creates the database, and returns its applied index."""
+        file = DatabaseFile(self.path, self.configure)
+        with contextlib.ExitStack() as on_failure:
+            on_failure.callback(file.close)
+            self.__functions = Functions(file.writer)
+            on_failure.callback(self.__functions.close)
+            self.__tables = Tables(file.writer, self.path)
+            with _transaction(file.writer):
+                self.__tables.create(self.schema)
+            # After a crash of the process alone, the database has more than what is durable.
+            file.sync()
+            self.__load()
+            on_failure.pop_all()
+        self.__file = file
+        return self.applied_index
+
+    def apply(self, entries: list[Entry]) -> list[bytes]:
+        """Executes the commands. `decode_result` reads what this returns."""
+        results = [self.__apply_entry(entry) for entry in entries]
+        self.__opened().limit_wal()
+        return results
+
+    def __apply_entry(self, entry: Entry) -> bytes:
+        """Each entry has its own transaction, which costs little because it is not synced.
+
+        Only a commit checks deferred foreign keys, and its outcome must not depend on the batch.
+        """
+        writer, tables = self.__opened().writer, self.__tables
+        proposal = Proposal.decode(entry.data)
+        if proposal is None:
+            tables.set_applied_index(entry.index)
+            self.applied_index = entry.index
+            return encoding.NO_COMMAND
+        with _transaction(writer):
+            start = self.__begin(entry, proposal)
+            result = tables.earlier_result(proposal)
+            if result is None:
+                result = self.__execute_and_commit(entry, proposal)
+                if result.startswith(encoding.RAISED):
+                    writer.own("BEGIN IMMEDIATE")
+                    self.__begin(entry, proposal)
+                    tables.record_result(proposal, entry.index, result)
+        self.formation_start, self.applied_index = start, entry.index
+        return result
+
+    def __begin(self, entry: Entry, proposal: Proposal) -> Position:
+        """Writes what an entry changes whether or not its command succeeds."""
+        tables = self.__tables
+        start = tables.enter_formation(self.formation_start, proposal.formation_start, entry.index)
+        tables.expire_keys(proposal.expire_through)
+        tables.set_applied_index(entry.index)
+        return start
+
+    def __execute_and_commit(self, entry: Entry, proposal: Proposal) -> bytes:
+        """Ends the transaction. Rolls it back if the result is an exception."""
+        writer, functions = self.__opened().writer, self.__functions
+        functions.begin(entry.index, proposal.time_ms)
+        self.context = Context(
+            entry.index, proposal.time_ms, entry.machine_version, functions.random
+        )
+        try:
+            with writer.lent():
+                command = encoding.decode_value(proposal.command)
+                result = encoding.encode_value(self.execute(writer, command))
+            if writer.local_error is None:
+                self.__tables.record_result(proposal, entry.index, result)
+                writer.own("COMMIT")
+                return result
+        except Exception as error:
+            writer.local_error = writer.local_error or _local_cause(error)
+            if writer.local_error is None:
+                _log.debug("the command of entry %d failed", entry.index, exc_info=True)
+                _roll_back(writer)
+                return encoding.encode_exception(error)
+        # The other members have probably executed the command. This one does so after a restart.
+        raise writer.local_error
+
+    def sync(self) -> None:
+        """Makes all applied commands durable."""
+        self.__opened().sync()
+
+    def prepare_snapshot(self) -> View:
+        """Opens a read transaction, which pins the present state."""
+        return self.__opened().open_view()
+
+    def save_snapshot(self, prepared: View, writer: SnapshotWriter) -> None:
+        """Writes the files of the database, or its rows for a comparison of states."""
+        if writer.is_comparison:
+            _write_rows(prepared.connection, writer)
+        else:
+            self.__opened().save(prepared, writer)
+
+    def release_snapshot(self, prepared: View) -> None:
+        """Ends the read transaction."""
+        self.__opened().return_reader(prepared.connection)
+
+    def restore_snapshot(self, reader: SnapshotReader) -> None:
+        """Replaces the database atomically. Open reads keep the state that they see."""
+        with self.__opened().receive(reader) as received:
+            row = received.execute("SELECT version, schema_hash FROM libraft_state").fetchone()
+            check_state("the database of the snapshot", row, self.schema)
+            received.execute("UPDATE libraft_applied SET entry = ?", [reader.info.index])
+        self.__load()
+
+    def destroy(self) -> None:
+        """Closes the database."""
+        if self.__file is not None:
+            self.__file.close()
+            self.__functions.close()
+
+    def __load(self) -> None:
+        self.formation_start = self.__tables.formation_start()
+        self.applied_index = self.__tables.applied_index()
+
+    def __opened(self) -> DatabaseFile:
+        if self.__file is None:
+            message = f"{self.path} is not open yet: wait until the group is ready"
+            raise UnavailableError(message, code=Code.FORMING, retriable=True)
+        return self.__file
+
+
+@contextlib.contextmanager
+def _transaction(writer: Connection) -> Iterator[None]:
+    """Commits the transaction that is open at the end of the block, if there is one."""
+    writer.own("BEGIN IMMEDIATE")
+    try:
+        yield
+        if writer.in_transaction:
+            writer.own("COMMIT")
+    except BaseException:
+        _roll_back(writer)
+        raise
+
+
+def _roll_back(writer: Connection) -> None:
+    if writer.in_transaction:
+        writer.own("ROLLBACK")
+
+
+def _local_cause(error: BaseException | None) -> BaseException | None:
+    """Also looks at the exceptions that the program has wrapped in this one."""
+    seen = set()
+    while error is not None and id(error) not in seen:
+        if is_local(error):
+            return error
+        seen.add(id(error))
+        error = error.__cause__ or error.__context__
+    return None
+
+
+def _write_rows(reader: Connection, writer: SnapshotWriter) -> None:
+    """Equal databases have different files, depending on their checkpoints and restores."""
+    text_factory = reader.text_factory
+    schema = reader.own(
+        "SELECT type = 'table' AND rootpage > 0, CAST(name AS BLOB), CAST(sql AS BLOB) "
+        "FROM sqlite_master ORDER BY name"
+    )
+    reader.text_factory = lambda text: ("text", text)  # it need not be valid UTF-8
+    try:
+        with io.BufferedWriter(writer) as buffered:
+            buffered.write(repr(schema).encode())
+            for has_rows, name, _ in schema:
+                # After a restore, the applied index may be that of an entry without a command.
+                if has_rows and name != b"libraft_applied":
+                    quoted = name.decode().replace('"', '""')
+                    buffered.write(name)
+                    rows = sqlite3.Cursor(reader).execute(f'SELECT * FROM "{quoted}" NOT INDEXED')
+                    with contextlib.closing(rows):
+                        buffered.writelines(ascii(row).encode() for row in rows)
+    finally:
+        reader.text_factory = text_factory

@@ -1,0 +1,264 @@
+"""libraft.sqlite in a cluster: retries, expiry, snapshots and restores."""
+
+import asyncio
+import concurrent.futures
+import contextlib
+import errno
+import sqlite3
+import threading
+import time
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+import libraft
+import pytest
+from conftest import ALONE, TIMEOUT_S, OpenNode, fails, wait_for
+from libraft import Code
+from libraft.sqlite import CommandError, Database, SqliteStateMachine
+from libraft.sqlite.file import View
+from libraft.testing import ClusterNode
+from libraft.testing.fixtures import ClusterFactory
+
+
+class Ledger(SqliteStateMachine):
+    schema = "CREATE TABLE payments(cents CHECK (cents > 0), receipt, at)"
+
+    def execute(self, connection: sqlite3.Connection, command: Any) -> Any:
+        sql = "INSERT INTO payments VALUES (?, randomblob(2000), julianday())"
+        return connection.execute(sql, [command]).lastrowid
+
+
+def starter(
+    kind: type[Ledger] = Ledger, window_ms: int = 600_000, **options: Any
+) -> Callable[[ClusterNode], Database]:
+    def start(node: ClusterNode) -> Database:
+        machine = kind(node.directory / "ledger.db")
+        group = node.start_group(1, machine, **{"proposal_timeout_ms": 60_000, **options})
+        return Database(group, machine, idempotency_window_ms=window_ms)
+
+    return start
+
+
+def rows(database: Database, table: str = "payments") -> list[Any]:
+    with database.read(timeout=TIMEOUT_S) as connection:
+        return connection.execute(f"SELECT * FROM {table}").fetchall()
+
+
+def test_a_key_is_applied_once_through_any_member_also_one_that_got_a_snapshot(
+    libraft_cluster: ClusterFactory,
+) -> None:
+    cluster = libraft_cluster(starter(retained_entries=0))
+    with pytest.raises(CommandError, match="IntegrityError: CHECK"):
+        cluster[1].propose(-1)
+    assert [cluster[node_id].propose(5, idempotency_key="k") for node_id in (1, 2, 3)] == [1] * 3
+    for node_id in cluster.node_ids:
+        cluster[node_id].group.take_snapshot().result()
+    cluster.empty(3)
+    cluster.start(3)
+    assert cluster[3].group.status().first_index > 2, "it has got a snapshot"
+    cluster.restart(3)
+    assert cluster[3].propose(5, idempotency_key="k") == 1
+    with fails(Code.INVALID_ARGUMENT, "used for another command"):
+        cluster[3].propose(6, idempotency_key="k")
+    assert len(rows(cluster[1])) == 1 and rows(cluster[1]) == rows(cluster[2]) == rows(cluster[3])
+
+
+def test_a_disk_error_stops_one_member_which_executes_the_command_at_its_next_start(
+    libraft_cluster: ClusterFactory,
+) -> None:
+    class Failing(Ledger):
+        def execute(self, connection: sqlite3.Connection, command: Any) -> Any:
+            result = super().execute(connection, command)
+            if self.path in broken:
+                raise OSError(errno.EIO, "the disk is broken")
+            return result
+
+    broken = set()
+    cluster = libraft_cluster(starter(Failing))
+    broken.add(cluster[3].machine.path)
+    with pytest.raises(libraft.StateMachineError, match="the disk is broken"):
+        cluster[3].propose(5, idempotency_key="k")
+    assert cluster[1].propose(5, idempotency_key="k") == 1
+    broken.clear()
+    cluster.restart(3)
+    assert len(rows(cluster[3])) == 1 and rows(cluster[3]) == rows(cluster[1])
+
+
+class Gated(Ledger):
+    """Applies nothing while `gate` is closed."""
+
+    def __init__(self, path: Path) -> None:
+        super().__init__(path)
+        self.gate = threading.Event()
+        self.gate.set()
+
+    def apply(self, entries: list[libraft.Entry]) -> list[bytes]:
+        assert self.gate.wait(TIMEOUT_S)
+        return super().apply(entries)
+
+
+def test_an_unknown_outcome_is_retried_only_with_a_key(libraft_cluster: ClusterFactory) -> None:
+    database = libraft_cluster(starter(Gated, proposal_timeout_ms=200), size=1)[1]
+    assert isinstance(database.machine, Gated)
+    database.propose(1, idempotency_key="first")
+    database.machine.gate.clear()
+    with concurrent.futures.ThreadPoolExecutor() as threads:
+        try:
+            with pytest.raises(libraft.OutcomeUnknownError):
+                database.propose(2, timeout=TIMEOUT_S)
+            before = database.group.status().last_index
+            keyed = threads.submit(database.propose, 3, idempotency_key="k", timeout=TIMEOUT_S)
+            wait_for(lambda: database.group.status().last_index >= before + 2)
+        finally:
+            database.machine.gate.set()
+        assert keyed.result() == 3
+    assert [row[0] for row in rows(database)] == [1, 2, 3]
+
+
+def test_a_rejection_after_an_unknown_outcome_is_still_unknown(
+    libraft_cluster: ClusterFactory,
+) -> None:
+    database = libraft_cluster(starter(Gated), size=1)[1]
+    assert isinstance(database.machine, Gated)
+    database.propose(1)
+    database.machine.gate.clear()
+    before = database.group.status().last_index
+    with concurrent.futures.ThreadPoolExecutor() as threads:
+        try:
+            keyed = threads.submit(database.propose, 2, idempotency_key="k", timeout=TIMEOUT_S)
+            wait_for(lambda: database.group.status().commit_index > before)
+            database.group.stop()
+            with pytest.raises(libraft.OutcomeUnknownError, match="an earlier attempt"):
+                keyed.result()
+        finally:
+            database.machine.gate.set()
+
+
+def test_keys_expire_on_all_members_and_a_late_retry_is_not_applied_again(
+    libraft_cluster: ClusterFactory,
+) -> None:
+    cluster = libraft_cluster(starter(window_ms=1))
+    mark = cluster[1].mark()
+    assert cluster[1].propose(5, idempotency_key="k", since=mark) == 1
+    wait_for(lambda: cluster[1].propose(1) and not rows(cluster[1], "libraft_keys"))
+    for node_id in cluster.node_ids:
+        assert rows(cluster[node_id], "libraft_keys") == []
+        with fails(Code.OUTCOME_LOST, "may have been applied"):
+            cluster[node_id].propose(5, idempotency_key="k", since=mark)
+    assert [row[0] for row in rows(cluster[2])].count(5) == 1
+    assert cluster[2].propose(7, idempotency_key="next", since=cluster[2].mark())
+
+
+def test_a_wall_clock_that_jumps_expires_no_key(
+    libraft_cluster: ClusterFactory, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    database = libraft_cluster(starter(), size=1)[1]
+    database.propose(5, idempotency_key="k")
+    for years in (10, 20):
+        monkeypatch.setattr(time, "time_ns", lambda years=years: (60 + years) * 365 * 86400 * 10**9)
+        database.propose(1)
+    assert database.propose(5, idempotency_key="k") == 1
+
+
+@pytest.mark.parametrize("has_old_reader", [False, True])
+def test_a_backup_has_the_state_of_its_index_although_commands_go_on(
+    libraft_cluster: ClusterFactory, tmp_path: Path, has_old_reader: bool
+) -> None:
+    class Busy(Ledger):
+        def save_snapshot(self, prepared: View, writer: libraft.SnapshotWriter) -> None:
+            saving.set()
+            assert may_save.wait(TIMEOUT_S)
+            super().save_snapshot(prepared, writer)
+
+    saving, may_save = threading.Event(), threading.Event()
+    archive = libraft.DirectoryStorage(tmp_path / "archive")
+    database = libraft_cluster(starter(Busy), size=1)[1]
+    with contextlib.ExitStack() as old_reader:
+        if has_old_reader:  # it keeps the next commands in the WAL
+            old_reader.enter_context(database.read())
+        for number in range(1, 11):
+            database.propose(number, idempotency_key=str(number))
+        expected = rows(database)
+        backup = database.group.backup(archive)
+        assert saving.wait(TIMEOUT_S)
+    database.propose(11)
+    with contextlib.closing(sqlite3.connect(database.machine.path)) as other:
+        other.execute("PRAGMA wal_checkpoint(PASSIVE)")
+    database.propose(12)
+    may_save.set()
+    backup.result()
+
+    restored = libraft_cluster(starter(restore_from=archive))
+    assert rows(restored[2]) == expected
+    assert restored[2].propose(10, idempotency_key="10") == 10
+    assert restored[3].propose(20) == 11
+    assert len(rows(restored[1], "libraft_formations")) == 2
+
+
+def test_members_with_equal_rows_pass_the_comparison_and_another_row_fails_it(
+    libraft_cluster: ClusterFactory,
+) -> None:
+    class Diverging(Ledger):
+        def execute(self, connection: sqlite3.Connection, command: Any) -> Any:
+            is_wrong = command == 13 and "node-3" in str(self.path)
+            return super().execute(connection, command + is_wrong)
+
+    cluster = libraft_cluster(starter(Diverging, state_comparison_interval_ms=20))
+    with cluster[2].read():  # so that its files differ from those of the others
+        cluster[1].propose(1)
+        index = cluster[1].machine.applied_index
+        wait_for(lambda: cluster[cluster.leader()].group.status().compared_index >= index)
+    cluster[1].propose(13)
+    wait_for(lambda: any(one.different_at_index for one in cluster[1].group.members()))
+    assert [one.node_id for one in cluster[1].group.members() if one.different_at_index] == [3]
+
+
+def test_a_coroutine_proposes_and_reads_without_waiting_for_the_group_to_form(
+    open_node: OpenNode, tmp_path: Path
+) -> None:
+    async def main() -> None:
+        machine = Ledger(tmp_path / "ledger.db")
+        database = Database(open_node().start_group(1, machine, initial_members=ALONE), machine)
+        calls = [database.apropose(1, idempotency_key=str(key % 5)) for key in range(10)]
+        assert sorted(await asyncio.gather(*calls)) == [1, 1, 2, 2, 3, 3, 4, 4, 5, 5]
+        with pytest.raises(CommandError):
+            await database.apropose(0)
+        async with database.aread() as connection:
+            assert connection.execute("SELECT count(*) FROM payments").fetchone() == (5,)
+
+    asyncio.run(main())
+
+
+def test_without_a_majority_only_local_reads_succeed(libraft_cluster: ClusterFactory) -> None:
+    cluster = libraft_cluster(starter())
+    cluster[1].propose(1)
+    cluster.stop(2, 3)
+    with pytest.raises(libraft.UnavailableError), cluster[1].read(timeout=0.1):
+        pass
+    # The outcome depends on whether the node has noticed that it has no leader.
+    with pytest.raises((libraft.OutcomeUnknownError, libraft.UnavailableError)):
+        asyncio.run(cluster[1].apropose(2, timeout=0.1))
+    with cluster[1].read(local=True) as connection:
+        assert connection.execute("SELECT cents FROM payments").fetchall() == [(1,)]
+
+
+@pytest.mark.parametrize(
+    ("command", "options", "said"),
+    [
+        ({1}, {}, "JSON can hold"),
+        (float("nan"), {}, "JSON can hold"),
+        (1, {"idempotency_key": ""}, "has 0 bytes"),
+        (1, {"idempotency_key": "k" * 1025}, "has 1025 bytes"),
+        (1, {"idempotency_key": 7}, "must be a str"),
+        (1, {"since": "7"}, "needs an `idempotency_key`"),
+        (1, {"idempotency_key": "k", "since": "7"}, "Database.mark"),
+    ],
+)
+def test_a_wrong_argument_gets_a_clear_error_and_changes_nothing(
+    libraft_cluster: ClusterFactory, command: Any, options: dict[str, Any], said: str
+) -> None:
+    database = libraft_cluster(starter(), size=1)[1]
+    with fails(Code.INVALID_ARGUMENT, said):
+        database.propose(command, **options)
+    assert database.machine.applied_index == 0

@@ -1,0 +1,358 @@
+"""libraft.sqlite without a cluster: what `apply` does with each kind of command."""
+
+import contextlib
+import errno
+import os
+import resource
+import signal
+import sqlite3
+import subprocess
+import sys
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import Any
+
+import libraft
+import pytest
+from conftest import fails
+from libraft import Code
+from libraft.sqlite import CommandError, SqliteStateMachine, decode_result, encode_command, file
+from libraft.sqlite.encoding import Position, Proposal, command_bytes
+from libraft.testing import entries
+
+Body = Callable[[sqlite3.Connection], Any]
+OpenMachine = Callable[..., "Machine"]
+OLD, NEW = b"o" * 16, b"n" * 16  # formations
+INSERT = "INSERT INTO t(a) VALUES (1) RETURNING id"
+
+
+class Machine(SqliteStateMachine):
+    """Runs the SQL of a command, or else `body`."""
+
+    schema = """
+        CREATE TABLE t(id INTEGER PRIMARY KEY, a, at DEFAULT CURRENT_TIMESTAMP);
+        CREATE TABLE child(t REFERENCES t DEFERRABLE INITIALLY DEFERRED, text DEFAULT 'a;b');
+        CREATE TRIGGER tidy AFTER DELETE ON t BEGIN DELETE FROM child WHERE t = old.id; END
+    """
+    body: Body
+
+    def execute(self, connection: sqlite3.Connection, command: Any) -> Any:
+        if isinstance(command, str):
+            return connection.execute(command).fetchall()
+        return self.body(connection)
+
+    def send(self, data: bytes) -> Any:
+        [result] = self.apply(entries(data, first_index=self.applied_index + 1))
+        return decode_result(result)
+
+    def run(self, command: str | Body, **options: Any) -> Any:
+        if not isinstance(command, str):
+            self.body = command
+        return self.send(encode_command(command if isinstance(command, str) else None, **options))
+
+    def propose(self, **fields: Any) -> Any:
+        return self.send(Proposal(command_bytes(INSERT), 0, **fields).encode())
+
+    def count(self) -> Any:
+        with self.read() as connection:
+            return connection.execute("SELECT count(*) FROM t").fetchone()[0]
+
+
+@pytest.fixture
+def open_machine(tmp_path: Path) -> Iterator[OpenMachine]:
+    """Opens a database. Closes the state machine that has it open, if there is one."""
+    opened: dict[str, Machine] = {}
+
+    def open_machine(name: str = "one", kind: type[Machine] = Machine) -> Machine:
+        if name in opened:
+            opened.pop(name).destroy()
+        machine = opened[name] = kind(tmp_path / "new" / f"{name}.db")
+        machine.open()
+        return machine
+
+    yield open_machine
+    for machine in opened.values():
+        machine.destroy()
+
+
+@pytest.fixture
+def machine(open_machine: OpenMachine) -> Machine:
+    return open_machine()
+
+
+def test_rows_keys_and_the_applied_index_survive_a_restart(open_machine: OpenMachine) -> None:
+    assert open_machine().run(INSERT, idempotency_key="k") == [[1]]
+    machine = open_machine()
+    assert machine.applied_index == 1
+    assert (machine.run(INSERT, idempotency_key="k"), machine.count()) == ([[1]], 1)
+
+
+def test_the_wal_is_synced_before_an_index_is_reported_as_durable(
+    open_machine: OpenMachine, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    synced, fsync = [], os.fsync
+
+    def record(descriptor: int) -> None:
+        synced.append(Path(os.readlink(f"/proc/self/fd/{descriptor}")).name)
+        fsync(descriptor)
+
+    monkeypatch.setattr(os, "fsync", record)
+    machine = open_machine()
+    assert synced[-2:] == ["one.db-wal", "new"]
+    synced.clear()
+    machine.sync()
+    assert synced == ["one.db-wal", "new"]
+
+
+def insert_and(then: str | Exception | Body) -> Body:
+    def body(connection: sqlite3.Connection) -> Any:
+        connection.execute(INSERT).fetchall()
+        if isinstance(then, Exception):
+            raise then
+        return connection.execute(then).fetchall() if isinstance(then, str) else then(connection)
+
+    return body
+
+
+def go_on_after_a_rollback(connection: sqlite3.Connection) -> None:
+    for sql in ("INSERT OR ROLLBACK INTO t(id) VALUES (1)", INSERT):
+        with contextlib.suppress(sqlite3.Error):
+            connection.execute(sql).fetchall()
+
+
+@pytest.mark.parametrize(
+    ("then", "said"),
+    [
+        (KeyError("x"), "KeyError: 'x'"),
+        (PermissionError("not yours"), "PermissionError: not yours"),
+        (ValueError("\ud800" * 10_000), "ValueError"),
+        ("INSERT INTO t(id) VALUES (1)", "IntegrityError: UNIQUE"),
+        ("INSERT INTO child(t) VALUES (99)", "IntegrityError: FOREIGN KEY"),
+        (go_on_after_a_rollback, "IntegrityError: UNIQUE"),
+        (lambda connection: object(), "not JSON serializable"),
+        (lambda connection: connection.commit(), "libraft commits"),
+        (lambda connection: connection.close(), "libraft closes"),
+        ("COMMIT", "not authorized"),
+        ("/* libraft_internal */ COMMIT", "reserved"),
+        ("DELETE FROM LIBRAFT_KEYS", "reserved"),
+        ("PRAGMA foreign_keys = OFF", "not authorized"),
+        ("ATTACH ':memory:' AS other", "not authorized"),
+        ("CREATE TEMP TABLE x(a)", "not authorized"),
+        ("CREATE TABLE temp.x(a)", "not authorized"),
+        ("CREATE TRIGGER temp.x AFTER INSERT ON t BEGIN SELECT 1; END", "not authorized"),
+        ("SELECT total_changes()", "OperationalError"),
+    ],
+    ids=lambda value: ascii(getattr(value, "__name__", value))[:30],
+)
+def test_a_command_that_fails_changes_nothing_and_becomes_a_result(
+    open_machine: OpenMachine, then: str | Exception | Body, said: str
+) -> None:
+    machine = open_machine()
+    machine.run("SELECT 1")  # so that the library's COMMIT is in the cache of statements
+    with pytest.raises(CommandError, match=said):
+        machine.run(insert_and(then))
+    machine = open_machine()
+    assert (machine.applied_index, machine.count()) == (2, 0)
+
+
+@pytest.mark.parametrize("data", [b"x", b"LRSQ", encode_command("SELECT 1")[:59], bytes(100)])
+def test_bytes_that_are_no_command_get_an_error(machine: Machine, data: bytes) -> None:
+    with fails(Code.INVALID_ARGUMENT, "has no command"):
+        machine.send(data)
+    assert machine.run(INSERT) == [[1]]
+
+
+@contextlib.contextmanager
+def files_limited_to(size_bytes: int) -> Iterator[None]:
+    before = resource.getrlimit(resource.RLIMIT_FSIZE)
+    assert signal.getsignal(signal.SIGXFSZ) == signal.SIG_IGN
+    resource.setrlimit(resource.RLIMIT_FSIZE, (size_bytes, before[1]))
+    try:
+        yield
+    finally:
+        resource.setrlimit(resource.RLIMIT_FSIZE, before)
+
+
+# The small row fails at the commit. The large one exceeds the cache, and fails in its statement.
+@pytest.mark.parametrize("size_bytes", [3 << 19, 8 << 20])
+@pytest.mark.parametrize("handling", ["none", "swallowed", "replaced"])
+def test_a_disk_error_is_no_result_even_if_the_command_catches_it(
+    open_machine: OpenMachine, size_bytes: int, handling: str
+) -> None:
+    def write(connection: sqlite3.Connection) -> str:
+        try:
+            connection.execute("INSERT INTO t(a) VALUES (zeroblob(?))", [size_bytes])
+            return "written"
+        except sqlite3.Error:
+            if handling == "none":
+                raise
+        if handling == "replaced":
+            raise ValueError("refused")
+        return "refused"
+
+    machine = open_machine()
+    with files_limited_to(1 << 20), pytest.raises(sqlite3.OperationalError, match="disk"):
+        machine.run(write, idempotency_key="k")
+    machine = open_machine()
+    assert machine.applied_index == 0
+    assert (machine.run(write, idempotency_key="k"), machine.count()) == ("written", 1)
+
+
+@pytest.mark.parametrize("error", [MemoryError(), OSError(errno.EMFILE, "too many open files")])
+def test_a_shortage_on_one_member_is_no_result(machine: Machine, error: Exception) -> None:
+    def wrap(connection: sqlite3.Connection) -> None:
+        raise ValueError("wrapped") from error
+
+    for body in (insert_and(error), insert_and(wrap)):
+        with pytest.raises(type(error)):
+            machine.run(body)
+    assert (machine.applied_index, machine.count()) == (0, 0)
+
+
+def test_nothing_that_a_command_leaves_behind_affects_the_next(machine: Machine) -> None:
+    kept = []
+
+    def leave(connection: sqlite3.Connection) -> None:
+        kept.append(connection.execute("INSERT INTO t(id) VALUES (7), (8), (9) RETURNING id"))
+        connection.row_factory = lambda cursor, row: "changed"
+
+    machine.run(leave)
+    assert machine.run("SELECT count(*), last_insert_rowid(), changes() FROM t") == [[3, 1, 1]]
+    with pytest.raises(sqlite3.ProgrammingError, match="valid only during"):
+        kept[0].connection.execute(INSERT)
+
+
+def test_scripts_and_with_blocks_stay_within_the_transaction(machine: Machine) -> None:
+    def body(connection: sqlite3.Connection) -> None:
+        connection.executescript("CREATE VIRTUAL TABLE f USING fts5(a); INSERT INTO f VALUES (';')")
+        with contextlib.suppress(KeyError), connection:
+            insert_and(KeyError())(connection)
+        with connection:
+            connection.execute(INSERT).fetchall()
+
+    with pytest.raises(CommandError, match="ZeroDivisionError"):
+        machine.run(lambda connection: [body(connection), 1 / 0])  # type: ignore[func-returns-value]
+    machine.run(body)
+    assert (machine.count(), machine.run("SELECT a FROM f")) == (1, [[";"]])
+
+
+def test_time_and_random_numbers_depend_on_the_entry_alone(open_machine: OpenMachine) -> None:
+    sql = (
+        "INSERT INTO t(a) VALUES (random()) RETURNING at, datetime('now', 'localtime', '+1 day'), "
+        "strftime('%f'), a, hex(randomblob(8))"
+    )
+    one, other = open_machine("one"), open_machine("other")
+    [first] = one.run(sql, time_ms=86_400_250)
+    assert first[:3] == ["1970-01-02 00:00:00", "1970-01-03 00:00:00", "00.250"]
+    assert other.run(sql, time_ms=86_400_250) == [first]
+    assert one.run(sql, time_ms=86_400_250)[0][3] != first[3]
+
+
+def test_a_repetition_gets_the_first_result_or_error_and_another_command_an_error(
+    machine: Machine,
+) -> None:
+    for _ in range(2):
+        with pytest.raises(CommandError, match="no such table"):
+            machine.run("SELECT * FROM later", idempotency_key="failed")
+        machine.run("CREATE TABLE IF NOT EXISTS later(a)")
+        assert machine.run(INSERT, idempotency_key="succeeded") == [[1]]
+    with fails(Code.INVALID_ARGUMENT, "used for another command"):
+        machine.run("DELETE FROM t", idempotency_key="succeeded")
+    assert machine.count() == 1
+    assert encode_command({"a": 1, "b": 2}) == encode_command({"b": 2, "a": 1})
+
+
+def test_a_retry_after_its_key_has_expired_has_no_effect(machine: Machine) -> None:
+    start = Position(OLD)
+    machine.propose(formation_start=start)
+    attempt = {"formation_start": start, "key": b"k", "since": Position(OLD, 1)}
+    assert machine.propose(**attempt) == [[2]]
+    assert machine.propose(**attempt, expire_through=1) == [[2]]
+    with fails(Code.OUTCOME_LOST, "may have been applied") as caught:
+        machine.propose(**attempt, expire_through=2)
+    assert (caught.value.outcome, machine.count()) == (libraft.Outcome.UNKNOWN, 2)
+    assert machine.propose(formation_start=start, key=b"later", since=Position(OLD, 2)) == [[3]]
+
+
+@pytest.mark.parametrize("lost", [OLD, b"?" * 16])
+def test_a_mark_from_before_a_restore_does_not_hide_an_expiry(
+    machine: Machine, lost: bytes
+) -> None:
+    machine.propose(formation_start=Position(OLD))
+    attempt = {"formation_start": Position(NEW), "key": b"k", "since": Position(lost, 1000)}
+    assert machine.propose(**attempt) == [[2]]
+    with fails(Code.OUTCOME_LOST):
+        machine.propose(**attempt, expire_through=2)
+
+
+def test_the_file_of_another_formation_stops_its_member_and_no_other(
+    open_machine: OpenMachine,
+) -> None:
+    old, restored = open_machine("old"), open_machine("restored")
+    for machine, second in ((old, OLD), (restored, NEW)):
+        machine.propose(formation_start=Position(OLD))
+        machine.propose(formation_start=Position(second))
+    for machine, log in ((old, Position(NEW, 2)), (restored, Position(OLD, 1))):
+        with pytest.raises(RuntimeError, match="belongs to another history"):
+            machine.propose(formation_start=log)
+    # The member with the wrong file proposes first, and takes that for the start of the formation.
+    for start in (Position(NEW), Position(NEW, 3)):
+        old.propose(formation_start=start)
+        restored.propose(formation_start=start)
+    with pytest.raises(RuntimeError, match="belongs to another history"):
+        old.propose(formation_start=Position(NEW, 2))
+
+
+def test_an_edited_schema_and_a_foreign_database_are_refused(
+    open_machine: OpenMachine, tmp_path: Path
+) -> None:
+    class Edited(Machine):
+        schema = Machine.schema + "; CREATE TABLE more(a)"
+
+    open_machine()
+    with pytest.raises(RuntimeError, match="another `schema`"):
+        open_machine(kind=Edited)
+    with contextlib.closing(sqlite3.connect(tmp_path / "new/foreign.db")) as foreign:
+        foreign.execute("CREATE TABLE mine(a)")
+    with pytest.raises(RuntimeError, match="has not created"):
+        open_machine("foreign")
+
+
+def test_a_read_keeps_its_state_and_the_next_one_sees_the_newest(machine: Machine) -> None:
+    machine.run("INSERT INTO t(a) VALUES (1), (2), (3)")
+    with machine.read() as connection:
+        machine.run(INSERT)
+        assert connection.execute("SELECT count(*) FROM t").fetchone() == (3,)
+        with pytest.raises(sqlite3.OperationalError, match="readonly"):
+            connection.execute(INSERT)
+        unfinished = connection.execute("SELECT * FROM t")
+    assert machine.count() == 4
+    with pytest.raises(sqlite3.ProgrammingError):
+        unfinished.fetchall()
+
+
+def test_a_large_wal_is_truncated_once_no_read_needs_it(
+    open_machine: OpenMachine, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(file, "WAL_BYTES_MAX", 1 << 20)
+    machine = open_machine()
+    wal, large = Path(f"{machine.path}-wal"), "INSERT INTO t(a) VALUES (zeroblob(1100000))"
+    with machine.read():
+        machine.run(large)
+        assert wal.stat().st_size > 1 << 20
+    machine.run(large)
+    assert (wal.stat().st_size, machine.count()) == (0, 2)
+
+
+def test_a_read_that_outlasts_its_group_leaves_the_locks_of_the_next_start(
+    open_machine: OpenMachine,
+) -> None:
+    stopped = open_machine()
+    with stopped.read():
+        machine = open_machine()
+    with fails(Code.STOPPED), stopped.read():
+        pass
+    # The last connection to a database deletes the WAL. Only locks say that there are others.
+    program = "import sqlite3, sys; c = sqlite3.connect(sys.argv[1]); c.execute('SELECT * FROM t')"
+    subprocess.run([sys.executable, "-c", f"{program}; c.close()", machine.path], check=True)
+    assert os.path.exists(f"{machine.path}-wal")
