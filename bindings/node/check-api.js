@@ -9,14 +9,15 @@ const ts = require('typescript');
 
 const { config } = ts.readConfigFile(join(__dirname, 'tsconfig.json'), ts.sys.readFile);
 const { options } = ts.parseJsonConfigFileContent(config, ts.sys, __dirname);
-const program = ts.createProgram([join(__dirname, 'lib/index.ts')], options);
+const entryPoints = ['lib/index.ts', 'lib/testing.ts'].map((file) => join(__dirname, file));
+const program = ts.createProgram(entryPoints, options);
 const checker = program.getTypeChecker();
-const index = checker.getSymbolAtLocation(program.getSourceFile(join(__dirname, 'lib/index.ts')));
+const modules = entryPoints.map((file) => checker.getSymbolAtLocation(program.getSourceFile(file)));
 const problems = [];
 
 /** What the package exports, by name. */
 const exported = new Map();
-for (const symbol of checker.getExportsOfModule(index)) {
+for (const symbol of modules.flatMap((module) => checker.getExportsOfModule(module))) {
   const isAlias = (symbol.flags & ts.SymbolFlags.Alias) !== 0;
   exported.set(symbol.name, isAlias ? checker.getAliasedSymbol(symbol) : symbol);
 }

@@ -37,6 +37,15 @@ test('the program in the README works when it is pasted, and counts on when it i
   }
 });
 
+test('the test in the README passes', async (t) => {
+  const path = project(t);
+  const { text } = programs().find((program) => program.text.includes('libraft/testing'));
+  writeFileSync(join(path, 'counter.test.mjs'), text);
+  const options = { cwd: path, env: { TMPDIR: path } };
+  const { stdout } = await run(process.execPath, ['--test-reporter=tap', 'counter.test.mjs'], options);
+  assert.match(stdout, /^# pass 1$/m);
+});
+
 test('every program in the README is strict TypeScript, and JavaScript that can be checked', async (t) => {
   const path = project(t);
   const all = programs();

@@ -3,6 +3,7 @@
 import { once } from 'node:events';
 import type { Readable, Writable } from 'node:stream';
 import * as libraft from 'libraft';
+import { Cluster } from 'libraft/testing';
 
 class Counter implements libraft.InMemoryStateMachine {
   count = 0;
@@ -134,6 +135,17 @@ export function isBusy(error: unknown): boolean {
   const busy: libraft.Code = 'BUSY';
   if (!(error instanceof libraft.LibraftError)) return false;
   return error.code === busy || error.code === libraft.Code.NOT_LEADER || error.retriable;
+}
+
+export async function inACluster(): Promise<libraft.Completion> {
+  await using cluster = await Cluster.open(
+    (node) => node.startGroup({ groupId: 1 }, new Counter()),
+    { size: 5, electionTicks: 50 },
+  );
+  await cluster.restart([1, await cluster.leader()]);
+  // @ts-expect-error: the cluster chooses the addresses
+  await Cluster.open(() => 1, { listenAddress: '127.0.0.1:0' });
+  return cluster.get(1).propose('x');
 }
 
 export async function mistakes(node: libraft.Node, group: libraft.Group): Promise<void> {

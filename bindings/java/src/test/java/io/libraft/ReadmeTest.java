@@ -45,6 +45,29 @@ class ReadmeTest {
         assertEquals("on -30 DELETE flags/dark-mode\n", ended.out(), ended.err());
     }
 
+    @Test
+    void theTestInTheReadmePasses() throws Exception {
+        String page = Files.readString(Programs.ROOT.resolve("bindings/java/README.md"));
+        Matcher test = Pattern.compile("(?s)```java\n@Test\nvoid \\w+(.*?)```").matcher(page);
+        assertTrue(test.find());
+        String hello = Files.readString(Programs.ROOT.resolve("examples/hello/Hello.java"));
+        String runner =
+                """
+                import io.libraft.testing.*;
+                class Runner {
+                    static void assertEquals(String a, String b) { System.out.print(a + " " + b); }
+                    public static void main(String[] arguments) { test(); }
+                    static void test%s}
+                public class Hello"""
+                        .formatted(test.group(1));
+        Path folder = OneNode.folder();
+        Files.writeString(folder.resolve("Both.java"), hello.replace("public class Hello", runner));
+        String classes = Programs.binding().toString();
+        Programs.Ended ended =
+                Programs.run(folder, "-Djava.io.tmpdir=" + folder, "-cp", classes, "Both.java");
+        assertEquals("2 2", ended.out(), ended.err());
+    }
+
     /** Runs the first program of a page twice: the second run must continue the count. */
     private static void runTwice(String page, String file) throws Exception {
         String text = Files.readString(Programs.ROOT.resolve(page));

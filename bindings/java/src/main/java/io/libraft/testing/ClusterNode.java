@@ -1,0 +1,103 @@
+package io.libraft.testing;
+
+import io.libraft.Group;
+import io.libraft.GroupOptions;
+import io.libraft.Node;
+import io.libraft.StateMachine;
+
+import java.nio.file.Path;
+import java.util.ArrayDeque;
+import java.util.Deque;
+import java.util.Map;
+import java.util.Objects;
+import java.util.TreeMap;
+
+/** One run of a node of a {@link Cluster}, from its start to its stop. */
+public final class ClusterNode {
+    final Map<Long, Group> groups = new TreeMap<>();
+
+    /** In the order of closing: the node is last. */
+    final Deque<AutoCloseable> resources = new ArrayDeque<>();
+
+    private final long nodeId;
+    private final Node node;
+    private final Path directory;
+    private final Map<Long, String> initialMembers;
+
+    ClusterNode(long nodeId, Node node, Path directory, Map<Long, String> initialMembers) {
+        this.nodeId = nodeId;
+        this.node = node;
+        this.directory = directory;
+        this.initialMembers = initialMembers;
+        resources.push(node);
+    }
+
+    /**
+     * The node's id.
+     *
+     * @return the id, from 1
+     */
+    public long nodeId() {
+        return nodeId;
+    }
+
+    /**
+     * The open node. The cluster closes it.
+     *
+     * @return the node
+     */
+    public Node node() {
+        return node;
+    }
+
+    /**
+     * A folder for the program's own files. It survives a restart, but not {@link Cluster#empty}.
+     *
+     * @return the folder, which exists
+     */
+    public Path directory() {
+        return directory;
+    }
+
+    /**
+     * The addresses of all nodes of the cluster.
+     *
+     * @return an unmodifiable map, by node id
+     */
+    public Map<Long, String> initialMembers() {
+        return initialMembers;
+    }
+
+    /**
+     * Like {@link Node#startGroup}, with all nodes as the initial members. Registers the group.
+     *
+     * @param options new options without initial members, which this adds to them
+     * @param machine the state machine
+     * @return the group
+     */
+    public Group startGroup(GroupOptions options, StateMachine machine) {
+        initialMembers.forEach(options::initialMember);
+        return register(node.startGroup(options, machine));
+    }
+
+    /**
+     * Includes a group that was started in another way in {@link Cluster#waitReady} and {@link
+     * Cluster#leader}.
+     *
+     * @param group a group of this node
+     * @return the group
+     */
+    public Group register(Group group) {
+        groups.put(group.groupId(), group);
+        return group;
+    }
+
+    /**
+     * Closes something before the node is closed. The newest is closed first.
+     *
+     * @param cleanup a resource, or a lambda
+     */
+    public void onStop(AutoCloseable cleanup) {
+        resources.push(Objects.requireNonNull(cleanup, "cleanup"));
+    }
+}

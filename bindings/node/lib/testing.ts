@@ -1,0 +1,349 @@
+/// <reference types="node" preserve="true" />
+
+/** `libraft/testing`: a cluster of real nodes in one process, for the tests of your program. */
+
+import { once } from 'node:events';
+import { mkdir, mkdtemp, rm } from 'node:fs/promises';
+import { connect, createServer, type AddressInfo, type Socket } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { generateClusterKey } from './credentials';
+import { invalidArgument, LibraftError } from './error';
+import type { Group } from './group';
+import type { GroupOptions, InitialMember, NodeOptions } from './interface/options';
+import type { Awaitable, StateMachine } from './machine';
+import { Node } from './node';
+import { toId, toInteger, type Id } from './options';
+
+/** With the default of ten ticks, an election begins after 0.2 to 0.4 s. */
+const TICK_MS = 20;
+const POLL_MS = 10;
+const OWN_OPTIONS = ['nodeId', 'listenAddress', 'logDirectory', 'snapshotDirectory'] as const;
+
+/** The options of a {@link Cluster}. All others are passed to `Node.open`, for every node. */
+export interface ClusterOptions
+  extends Partial<
+    Omit<NodeOptions, 'nodeId' | 'listenAddress' | 'logDirectory' | 'snapshotDirectory'>
+  > {
+  /** The number of nodes. Their ids are 1 to `size`. By default 3. */
+  size?: number;
+  /** Where to create the cluster's folder, which `close` deletes. By default `os.tmpdir()`. */
+  directory?: string;
+  /** How long each wait may take before it rejects with `TIMEOUT`. By default 60 s. */
+  timeoutMs?: number;
+}
+
+/** One run of a node, from its start to its stop. The cluster's `start` function gets it. */
+export class ClusterNode {
+  /** The node's id, from 1. */
+  readonly nodeId: bigint;
+  /** The open node. The cluster closes it. */
+  readonly node: Node;
+  /** A folder for the program's own files. It survives a restart, but not `empty`. */
+  readonly directory: string;
+  /** All nodes of the cluster, with their addresses. */
+  readonly initialMembers: readonly InitialMember[];
+  /** @internal */
+  readonly groups = new Map<bigint, Group>();
+  /** @internal */
+  readonly cleanups: (() => Awaitable<unknown>)[] = [];
+
+  /** @internal */
+  constructor(node: Node, directory: string, initialMembers: readonly InitialMember[]) {
+    this.nodeId = node.status().nodeId;
+    this.node = node;
+    this.directory = directory;
+    this.initialMembers = initialMembers;
+  }
+
+  /** Like `Node.startGroup`, with all nodes as the initial members. Registers the group. */
+  async startGroup(options: GroupOptions, machine: StateMachine): Promise<Group> {
+    const { initialMembers } = this;
+    return this.register(await this.node.startGroup({ initialMembers, ...options }, machine));
+  }
+
+  /** Includes a group that was started in another way in `waitReady` and `leader`. */
+  register(group: Group): Group {
+    this.groups.set(group.groupId, group);
+    return group;
+  }
+
+  /** Calls and awaits `cleanup` before the node is closed. The newest is called first. */
+  onStop(cleanup: () => Awaitable<unknown>): void {
+    this.cleanups.push(cleanup);
+  }
+}
+
+/**
+ * Nodes that can be stopped, emptied and restarted, with real logs and loopback connections.
+ * {@link Cluster.open} creates one. Await each call before you make the next. A wrong node id, or a
+ * node in the wrong state, is reported as `INVALID_ARGUMENT`.
+ */
+export class Cluster<T> implements AsyncDisposable {
+  /** The ids of all nodes. */
+  readonly nodeIds: readonly bigint[];
+  readonly #start: (node: ClusterNode) => Awaitable<T>;
+  readonly #folder: string;
+  readonly #timeoutMs: number;
+  readonly #options: Partial<NodeOptions>;
+  readonly #members: InitialMember[] = [];
+  readonly #portHolders: Socket[] = [];
+  readonly #nodes = new Map<bigint, ClusterNode>();
+  readonly #programs = new Map<bigint, T>();
+  #closed = false;
+
+  private constructor(
+    start: (node: ClusterNode) => Awaitable<T>,
+    folder: string,
+    { size, timeoutMs, ...options }: ClusterOptions & { size: number; timeoutMs: number },
+  ) {
+    this.nodeIds = Array.from({ length: size }, (_, i) => BigInt(i + 1));
+    this.#start = start;
+    this.#folder = folder;
+    this.#timeoutMs = timeoutMs;
+    // Only an authenticated node is readmitted after it was emptied.
+    const key = options.clusterKeys || options.certificate ? '' : generateClusterKey();
+    this.#options = { tickMs: TICK_MS, clusterKey: key, ...options };
+  }
+
+  /**
+   * Starts a cluster. Resolves when all nodes run and their groups are ready.
+   *
+   * @param start Starts what runs on a node. It is called at each start of each node, so it must
+   *   create new state machines. It must not wait for the other nodes, which may start later.
+   *   {@link Cluster.get} returns its result.
+   */
+  static async open<T>(
+    start: (node: ClusterNode) => Awaitable<T>,
+    options: ClusterOptions = {},
+  ): Promise<Cluster<T>> {
+    if (typeof start !== 'function') {
+      throw invalidArgument('`start` must be a function that starts what runs on a node');
+    }
+    const size = toInteger('size', options.size ?? 3);
+    const timeoutMs = toInteger('timeoutMs', options.timeoutMs ?? 60_000);
+    if (size < 1) throw invalidArgument(`\`size\` is ${size}: a cluster needs at least one node`);
+    const own = OWN_OPTIONS.find((name) => name in options);
+    if (own) throw invalidArgument(`\`${own}\` differs from node to node: the cluster chooses it`);
+    const folder = await mkdtemp(join(options.directory ?? tmpdir(), 'libraft-'));
+    const cluster = new Cluster(start, folder, { ...options, size, timeoutMs });
+    try {
+      for (const nodeId of cluster.nodeIds) {
+        cluster.#members.push({ nodeId, address: await reserveAddress(cluster.#portHolders) });
+      }
+      await cluster.start(cluster.nodeIds);
+    } catch (error) {
+      await cluster.close().catch(() => undefined); // it would hide the cause
+      throw error;
+    }
+    return cluster;
+  }
+
+  /** What the `start` function has returned for a running node, at its latest start. */
+  get(nodeId: Id): T {
+    return this.#programs.get(this.node(nodeId).nodeId) as T;
+  }
+
+  /** A running node. */
+  node(nodeId: Id): ClusterNode {
+    const [id] = this.#checked([nodeId], true);
+    return this.#nodes.get(id) as ClusterNode;
+  }
+
+  /** The ids of the running nodes, in ascending order. */
+  get running(): bigint[] {
+    return this.nodeIds.filter((id) => this.#nodes.has(id));
+  }
+
+  /**
+   * Closes running nodes. They keep their data and their addresses. Rejects with the failure of a
+   * state machine that no call has reported, as `Node.close` does.
+   */
+  async stop(nodeIds: Id | readonly Id[]): Promise<void> {
+    const errors: unknown[] = [];
+    for (const id of this.#checked(nodeIds, true)) {
+      const { node, cleanups } = this.node(id);
+      this.#nodes.delete(id);
+      this.#programs.delete(id);
+      for (const step of [() => node.close(), ...cleanups].reverse()) {
+        try {
+          await step();
+        } catch (error) {
+          errors.push(error);
+        }
+      }
+    }
+    if (errors.length > 0) throw errors[0];
+  }
+
+  /** Deletes all data of nodes, as if their disks were lost. Stops those that run. */
+  async empty(nodeIds: Id | readonly Id[]): Promise<void> {
+    const ids = this.#checked(nodeIds);
+    await this.stop(ids.filter((id) => this.#nodes.has(id)));
+    for (const id of ids) await rm(this.#folderOf(id), { recursive: true, force: true });
+  }
+
+  /** Starts stopped nodes. If a majority then runs, awaits `waitReady`, unless `wait` is false. */
+  async start(nodeIds: Id | readonly Id[], { wait = true } = {}): Promise<void> {
+    for (const id of this.#checked(nodeIds, false)) await this.#startNode(id);
+    if (wait && 2 * this.#nodes.size > this.nodeIds.length) await this.waitReady();
+  }
+
+  /** Stops running nodes, and starts them again. */
+  async restart(nodeIds: Id | readonly Id[]): Promise<void> {
+    await this.stop(nodeIds);
+    await this.start(nodeIds);
+  }
+
+  /**
+   * Waits until each running node has applied all that its groups have committed so far. Also waits
+   * until emptied nodes have replaced their old members, so that another node may be stopped next.
+   * Rejects with the failure of a group, if it has one.
+   */
+  async waitReady(): Promise<void> {
+    const deadline = performance.now() + this.#timeoutMs;
+    for (const node of this.#nodes.values()) {
+      for (const group of node.groups.values()) {
+        const what = `group ${group.groupId} on node ${node.nodeId}`;
+        await this.#wait(what, deadline, () => isReady(node, group, deadline));
+      }
+    }
+  }
+
+  /**
+   * Waits until a running node leads a group, and resolves to the node's id. `groupId` may be
+   * omitted if there is only one group. On a busy host, the leadership can move at any time.
+   */
+  async leader(groupId?: Id): Promise<bigint> {
+    const nodes = [...this.#nodes.values()];
+    const known = [...new Set(nodes.flatMap(({ groups }) => [...groups.keys()]))];
+    const only = known.length === 1 ? known[0] : undefined;
+    const id = groupId === undefined ? only : toId('groupId', groupId);
+    if (id === undefined || !known.includes(id)) {
+      const choice = known.join(', ');
+      throw invalidArgument(`\`groupId\` must be a group of the running nodes: [${choice}]`);
+    }
+    return this.#wait(`a leader of group ${id}`, performance.now() + this.#timeoutMs, () => {
+      const all = nodes.flatMap(({ nodeId, groups }) => {
+        const status = groups.get(id)?.status();
+        return status ? [{ nodeId, role: status.role, term: status.term }] : [];
+      });
+      const isNewest = (term: bigint) => all.every((other) => other.term <= term);
+      return all.find(({ role, term }) => role === 'leader' && isNewest(term))?.nodeId;
+    });
+  }
+
+  /** Stops all nodes, and deletes their data. Rejects as `stop` does, but closes anyway. */
+  async close(): Promise<void> {
+    if (this.#closed) return;
+    try {
+      await this.stop(this.running);
+    } finally {
+      this.#closed = true;
+      for (const socket of this.#portHolders) socket.destroy();
+      await rm(this.#folder, { recursive: true, force: true });
+    }
+  }
+
+  /** Closes the cluster at the end of its scope: `await using cluster = await Cluster.open()`. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.close();
+  }
+
+  async #startNode(nodeId: bigint): Promise<void> {
+    const ownFiles = join(this.#folderOf(nodeId), 'program');
+    await mkdir(ownFiles, { recursive: true });
+    const opened = await Node.open({
+      cluster: 'test',
+      ...this.#options,
+      nodeId,
+      directory: join(this.#folderOf(nodeId), 'libraft'),
+      listenAddress: this.#members[Number(nodeId) - 1].address,
+    });
+    const node = new ClusterNode(opened, ownFiles, this.#members);
+    this.#nodes.set(nodeId, node);
+    try {
+      this.#programs.set(nodeId, await this.#start(node));
+    } catch (error) {
+      await this.stop(nodeId).catch(() => undefined); // it would hide the cause
+      throw error;
+    }
+  }
+
+  async #wait<Found>(
+    what: string,
+    deadline: number,
+    find: () => Awaitable<Found | undefined>,
+  ): Promise<Found> {
+    for (;;) {
+      const found = await find();
+      if (found) return found;
+      if (performance.now() >= deadline) break;
+      await sleep(POLL_MS);
+    }
+    const problems = this.running.flatMap((id) =>
+      this.node(id).node.health().problems.map((problem) => `\nnode ${id}: ${problem}`),
+    );
+    const running = `the running nodes are [${this.running.join(', ')}]${problems.join('')}`;
+    throw new LibraftError('TIMEOUT', `waited ${this.#timeoutMs} ms for ${what}; ${running}`);
+  }
+
+  #folderOf(nodeId: bigint): string {
+    return join(this.#folder, `node-${nodeId}`);
+  }
+
+  #checked(nodeIds: Id | readonly Id[], running?: boolean): bigint[] {
+    if (this.#closed) throw invalidArgument('the cluster is closed');
+    const ids = new Set([nodeIds].flat().map((id) => toId('nodeId', id)));
+    for (const id of ids) {
+      if (!this.nodeIds.includes(id)) {
+        throw invalidArgument(`there is no node ${id}: the ids are 1 to ${this.nodeIds.length}`);
+      }
+      if (running !== undefined && running !== this.#nodes.has(id)) {
+        throw invalidArgument(`node ${id} is ${running ? 'stopped' : 'running already'}`);
+      }
+    }
+    return [...ids];
+  }
+}
+
+async function isReady(on: ClusterNode, group: Group, deadline: number): Promise<boolean> {
+  try {
+    await group.waitReady(Math.max(POLL_MS, Math.ceil(deadline - performance.now())));
+  } catch (error) {
+    if (!(error instanceof LibraftError)) throw error;
+    // The test has stopped or removed the group.
+    if (['CLOSED', 'REMOVED', 'STOPPED'].includes(error.code)) return true;
+    if (error.retriable || error.code === 'TIMEOUT') return false;
+    throw error;
+  }
+  const own = on.node.status().incarnation;
+  return !group
+    .members()
+    .some(
+      ({ role, nodeId, incarnation }) =>
+        role === 'outgoing' || (nodeId === on.nodeId && incarnation !== own),
+    );
+}
+
+/**
+ * Returns an address whose port the system assigns to no other program, even while its node is
+ * stopped. Node.js cannot bind without listening, so an accepted connection holds the port.
+ */
+async function reserveAddress(holders: Socket[]): Promise<string> {
+  // A worker of the cluster module would otherwise share the port with the other workers.
+  const server = createServer().listen({ host: '127.0.0.1', port: 0, exclusive: true });
+  await once(server, 'listening');
+  try {
+    const { port } = server.address() as AddressInfo;
+    const client = connect(port, '127.0.0.1');
+    holders.push(client);
+    const [[accepted]] = await Promise.all([once(server, 'connection'), once(client, 'connect')]);
+    holders.push(accepted);
+    for (const socket of [client, accepted as Socket]) socket.on('error', () => undefined).unref();
+    return `127.0.0.1:${port}`;
+  } finally {
+    server.close();
+  }
+}
