@@ -184,3 +184,18 @@ def test_state_machines_with_coroutines_run_on_the_event_loop_of_the_test(tmp_pa
         assert loops == {asyncio.get_running_loop()}
 
     asyncio.run(main())
+
+
+def test_a_store_runs_in_the_test_cluster(libraft_cluster: ClusterFactory) -> None:
+    def start_store(node: ClusterNode) -> libraft.Store:
+        store = node.node.start_store(1, initial_members=node.initial_members)
+        node.register(store.group)
+        return store
+
+    cluster = libraft_cluster(start_store)
+    leader = cluster.leader()
+    cluster[leader].put("flag", "on")
+    cluster.empty(leader)
+    cluster.start(leader)
+    item = cluster[leader].get("flag")
+    assert item is not None and item.value == b"on"
