@@ -33,6 +33,18 @@ def test_a_unit_test_calls_apply_with_entries_that_it_has_constructed(counter: C
         libraft.Entry("text")  # type: ignore[arg-type]
 
 
+def test_a_store_keeps_its_keys_when_the_leader_is_emptied(libraft_cluster: ClusterFactory) -> None:
+    cluster = libraft_cluster(lambda node: node.start_store(proposal_timeout_ms=60_000))
+    leader = cluster.leader()
+    before = cluster[leader]
+    before.put("a", "1")
+    cluster.empty(leader)
+    with fails(Code.CLOSED):
+        before.get("a")
+    cluster.start(leader)
+    assert cluster[leader].increment("a", idempotency_key="once") == 2
+
+
 def test_another_node_leads_when_the_leader_is_stopped_which_catches_up_at_its_start(
     libraft_cluster: ClusterFactory,
 ) -> None:

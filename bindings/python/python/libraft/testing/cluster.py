@@ -16,6 +16,7 @@ from libraft.errors import Error
 from libraft.exceptions import ClosedError, UsageError
 from libraft.machine import ConcurrentStateMachine, StateMachine
 from libraft.status import MemberRole, Role
+from libraft.store import Store
 
 _T = TypeVar("_T")
 _Found = TypeVar("_Found")
@@ -48,6 +49,17 @@ class ClusterNode:
         """Like `Node.start_group`, with all nodes as the initial members. Registers the group."""
         options.setdefault("initial_members", self.initial_members)
         return self.register(self.node.start_group(group_id, machine, **options))
+
+    def start_store(self, group_id: int = 1, **options: Any) -> Store:
+        """Like `Node.start_store`, with all nodes as the initial members. Registers its group.
+
+        `Cluster(ClusterNode.start_store)` is a cluster of stores.
+        """
+        options.setdefault("initial_members", self.initial_members)
+        store = self.node.start_store(group_id, **options)
+        self.register(store.group)
+        self.on_stop(store.close)
+        return store
 
     def register(self, group: Group) -> Group:
         """Includes a group that was started in another way in `wait_ready` and `leader`."""
