@@ -15,6 +15,7 @@ import type { GroupOptions, InitialMember, NodeOptions } from './interface/optio
 import type { Awaitable, StateMachine } from './machine';
 import { Node } from './node';
 import { toId, toInteger, type Id } from './options';
+import type { Store } from './store/store';
 
 /** With the default of ten ticks, an election begins after 0.2 to 0.4 s. */
 const TICK_MS = 20;
@@ -61,6 +62,17 @@ export class ClusterNode {
   async startGroup(options: GroupOptions, machine: StateMachine): Promise<Group> {
     const { initialMembers } = this;
     return this.register(await this.node.startGroup({ initialMembers, ...options }, machine));
+  }
+
+  /**
+   * Like `Node.startStore`, with all nodes as the initial members, and by default as group 1.
+   * Registers the store's group.
+   */
+  async startStore(options: Partial<GroupOptions> = {}): Promise<Store> {
+    const { initialMembers } = this;
+    const store = await this.node.startStore({ groupId: 1, initialMembers, ...options });
+    this.register(store.group);
+    return store;
   }
 
   /** Includes a group that was started in another way in `waitReady` and `leader`. */

@@ -135,3 +135,15 @@ test('a mistake gets a clear error, and changes nothing', async (t) => {
   await cluster.stop(1);
   assert.throws(() => cluster.get(1), /node 1 is stopped/);
 });
+
+test('a cluster of stores keeps its keys when the leader is emptied', async (t) => {
+  const cluster = await open(t, (node) => node.startStore({ proposalTimeoutMs: TIMEOUT_MS }));
+  const leader = await cluster.leader();
+  const before = cluster.get(leader);
+  await before.put('k', 'v', { idempotencyKey: 'first' });
+  await cluster.empty(leader);
+  await assert.rejects(before.get('k'), { code: 'CLOSED' });
+  await cluster.start(leader);
+  const { items } = await cluster.get(leader).range({ key: 'k', local: true });
+  assert.equal(String(items[0].value), 'v');
+});
