@@ -185,6 +185,17 @@ class TestingTest {
     }
 
     @Test
+    void aClusterOfStoresKeepsItsKeysWhenTheLeaderIsEmptied() throws Exception {
+        try (Cluster<Store> cluster = Cluster.open(ClusterNode::startStore, options())) {
+            long leader = cluster.leader();
+            cluster.get(leader).put("k", "v").await();
+            cluster.empty(leader);
+            cluster.start(leader);
+            assertEquals("v", cluster.get(leader).get("k").await().orElseThrow().valueText());
+        }
+    }
+
+    @Test
     void aMistakeGetsAClearErrorAndChangesNothing() throws Exception {
         try (var cluster = Cluster.open(Program::start, options().size(1))) {
             assertRefused(IllegalArgumentException.class, "no node 4", () -> cluster.stop(1, 4));

@@ -4,6 +4,7 @@ import io.libraft.Group;
 import io.libraft.GroupOptions;
 import io.libraft.Node;
 import io.libraft.StateMachine;
+import io.libraft.Store;
 
 import java.nio.file.Path;
 import java.util.ArrayDeque;
@@ -78,6 +79,30 @@ public final class ClusterNode {
     public Group startGroup(GroupOptions options, StateMachine machine) {
         initialMembers.forEach(options::initialMember);
         return register(node.startGroup(options, machine));
+    }
+
+    /**
+     * Starts a store as group 1. So {@code Cluster.open(ClusterNode::startStore)} is a cluster of
+     * stores.
+     *
+     * @return the store
+     */
+    public Store startStore() {
+        return startStore(new GroupOptions(1));
+    }
+
+    /**
+     * Like {@link Node#startStore}, with all nodes as the initial members. Registers its group.
+     *
+     * @param options new options without initial members, which this adds to them
+     * @return the store, which is closed when the node stops
+     */
+    public Store startStore(GroupOptions options) {
+        initialMembers.forEach(options::initialMember);
+        Store store = node.startStore(options);
+        onStop(store);
+        register(store.group());
+        return store;
     }
 
     /**
