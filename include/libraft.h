@@ -12,6 +12,8 @@
  * Every member of a group applies the same entries in the same order. An acknowledged entry
  * survives the loss of any minority of the voters.
  *
+ * A program that needs only keys, watches and locks writes no state machine: see THE STORE.
+ *
  * This file is generated from the sources in ffi/src; edit those.
  *
  *
@@ -151,8 +153,8 @@
  *
  * Callbacks run on the library's threads, which block all signals. Only the log callback,
  * `destroy`, `release_snapshot` and the callbacks of a storage may also run inside a call that the
- * program makes to the library. A callback must not unwind: no C++ exception and no longjmp may
- * leave it.
+ * program makes to the library, and so may a completion of a store that is closed. A callback must
+ * not unwind: no C++ exception and no longjmp may leave it.
  *
  * Under ThreadSanitizer, use the suppressions that are installed with the library:
  *
@@ -172,7 +174,7 @@
  * If a process has opened a node, a child that it forks can neither use that node nor open another
  * one (LIBRAFT_ERR_FORKED), unless one of the two has a `checkpoint_store`. Fork before you open a
  * node, or call exec in the child. The child holds none of the node's locks and sockets, so it may
- * outlive its parent.
+ * outlive its parent. Only a store can be used on both sides of a fork: see THE STORE.
  *
  *
  * COMPLETIONS
@@ -192,6 +194,43 @@
  * In the same way, a state machine can answer a request later: its callback returns
  * LIBRAFT_PENDING, and the program calls libraft_request_complete, from any thread. A libraft_queue
  * can also deliver all requests to a state machine, in place of its callbacks.
+ *
+ *
+ * THE STORE
+ *
+ * A libraft_store is a replicated key-value store with etcd's data model: revisions, transactions,
+ * watches, leases, and locks with fencing tokens. docs/store.md has its guarantees.
+ *
+ *   libraft_store_open      opens a node that runs a store, or shares it with other processes
+ *   libraft_store_range     reads; shorthand: libraft_store_get_wait
+ *   libraft_store_txn       writes; shorthands: libraft_store_put_wait and those after it
+ *   libraft_store_changes   waits for the changes after a revision
+ *   libraft_store_lease     takes a lease, whose end deletes its keys
+ *   libraft_store_lock      takes a lock
+ *   libraft_store_close     closes it; libraft_store_free frees the handle
+ *
+ * A key has from 1 byte to 8 KiB, a value up to 2 MiB, and a transaction up to 4 MiB. Calls that
+ * are in flight together take effect in any order.
+ *
+ * Results. The comment of each call says what the `result` of its completion points to. It is
+ * aligned for that type, and valid as long as the completion. `index` and `term` are 0. Callbacks
+ * run on the completion thread, even if the completer is `quick`. Where a ..._wait function has an
+ * output `memory`, that owns the result and all that it points to.
+ *
+ * Errors of every call of a store, a lease or a lock. The function itself fails only with
+ * LIBRAFT_ERR_INVALID_ARGUMENT, LIBRAFT_ERR_INVALID_SIZE, LIBRAFT_ERR_INVALID_HANDLE,
+ * LIBRAFT_ERR_FORKED or LIBRAFT_ERR_BUSY. All other errors are those of the completion. A call
+ * waits through elections, and retries where that is safe, for up to `proposal_timeout_ms`. Then it
+ * completes with LIBRAFT_ERR_TIMEOUT, or LIBRAFT_ERR_UNREACHABLE if no process runs the node. A
+ * write without an idempotency key may then have an unknown outcome. Any call may also complete
+ * with LIBRAFT_ERR_INVALID_ARGUMENT, LIBRAFT_ERR_TOO_LARGE, LIBRAFT_ERR_BUSY, LIBRAFT_ERR_CLOSED or
+ * the error that stopped the group.
+ *
+ * Fork. The handle of a store from libraft_store_open or libraft_store_attach stays valid in a
+ * forked child, which connects to the node at its first call. The child inherits no pending call,
+ * lease, lock, queue or result: their handles fail with LIBRAFT_ERR_FORKED. Nothing that it closes
+ * or frees affects the parent. A child can take over the node only if it could open one: see LIFE
+ * CYCLE.
  */
 
 #ifndef LIBRAFT_H
@@ -730,6 +769,107 @@
 #define LIBRAFT_REQUEST_RESTORE_SNAPSHOT 6
 
 /**
+ * A libraft_range of exactly one key.
+ */
+#define LIBRAFT_RANGE_KEY 0
+
+/**
+ * The keys that start with `key`. An empty prefix selects all keys.
+ */
+#define LIBRAFT_RANGE_PREFIX 1
+
+/**
+ * The keys from `key`, inclusive, to `end`, exclusive.
+ */
+#define LIBRAFT_RANGE_BETWEEN 2
+
+/**
+ * The keys from `key` on.
+ */
+#define LIBRAFT_RANGE_FROM 3
+
+/**
+ * A libraft_compare examines the value of its key. If the key does not exist, it does not hold.
+ */
+#define LIBRAFT_TARGET_VALUE 1
+
+/**
+ * It examines the version. This and the other numbers are 0 if the key does not exist.
+ */
+#define LIBRAFT_TARGET_VERSION 2
+
+/**
+ * It examines the revision that created the key.
+ */
+#define LIBRAFT_TARGET_CREATE_REVISION 3
+
+/**
+ * It examines the revision that last modified the key.
+ */
+#define LIBRAFT_TARGET_MOD_REVISION 4
+
+/**
+ * It examines the id of the key's lease.
+ */
+#define LIBRAFT_TARGET_LEASE 5
+
+/**
+ * The key's field equals the operand of the libraft_compare.
+ */
+#define LIBRAFT_RELATION_EQUAL 0
+
+/**
+ * It differs from the operand.
+ */
+#define LIBRAFT_RELATION_NOT_EQUAL 1
+
+/**
+ * It is less than the operand.
+ */
+#define LIBRAFT_RELATION_LESS 2
+
+/**
+ * It is greater than the operand.
+ */
+#define LIBRAFT_RELATION_GREATER 3
+
+/**
+ * A libraft_operation reads a range.
+ */
+#define LIBRAFT_OPERATION_GET 1
+
+/**
+ * It creates or replaces a key.
+ */
+#define LIBRAFT_OPERATION_PUT 2
+
+/**
+ * It deletes a range.
+ */
+#define LIBRAFT_OPERATION_DELETE 3
+
+/**
+ * It adds to a value that is a signed 64-bit integer in decimal text. A key that does not exist
+ * counts as 0. The key keeps its lease.
+ */
+#define LIBRAFT_OPERATION_INCREMENT 4
+
+/**
+ * The key of a libraft_store_event was created or modified.
+ */
+#define LIBRAFT_STORE_EVENT_PUT 1
+
+/**
+ * It was deleted, by a transaction or by the end of its lease.
+ */
+#define LIBRAFT_STORE_EVENT_DELETE 2
+
+/**
+ * A field of libraft_store_limits with this value leaves its limit as it is.
+ */
+#define LIBRAFT_LIMIT_UNCHANGED 18446744073709551615ull
+
+/**
  * The event delivers completions.
  */
 #define LIBRAFT_QUEUE_COMPLETIONS 1
@@ -809,6 +949,20 @@ typedef struct libraft_group libraft_group;
 typedef struct libraft_inspection libraft_inspection;
 
 /**
+ * A lease that this process holds. Keys that are put with its id are deleted when it ends. A
+ * forked child does not hold it.
+ */
+typedef struct libraft_lease libraft_lease;
+
+/**
+ * A lock of a store. The library renews it until it is unlocked or freed. A forked child does not
+ * hold it. A holder can lose the lock at any time, for example while it is paused. So guard writes
+ * to the store with libraft_lock_guard, and let any other resource refuse a libraft_lock_token
+ * that is lower than one it has seen. Nothing else protects an outside resource.
+ */
+typedef struct libraft_lock libraft_lock;
+
+/**
  * Receives the result of the callback `first`: see libraft_lookup_set. Valid during that call.
  */
 typedef struct libraft_lookup libraft_lookup;
@@ -861,6 +1015,11 @@ typedef struct libraft_snapshot_writer libraft_snapshot_writer;
  * libraft_storage_open or libraft_storage_open_directory.
  */
 typedef struct libraft_storage libraft_storage;
+
+/**
+ * A replicated key-value store: see THE STORE at the top of this file.
+ */
+typedef struct libraft_store libraft_store;
 
 /**
  * The options of a node. Set `cluster`, `node_id` and `directory`; all others have defaults. Begin
@@ -2297,6 +2456,575 @@ typedef struct {
    */
   int32_t reserved0;
 } libraft_stopped_group;
+
+/**
+ * A set of adjacent keys of a store. Keys are compared as bytes. Its size never changes.
+ *
+ * ```c
+ * libraft_range flags = {.kind = LIBRAFT_RANGE_PREFIX, .key = "flags/", .key_len = 6};
+ * ```
+ */
+typedef struct {
+  /**
+   * One of LIBRAFT_RANGE_...
+   */
+  int32_t kind;
+  /**
+   * Zero.
+   */
+  int32_t reserved;
+  /**
+   * The key, the prefix, or the start.
+   */
+  const void *key;
+  /**
+   * Its length in bytes.
+   */
+  size_t key_len;
+  /**
+   * The end of LIBRAFT_RANGE_BETWEEN; otherwise NULL.
+   */
+  const void *end;
+  /**
+   * Its length in bytes.
+   */
+  size_t end_len;
+} libraft_range;
+
+/**
+ * A read of a range. Initialize it with libraft_query_init.
+ */
+typedef struct {
+  /**
+   * The size of this struct in bytes; set by libraft_query_init.
+   */
+  size_t size;
+  /**
+   * The keys to read.
+   */
+  libraft_range range;
+  /**
+   * Reads the keys as they were at this revision. 0 means the current one.
+   */
+  uint64_t revision;
+  /**
+   * Returns at most this many items. 0 means no limit.
+   */
+  uint64_t limit;
+  /**
+   * 1 to omit the values.
+   */
+  int32_t keys_only;
+  /**
+   * 0 for a linearizable read. 1 reads what this member has applied, without asking the leader,
+   * so the result may be stale.
+   */
+  int32_t local;
+} libraft_query;
+
+/**
+ * A key of a store and its value, at some revision. Both are followed by a NUL, which their
+ * lengths do not count, so text can be used as a string.
+ */
+typedef struct {
+  /**
+   * The key. Never empty.
+   */
+  const char *key;
+  /**
+   * Its length in bytes.
+   */
+  size_t key_len;
+  /**
+   * The value. Empty if only keys were asked for; never NULL.
+   */
+  const char *value;
+  /**
+   * Its length in bytes.
+   */
+  size_t value_len;
+  /**
+   * The revision that created the key.
+   */
+  uint64_t create_revision;
+  /**
+   * The revision that last modified the key.
+   */
+  uint64_t mod_revision;
+  /**
+   * How many times the key was put since it was created.
+   */
+  uint64_t version;
+  /**
+   * The id of the lease whose end deletes the key; 0 if there is none.
+   */
+  uint64_t lease;
+  /**
+   * Zero.
+   */
+  uint64_t reserved[2];
+} libraft_item;
+
+/**
+ * The result of a read of a range.
+ */
+typedef struct {
+  /**
+   * The size of this struct in bytes, as the library knows it.
+   */
+  size_t size;
+  /**
+   * In ascending order of their keys.
+   */
+  const libraft_item *items;
+  /**
+   * How many `items` there are.
+   */
+  size_t items_count;
+  /**
+   * How many keys the range has, regardless of the limit.
+   */
+  uint64_t count;
+  /**
+   * The revision of the store when the read began. Unless the query named another, the items are
+   * those of this revision, and libraft_store_changes after it misses no change.
+   */
+  uint64_t revision;
+  /**
+   * 1 if the limit has cut off further items.
+   */
+  int32_t more;
+  /**
+   * Zero.
+   */
+  int32_t reserved;
+} libraft_page;
+
+/**
+ * A condition of a transaction, on one key.
+ */
+typedef struct {
+  /**
+   * One of LIBRAFT_TARGET_...: the field of the key.
+   */
+  int32_t target;
+  /**
+   * One of LIBRAFT_RELATION_...: how it must relate to the operand.
+   */
+  int32_t relation;
+  /**
+   * The key.
+   */
+  const void *key;
+  /**
+   * Its length in bytes.
+   */
+  size_t key_len;
+  /**
+   * The operand of LIBRAFT_TARGET_VALUE.
+   */
+  const void *value;
+  /**
+   * Its length in bytes.
+   */
+  size_t value_len;
+  /**
+   * The operand of the other targets.
+   */
+  uint64_t number;
+  /**
+   * Zero.
+   */
+  uint64_t reserved[2];
+} libraft_compare;
+
+/**
+ * One step of a transaction. Fields that its kind does not use are ignored.
+ */
+typedef struct {
+  /**
+   * One of LIBRAFT_OPERATION_...
+   */
+  int32_t kind;
+  /**
+   * For a get, as in libraft_query.
+   */
+  int32_t keys_only;
+  /**
+   * The keys. A put or an increment needs LIBRAFT_RANGE_KEY.
+   */
+  libraft_range range;
+  /**
+   * For a put, the new value.
+   */
+  const void *value;
+  /**
+   * Its length in bytes.
+   */
+  size_t value_len;
+  /**
+   * For a put, the id of the lease whose end deletes the key. With 0, the key loses any lease
+   * that it had.
+   */
+  uint64_t lease;
+  /**
+   * For an increment, what to add; may be negative.
+   */
+  int64_t amount;
+  /**
+   * For a get, as in libraft_query.
+   */
+  uint64_t revision;
+  /**
+   * For a get, as in libraft_query.
+   */
+  uint64_t limit;
+  /**
+   * Zero.
+   */
+  uint64_t reserved[4];
+} libraft_operation;
+
+/**
+ * An atomic "if, then, else". Each of the three arrays may have up to 128 elements. Initialize it
+ * with libraft_txn_init.
+ */
+typedef struct {
+  /**
+   * The size of this struct in bytes; set by libraft_txn_init.
+   */
+  size_t size;
+  /**
+   * The transaction succeeds if all of these hold.
+   */
+  const libraft_compare *compares;
+  /**
+   * How many `compares` there are.
+   */
+  size_t compares_count;
+  /**
+   * Executed in order if it succeeds. Later operations see the effects of earlier ones. No key
+   * may be written twice.
+   */
+  const libraft_operation *then;
+  /**
+   * How many operations `then` has.
+   */
+  size_t then_count;
+  /**
+   * Executed instead if it does not succeed.
+   */
+  const libraft_operation *otherwise;
+  /**
+   * How many operations `otherwise` has.
+   */
+  size_t otherwise_count;
+  /**
+   * NULL, or a key with which the transaction is applied at most once: a repetition through any
+   * member returns the first result, within `idempotency_window_ms`. The store then retries by
+   * itself when the outcome is unknown.
+   */
+  const void *idempotency_key;
+  /**
+   * Its length in bytes.
+   */
+  size_t idempotency_key_len;
+} libraft_txn;
+
+/**
+ * The result of one libraft_operation. Fields that its kind does not use are zero.
+ */
+typedef struct {
+  /**
+   * One of LIBRAFT_OPERATION_...
+   */
+  int32_t kind;
+  /**
+   * Zero.
+   */
+  int32_t reserved0;
+  /**
+   * For a get, the items.
+   */
+  const libraft_page *page;
+  /**
+   * For a delete, how many keys were deleted.
+   */
+  uint64_t deleted;
+  /**
+   * For an increment, the new value.
+   */
+  int64_t value;
+  /**
+   * Zero.
+   */
+  uint64_t reserved[4];
+} libraft_operation_result;
+
+/**
+ * The result of a transaction.
+ */
+typedef struct {
+  /**
+   * The size of this struct in bytes, as the library knows it.
+   */
+  size_t size;
+  /**
+   * 1 if all comparisons held.
+   */
+  int32_t succeeded;
+  /**
+   * Zero.
+   */
+  int32_t reserved;
+  /**
+   * One for each operation of the branch that was executed.
+   */
+  const libraft_operation_result *results;
+  /**
+   * How many `results` there are.
+   */
+  size_t results_count;
+  /**
+   * The revision of the store after the transaction.
+   */
+  uint64_t revision;
+} libraft_txn_result;
+
+/**
+ * One change of one key.
+ */
+typedef struct {
+  /**
+   * One of LIBRAFT_STORE_EVENT_...
+   */
+  int32_t kind;
+  /**
+   * Zero.
+   */
+  int32_t reserved0;
+  /**
+   * The key after the change. Its `mod_revision` is the revision of the change. After a
+   * deletion, the value is empty and the other numbers are 0.
+   */
+  libraft_item item;
+  /**
+   * The key before the change; NULL if it did not exist.
+   */
+  const libraft_item *previous;
+  /**
+   * Zero.
+   */
+  uint64_t reserved[2];
+} libraft_store_event;
+
+/**
+ * A part of the history of a range.
+ */
+typedef struct {
+  /**
+   * The size of this struct in bytes, as the library knows it.
+   */
+  size_t size;
+  /**
+   * In the order in which they were applied. A revision is never split between two results.
+   */
+  const libraft_store_event *events;
+  /**
+   * How many `events` there are.
+   */
+  size_t events_count;
+  /**
+   * The revision through which the events are complete. Continue after it.
+   */
+  uint64_t revision;
+} libraft_changes;
+
+/**
+ * The status of a lease.
+ */
+typedef struct {
+  /**
+   * The size of this struct in bytes, as the library knows it.
+   */
+  size_t size;
+  /**
+   * The lease's id.
+   */
+  uint64_t id;
+  /**
+   * The TTL that was granted.
+   */
+  uint64_t ttl_ms;
+  /**
+   * An estimate of the time until the lease expires, on this member's clock. It is no guarantee:
+   * the holder must use libraft_lease_valid_for_ms.
+   */
+  uint64_t remaining_ms;
+  /**
+   * The keys that its end will delete, in order. Only `key` and `key_len` of the items are set.
+   */
+  const libraft_item *keys;
+  /**
+   * How many `keys` there are.
+   */
+  size_t keys_count;
+} libraft_lease_info;
+
+/**
+ * How to take a lock. Initialize them with libraft_lock_options_init.
+ */
+typedef struct {
+  /**
+   * The size of this struct in bytes; set by libraft_lock_options_init.
+   */
+  size_t size;
+  /**
+   * How long the lock outlives a holder that has crashed or is cut off. By default 10 seconds;
+   * at most `lock_ttl_ms_max`.
+   */
+  uint64_t ttl_ms;
+  /**
+   * What libraft_store_holder shows to others, such as the address of an elected leader.
+   */
+  const void *value;
+  /**
+   * Its length in bytes.
+   */
+  size_t value_len;
+  /**
+   * How long libraft_store_lock waits. By default LIBRAFT_WAIT_FOREVER.
+   */
+  uint64_t timeout_ms;
+} libraft_lock_options;
+
+/**
+ * The status of a store, as one member has applied it. Initialize it with
+ * libraft_store_status_init.
+ */
+typedef struct {
+  /**
+   * The size of this struct in bytes; set by libraft_store_status_init.
+   */
+  size_t size;
+  /**
+   * The current revision.
+   */
+  uint64_t revision;
+  /**
+   * The oldest revision that can be read; 0 if nothing was compacted.
+   */
+  uint64_t compacted_revision;
+  /**
+   * The index of the last entry that the store has applied.
+   */
+  uint64_t applied_index;
+  /**
+   * How many keys exist.
+   */
+  uint64_t keys;
+  /**
+   * What the keys, their history and the leases count toward the quota.
+   */
+  uint64_t used_bytes;
+  /**
+   * The part of `used_bytes` that a compaction would free.
+   */
+  uint64_t history_bytes;
+  /**
+   * How many leases exist, including those of locks.
+   */
+  uint64_t leases;
+  /**
+   * How many watchers are waiting for a change on this member.
+   */
+  uint64_t watchers;
+  /**
+   * How many idempotency keys are kept.
+   */
+  uint64_t idempotency_keys;
+  /**
+   * What they count toward `idempotency_bytes_max`.
+   */
+  uint64_t idempotency_bytes;
+  /**
+   * The limit in force: see libraft_store_limits.
+   */
+  uint64_t quota_bytes;
+  /**
+   * The limit in force: see libraft_store_limits.
+   */
+  uint64_t history_ms;
+  /**
+   * The limit in force: see libraft_store_limits.
+   */
+  uint64_t idempotency_window_ms;
+  /**
+   * The limit in force: see libraft_store_limits.
+   */
+  uint64_t idempotency_bytes_max;
+  /**
+   * The limit in force: see libraft_store_limits.
+   */
+  uint64_t lock_ttl_ms_max;
+} libraft_store_status;
+
+/**
+ * New limits for a store. They are replicated state, so that all members decide alike.
+ * libraft_store_limits_init sets them all to LIBRAFT_LIMIT_UNCHANGED.
+ */
+typedef struct {
+  /**
+   * The size of this struct in bytes; set by libraft_store_limits_init.
+   */
+  size_t size;
+  /**
+   * Puts and new leases are refused if the keys, their history and the leases would take more
+   * memory than this. 1 GiB in a new store.
+   */
+  uint64_t quota_bytes;
+  /**
+   * History is compacted when it is older than this, or earlier near the quota. 0 means never by
+   * age. Five minutes in a new store.
+   */
+  uint64_t history_ms;
+  /**
+   * An idempotency key is kept for at least this long. Ten minutes in a new store.
+   */
+  uint64_t idempotency_window_ms;
+  /**
+   * New idempotency keys are refused if the keys and their results would take more memory than
+   * this. 256 MiB in a new store.
+   */
+  uint64_t idempotency_bytes_max;
+  /**
+   * The longest TTL of a lock. After a restore or a recovery, no lock is granted for this long.
+   * 60 seconds in a new store.
+   */
+  uint64_t lock_ttl_ms_max;
+} libraft_store_limits;
+
+/**
+ * The health of a node. The fields mean the same as the outputs of libraft_node_health.
+ */
+typedef struct {
+  /**
+   * The size of this struct in bytes, as the library knows it.
+   */
+  size_t size;
+  /**
+   * 1 if the node and all of its groups are in service.
+   */
+  int32_t healthy;
+  /**
+   * 1 if every group of the node remains available if the node stops now.
+   */
+  int32_t can_stop;
+  /**
+   * One line of text for each cause. Ends with a NUL.
+   */
+  const char *problems;
+} libraft_health;
 
 /**
  * The options of a queue. Initialize them with libraft_queue_options_init.
@@ -3873,6 +4601,968 @@ int32_t libraft_inspection_members(const libraft_inspection *inspection,
 void libraft_inspection_free(libraft_inspection *inspection);
 
 /**
+ * Opens a node that runs a store and nothing else. `group_options` are those of the store's group;
+ * a `group_id` of 0 means 1. Unless `listen_address` or `advertised_address` is set, the node
+ * listens on its address in `initial_members`. A single member may have port 0 there.
+ *
+ * Several processes of one host may open the same directory, with the same options. The first runs
+ * the node, and the others reach it through its socket. When it ends, another takes over.
+ *
+ * **Threads**: any thread, but not in a callback. Blocks until the node is open, not until the
+ * group has a leader.
+ * **Ownership**: the caller owns `*store`, and frees it with libraft_store_free. The options are
+ * copied.
+ * **Errors**: those of libraft_node_open and libraft_group_start.
+ */
+int32_t libraft_store_open(const libraft_node_options *node_options,
+                           const libraft_group_options *group_options,
+                           libraft_store **store,
+                           libraft_error **error);
+
+/**
+ * Uses the store that another process of this host runs in `directory` as the group `group_id`,
+ * and never runs its node. If that process ends, calls wait for its successor.
+ *
+ * **Threads**: any thread, but not in a callback. Blocks until it is connected.
+ * **Ownership**: the caller owns `*store`, and frees it with libraft_store_free.
+ * **Errors**: LIBRAFT_ERR_UNREACHABLE, LIBRAFT_ERR_GROUP_NOT_FOUND, LIBRAFT_ERR_PERMISSION_DENIED,
+ * LIBRAFT_ERR_WOULD_DEADLOCK, LIBRAFT_ERR_INVALID_ARGUMENT.
+ */
+int32_t libraft_store_attach(const char *directory,
+                             uint64_t group_id,
+                             libraft_store **store,
+                             libraft_error **error);
+
+/**
+ * Starts a store as a group of the program's own node, beside any other groups. A `group_id` of 0
+ * means 1. Other processes can attach to it. Like its node, it cannot be used in a forked child.
+ *
+ * **Threads**: any thread; never blocks.
+ * **Ownership**: the caller owns `*store`, and frees it with libraft_store_free. The options are
+ * copied.
+ * **Errors**: those of libraft_group_start.
+ */
+int32_t libraft_store_start(libraft_node *node,
+                            const libraft_group_options *options,
+                            libraft_store **store,
+                            libraft_error **error);
+
+/**
+ * Waits until this member has caught up with the leader, for up to `timeout_ms` milliseconds, or
+ * without limit if that is LIBRAFT_WAIT_FOREVER.
+ *
+ * **Threads**: any thread, but not in a callback. Blocks.
+ * **Ownership**: not transferred.
+ * **Errors**: LIBRAFT_ERR_WOULD_DEADLOCK; those of every call of a store.
+ */
+int32_t libraft_store_wait_ready(libraft_store *store, uint64_t timeout_ms, libraft_error **error);
+
+/**
+ * Gets a new handle to the store's group, for its members, status, snapshots and backups. Do not
+ * propose to it.
+ *
+ * **Threads**: any thread; never blocks.
+ * **Ownership**: the caller owns `*group`, and frees it with libraft_group_free.
+ * **Errors**: LIBRAFT_ERR_NOT_FOUND if another process runs the node, LIBRAFT_ERR_CLOSED,
+ * LIBRAFT_ERR_INVALID_ARGUMENT, LIBRAFT_ERR_INVALID_HANDLE, LIBRAFT_ERR_FORKED.
+ */
+int32_t libraft_store_group(libraft_store *store, libraft_group **group, libraft_error **error);
+
+/**
+ * Gets another handle to the same store, so that some waits can be cancelled and others continue:
+ * see libraft_store_cancel.
+ *
+ * **Threads**: any thread; never blocks.
+ * **Ownership**: the caller owns `*other`, and frees it with libraft_store_free, which cancels its
+ * waits and leaves the store open.
+ * **Errors**: LIBRAFT_ERR_INVALID_ARGUMENT, LIBRAFT_ERR_INVALID_HANDLE, LIBRAFT_ERR_FORKED.
+ */
+int32_t libraft_store_cancellable(libraft_store *store,
+                                  libraft_store **other,
+                                  libraft_error **error);
+
+/**
+ * Cancels the calls of libraft_store_changes and libraft_store_lock that were made with this
+ * handle, and all later ones. They fail with LIBRAFT_ERR_STOPPED. Other calls, other handles of
+ * the store, and locks that were already acquired are not affected.
+ *
+ * **Threads**: any thread; never blocks.
+ * **Ownership**: not transferred.
+ * **Errors**: LIBRAFT_ERR_INVALID_ARGUMENT, LIBRAFT_ERR_INVALID_HANDLE, LIBRAFT_ERR_FORKED.
+ */
+int32_t libraft_store_cancel(libraft_store *store, libraft_error **error);
+
+/**
+ * Closes the store in this process: closes the node that libraft_store_open has opened, or stops
+ * the group that libraft_store_start has started. Waits end with LIBRAFT_ERR_CLOSED. Leases and
+ * locks that are still held count as lost, and expire: they are not revoked, since another thread
+ * may still rely on them. Closing a closed store is not an error. The handle stays valid.
+ *
+ * **Threads**: any thread. Blocks until the store is closed. In a callback it begins to close the
+ * store and returns LIBRAFT_ERR_WOULD_DEADLOCK.
+ * **Ownership**: not transferred; the handle must still be freed with libraft_store_free.
+ * **Errors**: those of libraft_node_close.
+ */
+int32_t libraft_store_close(libraft_store *store, libraft_error **error);
+
+/**
+ * Begins to close a store, as libraft_store_close does, and returns at once. `done` is called when
+ * it is closed; it may be NULL.
+ *
+ * **Threads**: any thread; never blocks.
+ * **Ownership**: not transferred; the handle must still be freed with libraft_store_free.
+ * **Errors**: if this fails, `done` is not called. LIBRAFT_ERR_CLOSED if the store is closed when
+ * this function returns, so that there is nothing to wait for; LIBRAFT_ERR_INVALID_ARGUMENT,
+ * LIBRAFT_ERR_INVALID_HANDLE, LIBRAFT_ERR_FORKED.
+ */
+int32_t libraft_store_close_async(libraft_store *store,
+                                  libraft_done_callback done,
+                                  void *user_data,
+                                  libraft_error **error);
+
+/**
+ * Frees a handle of a store. If the store is still open, this begins to close it, unless the
+ * handle is from libraft_store_cancellable. NULL is allowed.
+ *
+ * **Threads**: any thread; never blocks.
+ * **Ownership**: takes the handle.
+ * **Errors**: none; an invalid handle is ignored.
+ */
+void libraft_store_free(libraft_store *store);
+
+/**
+ * Fills a libraft_query with zeros. Do not call this function directly: libraft_query_init calls
+ * it with the right size.
+ *
+ * **Threads**: any thread; never blocks.
+ * **Ownership**: the caller owns the struct.
+ * **Errors**: LIBRAFT_ERR_INVALID_ARGUMENT for NULL, LIBRAFT_ERR_INVALID_SIZE.
+ */
+int32_t libraft_query_init_sized(libraft_query *query, size_t size);
+
+/**
+ * Reads a range. All items belong to one revision. The `result` of the completion is a
+ * libraft_page.
+ *
+ * **Threads**: any thread; never blocks.
+ * **Ownership**: not transferred.
+ * **Errors**: LIBRAFT_ERR_COMPACTED, LIBRAFT_ERR_FUTURE_REVISION; those of every call of a store.
+ */
+int32_t libraft_store_range(libraft_store *store,
+                            const libraft_query *query,
+                            const libraft_completer *completer,
+                            void *user_data,
+                            libraft_error **error);
+
+/**
+ * Like libraft_store_range, but waits for the result.
+ *
+ * **Threads**: any thread, but not in a callback. Blocks.
+ * **Ownership**: `*page` is valid until the caller frees `*memory` with libraft_bytes_free.
+ * **Errors**: as libraft_store_range; LIBRAFT_ERR_WOULD_DEADLOCK.
+ */
+int32_t libraft_store_range_wait(libraft_store *store,
+                                 const libraft_query *query,
+                                 const libraft_page **page,
+                                 libraft_bytes **memory,
+                                 libraft_error **error);
+
+/**
+ * Fills a libraft_txn with zeros. Do not call this function directly: libraft_txn_init calls it
+ * with the right size.
+ *
+ * **Threads**: any thread; never blocks.
+ * **Ownership**: the caller owns the struct.
+ * **Errors**: LIBRAFT_ERR_INVALID_ARGUMENT for NULL, LIBRAFT_ERR_INVALID_SIZE.
+ */
+int32_t libraft_txn_init_sized(libraft_txn *txn, size_t size);
+
+/**
+ * Executes a transaction. All of its changes get the same revision. If one operation fails, it
+ * changes nothing. The `result` of the completion is a libraft_txn_result.
+ *
+ * ```c
+ * libraft_compare absent = {.target = LIBRAFT_TARGET_VERSION, .key = "a", .key_len = 1};
+ * libraft_operation put = {.kind = LIBRAFT_OPERATION_PUT, .range = {.key = "a", .key_len = 1}};
+ * libraft_txn txn;
+ * libraft_txn_init(&txn);
+ * txn.compares = &absent, txn.compares_count = 1;
+ * txn.then = &put, txn.then_count = 1;
+ * libraft_store_txn(store, &txn, &completer, my_data, &error);
+ * ```
+ *
+ * **Threads**: any thread; never blocks.
+ * **Ownership**: not transferred.
+ * **Errors**: LIBRAFT_ERR_QUOTA_EXCEEDED; LIBRAFT_ERR_LEASE_LOST if a put names a lease that has
+ * ended; LIBRAFT_ERR_IDEMPOTENCY_CONFLICT if the key was used for another transaction;
+ * LIBRAFT_ERR_COMPACTED and LIBRAFT_ERR_FUTURE_REVISION for its reads; those of every call of a
+ * store.
+ */
+int32_t libraft_store_txn(libraft_store *store,
+                          const libraft_txn *txn,
+                          const libraft_completer *completer,
+                          void *user_data,
+                          libraft_error **error);
+
+/**
+ * Like libraft_store_txn, but waits for the result.
+ *
+ * **Threads**: any thread, but not in a callback. Blocks.
+ * **Ownership**: `*result` is valid until the caller frees `*memory` with libraft_bytes_free.
+ * **Errors**: as libraft_store_txn; LIBRAFT_ERR_WOULD_DEADLOCK.
+ */
+int32_t libraft_store_txn_wait(libraft_store *store,
+                               const libraft_txn *txn,
+                               const libraft_txn_result **result,
+                               libraft_bytes **memory,
+                               libraft_error **error);
+
+/**
+ * Reads one key linearizably. If it does not exist, `*item` and `*memory` are NULL. The
+ * asynchronous form is libraft_store_range.
+ *
+ * ```c
+ * const libraft_item *item = NULL;
+ * libraft_bytes *memory = NULL;
+ * if (libraft_store_get_wait(store, "color", 5, &item, &memory, &error) == LIBRAFT_OK && item)
+ *   puts(item->value);
+ * libraft_bytes_free(memory);
+ * ```
+ *
+ * **Threads**: any thread, but not in a callback. Blocks.
+ * **Ownership**: `*item` is valid until the caller frees `*memory` with libraft_bytes_free.
+ * **Errors**: as libraft_store_range_wait.
+ */
+int32_t libraft_store_get_wait(libraft_store *store,
+                               const void *key,
+                               size_t key_len,
+                               const libraft_item **item,
+                               libraft_bytes **memory,
+                               libraft_error **error);
+
+/**
+ * Creates or replaces a key. `lease` is as in libraft_operation, and `idempotency_key` as in
+ * libraft_txn. `*revision` is that of the change; `revision` may be NULL. The asynchronous form is
+ * libraft_store_txn.
+ *
+ * **Threads**: any thread, but not in a callback. Blocks.
+ * **Ownership**: not transferred.
+ * **Errors**: as libraft_store_txn_wait.
+ */
+int32_t libraft_store_put_wait(libraft_store *store,
+                               const void *key,
+                               size_t key_len,
+                               const void *value,
+                               size_t value_len,
+                               uint64_t lease,
+                               const void *idempotency_key,
+                               size_t idempotency_key_len,
+                               uint64_t *revision,
+                               libraft_error **error);
+
+/**
+ * Deletes a key or a range. `idempotency_key` is as in libraft_txn. `*deleted` is the number of
+ * keys that were deleted; `deleted` may be NULL. The asynchronous form is libraft_store_txn.
+ *
+ * **Threads**: any thread, but not in a callback. Blocks.
+ * **Ownership**: not transferred.
+ * **Errors**: as libraft_store_txn_wait.
+ */
+int32_t libraft_store_delete_wait(libraft_store *store,
+                                  const libraft_range *range,
+                                  const void *idempotency_key,
+                                  size_t idempotency_key_len,
+                                  uint64_t *deleted,
+                                  libraft_error **error);
+
+/**
+ * Puts `value` if the key has the value `expected`, or, if `expected` is NULL, if it does not
+ * exist. `idempotency_key` is as in libraft_txn. `*succeeded` is 1 if the key was put, and
+ * otherwise 0. The asynchronous form is libraft_store_txn.
+ *
+ * **Threads**: any thread, but not in a callback. Blocks.
+ * **Ownership**: not transferred.
+ * **Errors**: as libraft_store_txn_wait.
+ */
+int32_t libraft_store_compare_and_set_wait(libraft_store *store,
+                                           const void *key,
+                                           size_t key_len,
+                                           const void *expected,
+                                           size_t expected_len,
+                                           const void *value,
+                                           size_t value_len,
+                                           const void *idempotency_key,
+                                           size_t idempotency_key_len,
+                                           int32_t *succeeded,
+                                           libraft_error **error);
+
+/**
+ * Adds `amount` to a key: see LIBRAFT_OPERATION_INCREMENT. `idempotency_key` is as in libraft_txn.
+ * `*value` is the new value; `value` may be NULL. The asynchronous form is libraft_store_txn.
+ *
+ * **Threads**: any thread, but not in a callback. Blocks.
+ * **Ownership**: not transferred.
+ * **Errors**: as libraft_store_txn_wait.
+ */
+int32_t libraft_store_increment_wait(libraft_store *store,
+                                     const void *key,
+                                     size_t key_len,
+                                     int64_t amount,
+                                     const void *idempotency_key,
+                                     size_t idempotency_key_len,
+                                     int64_t *value,
+                                     libraft_error **error);
+
+/**
+ * Reads the current revision linearizably. The `result` of the completion is a uint64_t.
+ *
+ * **Threads**: any thread; never blocks.
+ * **Ownership**: not transferred.
+ * **Errors**: those of every call of a store.
+ */
+int32_t libraft_store_revision(libraft_store *store,
+                               const libraft_completer *completer,
+                               void *user_data,
+                               libraft_error **error);
+
+/**
+ * Like libraft_store_revision, but waits for the result. `revision` may be NULL.
+ *
+ * **Threads**: any thread, but not in a callback. Blocks.
+ * **Ownership**: not transferred.
+ * **Errors**: as libraft_store_revision; LIBRAFT_ERR_WOULD_DEADLOCK.
+ */
+int32_t libraft_store_revision_wait(libraft_store *store,
+                                    uint64_t *revision,
+                                    libraft_error **error);
+
+/**
+ * Gets the next changes of `range` after the revision `after`. If there are none, it waits for up
+ * to `timeout_ms` milliseconds, or without limit if that is LIBRAFT_WAIT_FOREVER, and then
+ * completes without events. The `result` of the completion is a libraft_changes.
+ *
+ * To watch a range, start with the revision of libraft_store_revision or of a libraft_page, and
+ * repeat the call with the revision of each result. That yields every change once and in order,
+ * also after an error and on another member.
+ *
+ * **Threads**: any thread; never blocks.
+ * **Ownership**: not transferred.
+ * **Errors**: LIBRAFT_ERR_COMPACTED if the history after `after` is gone: read the range, and
+ * continue after the revision of that read. LIBRAFT_ERR_NO_LEADER if this member has lost contact
+ * with its group: repeat the call after a pause. LIBRAFT_ERR_STOPPED after libraft_store_cancel;
+ * those of every call of a store.
+ */
+int32_t libraft_store_changes(libraft_store *store,
+                              const libraft_range *range,
+                              uint64_t after,
+                              uint64_t timeout_ms,
+                              const libraft_completer *completer,
+                              void *user_data,
+                              libraft_error **error);
+
+/**
+ * Like libraft_store_changes, but waits for the result.
+ *
+ * ```c
+ * const libraft_changes *changes;
+ * libraft_bytes *memory;
+ * while (libraft_store_changes_wait(store, &flags, after, LIBRAFT_WAIT_FOREVER, &changes, &memory,
+ *                                   &error) == LIBRAFT_OK) {
+ *   for (size_t i = 0; i < changes->events_count; i++)
+ *     printf("%s is %s\n", changes->events[i].item.key, changes->events[i].item.value);
+ *   after = changes->revision;
+ *   libraft_bytes_free(memory);
+ * }
+ * ```
+ *
+ * **Threads**: any thread, but not in a callback. Blocks.
+ * **Ownership**: `*changes` is valid until the caller frees `*memory` with libraft_bytes_free.
+ * **Errors**: as libraft_store_changes; LIBRAFT_ERR_WOULD_DEADLOCK.
+ */
+int32_t libraft_store_changes_wait(libraft_store *store,
+                                   const libraft_range *range,
+                                   uint64_t after,
+                                   uint64_t timeout_ms,
+                                   const libraft_changes **changes,
+                                   libraft_bytes **memory,
+                                   libraft_error **error);
+
+/**
+ * Drops the history before `revision`. This also happens automatically: see libraft_store_limits.
+ *
+ * **Threads**: any thread; never blocks.
+ * **Ownership**: not transferred.
+ * **Errors**: LIBRAFT_ERR_COMPACTED if that has already happened, LIBRAFT_ERR_FUTURE_REVISION;
+ * those of every call of a store.
+ */
+int32_t libraft_store_compact(libraft_store *store,
+                              uint64_t revision,
+                              const libraft_completer *completer,
+                              void *user_data,
+                              libraft_error **error);
+
+/**
+ * Like libraft_store_compact, but waits for the result.
+ *
+ * **Threads**: any thread, but not in a callback. Blocks.
+ * **Ownership**: not transferred.
+ * **Errors**: as libraft_store_compact; LIBRAFT_ERR_WOULD_DEADLOCK.
+ */
+int32_t libraft_store_compact_wait(libraft_store *store, uint64_t revision, libraft_error **error);
+
+/**
+ * Takes a lease that ends when it has not been renewed for `ttl_ms` milliseconds: from 100 to one
+ * year, and best at least five election timeouts. If `auto_renew` is 1, the library renews it on
+ * its own thread. If it is 0, the program calls libraft_lease_renew, and loses the lease if it
+ * hangs.
+ *
+ * **Threads**: any thread; never blocks.
+ * **Ownership**: the caller owns `*lease`, and frees it with libraft_lease_free, even if the
+ * completion has an error. The handle is stored before the call can complete, and is usable once
+ * the lease is granted.
+ * **Errors**: LIBRAFT_ERR_QUOTA_EXCEEDED; those of every call of a store.
+ */
+int32_t libraft_store_lease(libraft_store *store,
+                            uint64_t ttl_ms,
+                            int32_t auto_renew,
+                            libraft_lease **lease,
+                            const libraft_completer *completer,
+                            void *user_data,
+                            libraft_error **error);
+
+/**
+ * Like libraft_store_lease, but waits for the result.
+ *
+ * **Threads**: any thread, but not in a callback. Blocks.
+ * **Ownership**: the caller owns `*lease`, and frees it with libraft_lease_free.
+ * **Errors**: as libraft_store_lease; LIBRAFT_ERR_WOULD_DEADLOCK.
+ */
+int32_t libraft_store_lease_wait(libraft_store *store,
+                                 uint64_t ttl_ms,
+                                 int32_t auto_renew,
+                                 libraft_lease **lease,
+                                 libraft_error **error);
+
+/**
+ * The id of a lease, for a put.
+ *
+ * **Threads**: any thread; never blocks.
+ * **Ownership**: not transferred.
+ * **Errors**: none; 0 if the lease was not granted, or the handle is not valid.
+ */
+uint64_t libraft_lease_id(const libraft_lease *lease);
+
+/**
+ * The TTL that was granted, in milliseconds.
+ *
+ * **Threads**: any thread; never blocks.
+ * **Ownership**: not transferred.
+ * **Errors**: none; 0 if the lease was not granted, or the handle is not valid.
+ */
+uint64_t libraft_lease_ttl_ms(const libraft_lease *lease);
+
+/**
+ * For how many more milliseconds the lease is certain to exist, unless it is revoked, or the group
+ * is restored or recovered. 0 once it is lost. It does not use the network.
+ *
+ * **Threads**: any thread; never blocks.
+ * **Ownership**: not transferred.
+ * **Errors**: none; 0 if the lease was not granted, or the handle is not valid.
+ */
+uint64_t libraft_lease_valid_for_ms(const libraft_lease *lease);
+
+/**
+ * Renews a lease, and so extends libraft_lease_valid_for_ms.
+ *
+ * **Threads**: any thread; never blocks.
+ * **Ownership**: not transferred.
+ * **Errors**: LIBRAFT_ERR_LEASE_LOST, also if the renewal came too late; those of every call of a
+ * store.
+ */
+int32_t libraft_lease_renew(libraft_lease *lease,
+                            const libraft_completer *completer,
+                            void *user_data,
+                            libraft_error **error);
+
+/**
+ * Like libraft_lease_renew, but waits for the result.
+ *
+ * **Threads**: any thread, but not in a callback. Blocks.
+ * **Ownership**: not transferred.
+ * **Errors**: as libraft_lease_renew; LIBRAFT_ERR_WOULD_DEADLOCK.
+ */
+int32_t libraft_lease_renew_wait(libraft_lease *lease, libraft_error **error);
+
+/**
+ * Ends a lease, and deletes its keys. It counts as lost from the start of the call, and expires if
+ * the call fails. Revoking a lease that has ended does nothing.
+ *
+ * **Threads**: any thread; never blocks.
+ * **Ownership**: not transferred.
+ * **Errors**: those of every call of a store.
+ */
+int32_t libraft_lease_revoke(libraft_lease *lease,
+                             const libraft_completer *completer,
+                             void *user_data,
+                             libraft_error **error);
+
+/**
+ * Like libraft_lease_revoke, but waits for the result.
+ *
+ * **Threads**: any thread, but not in a callback. Blocks.
+ * **Ownership**: not transferred.
+ * **Errors**: as libraft_lease_revoke; LIBRAFT_ERR_WOULD_DEADLOCK.
+ */
+int32_t libraft_lease_revoke_wait(libraft_lease *lease, libraft_error **error);
+
+/**
+ * Completes when the lease is lost, for whatever reason: also if it is revoked or freed, or its
+ * store closed. It has no timeout.
+ *
+ * **Threads**: any thread; never blocks.
+ * **Ownership**: not transferred.
+ * **Errors**: those of every call of a store.
+ */
+int32_t libraft_lease_lost(libraft_lease *lease,
+                           const libraft_completer *completer,
+                           void *user_data,
+                           libraft_error **error);
+
+/**
+ * Like libraft_lease_lost, but waits for the result.
+ *
+ * **Threads**: any thread, but not in a callback. Blocks.
+ * **Ownership**: not transferred.
+ * **Errors**: as libraft_lease_lost; LIBRAFT_ERR_WOULD_DEADLOCK.
+ */
+int32_t libraft_lease_lost_wait(libraft_lease *lease, libraft_error **error);
+
+/**
+ * Frees the handle of a lease, and stops its renewals, so that it expires. To end it at once,
+ * first call libraft_lease_revoke. NULL is allowed.
+ *
+ * **Threads**: any thread; never blocks.
+ * **Ownership**: takes the handle.
+ * **Errors**: none; an invalid handle is ignored.
+ */
+void libraft_lease_free(libraft_lease *lease);
+
+/**
+ * Renews a lease for a holder elsewhere, such as a client of this program. The `result` of the
+ * completion is a uint64_t: its TTL in milliseconds.
+ *
+ * **Threads**: any thread; never blocks.
+ * **Ownership**: not transferred.
+ * **Errors**: LIBRAFT_ERR_LEASE_LOST; those of every call of a store.
+ */
+int32_t libraft_store_renew_lease(libraft_store *store,
+                                  uint64_t id,
+                                  const libraft_completer *completer,
+                                  void *user_data,
+                                  libraft_error **error);
+
+/**
+ * Like libraft_store_renew_lease, but waits for the result. `ttl_ms` may be NULL.
+ *
+ * **Threads**: any thread, but not in a callback. Blocks.
+ * **Ownership**: not transferred.
+ * **Errors**: as libraft_store_renew_lease; LIBRAFT_ERR_WOULD_DEADLOCK.
+ */
+int32_t libraft_store_renew_lease_wait(libraft_store *store,
+                                       uint64_t id,
+                                       uint64_t *ttl_ms,
+                                       libraft_error **error);
+
+/**
+ * Ends any lease, and deletes its keys. Its holder may count it as valid until its next renewal.
+ * The `result` of the completion is a uint64_t: the revision afterwards.
+ *
+ * **Threads**: any thread; never blocks.
+ * **Ownership**: not transferred.
+ * **Errors**: LIBRAFT_ERR_LEASE_LOST; those of every call of a store.
+ */
+int32_t libraft_store_revoke_lease(libraft_store *store,
+                                   uint64_t id,
+                                   const libraft_completer *completer,
+                                   void *user_data,
+                                   libraft_error **error);
+
+/**
+ * Like libraft_store_revoke_lease, but waits for the result. `revision` may be NULL.
+ *
+ * **Threads**: any thread, but not in a callback. Blocks.
+ * **Ownership**: not transferred.
+ * **Errors**: as libraft_store_revoke_lease; LIBRAFT_ERR_WOULD_DEADLOCK.
+ */
+int32_t libraft_store_revoke_lease_wait(libraft_store *store,
+                                        uint64_t id,
+                                        uint64_t *revision,
+                                        libraft_error **error);
+
+/**
+ * Reads the status of a lease linearizably. The `result` of the completion is a
+ * libraft_lease_info, or NULL if the lease has ended.
+ *
+ * **Threads**: any thread; never blocks.
+ * **Ownership**: not transferred.
+ * **Errors**: those of every call of a store.
+ */
+int32_t libraft_store_lease_info(libraft_store *store,
+                                 uint64_t id,
+                                 const libraft_completer *completer,
+                                 void *user_data,
+                                 libraft_error **error);
+
+/**
+ * Like libraft_store_lease_info, but waits for the result. If the lease has ended, `*info` and
+ * `*memory` are NULL.
+ *
+ * **Threads**: any thread, but not in a callback. Blocks.
+ * **Ownership**: `*info` is valid until the caller frees `*memory` with libraft_bytes_free.
+ * **Errors**: as libraft_store_lease_info; LIBRAFT_ERR_WOULD_DEADLOCK.
+ */
+int32_t libraft_store_lease_info_wait(libraft_store *store,
+                                      uint64_t id,
+                                      const libraft_lease_info **info,
+                                      libraft_bytes **memory,
+                                      libraft_error **error);
+
+/**
+ * Reads the ids of all leases linearizably. The `result` of the completion is an array of uint64_t
+ * in ascending order, of `result_len` bytes.
+ *
+ * **Threads**: any thread; never blocks.
+ * **Ownership**: not transferred.
+ * **Errors**: those of every call of a store.
+ */
+int32_t libraft_store_leases(libraft_store *store,
+                             const libraft_completer *completer,
+                             void *user_data,
+                             libraft_error **error);
+
+/**
+ * Like libraft_store_leases, but waits for the result.
+ *
+ * **Threads**: any thread, but not in a callback. Blocks.
+ * **Ownership**: `*ids` is valid until the caller frees `*memory` with libraft_bytes_free.
+ * **Errors**: as libraft_store_leases; LIBRAFT_ERR_WOULD_DEADLOCK.
+ */
+int32_t libraft_store_leases_wait(libraft_store *store,
+                                  const uint64_t **ids,
+                                  size_t *ids_count,
+                                  libraft_bytes **memory,
+                                  libraft_error **error);
+
+/**
+ * Fills a libraft_lock_options with its defaults. Do not call this function directly:
+ * libraft_lock_options_init calls it with the right size.
+ *
+ * **Threads**: any thread; never blocks.
+ * **Ownership**: the caller owns the struct.
+ * **Errors**: LIBRAFT_ERR_INVALID_ARGUMENT for NULL, LIBRAFT_ERR_INVALID_SIZE.
+ */
+int32_t libraft_lock_options_init_sized(libraft_lock_options *options, size_t size);
+
+/**
+ * Acquires the lock `name`, and completes when this call holds it, also through elections and
+ * outages. Waiters acquire it in the order of their arrival. A lock is not reentrant, and `a` and
+ * `a/b` are unrelated locks. `options` may be NULL for the defaults.
+ *
+ * **Threads**: any thread; never blocks.
+ * **Ownership**: the caller owns `*lock`, and frees it with libraft_lock_free, even if the
+ * completion has an error. The handle is stored before the call can complete, and is usable once
+ * the lock is granted.
+ * **Errors**: LIBRAFT_ERR_TIMEOUT, LIBRAFT_ERR_QUOTA_EXCEEDED; LIBRAFT_ERR_STOPPED after
+ * libraft_lock_free or libraft_store_cancel; those of every call of a store.
+ */
+int32_t libraft_store_lock(libraft_store *store,
+                           const void *name,
+                           size_t name_len,
+                           const libraft_lock_options *options,
+                           libraft_lock **lock,
+                           const libraft_completer *completer,
+                           void *user_data,
+                           libraft_error **error);
+
+/**
+ * Like libraft_store_lock, but waits for the result.
+ *
+ * **Threads**: any thread, but not in a callback. Blocks.
+ * **Ownership**: the caller owns `*lock`, and frees it with libraft_lock_free.
+ * **Errors**: as libraft_store_lock; LIBRAFT_ERR_WOULD_DEADLOCK.
+ */
+int32_t libraft_store_lock_wait(libraft_store *store,
+                                const void *name,
+                                size_t name_len,
+                                const libraft_lock_options *options,
+                                libraft_lock **lock,
+                                libraft_error **error);
+
+/**
+ * Like libraft_store_lock, but does not wait for another holder. The `result` of the completion is
+ * an int32_t: 1 if the lock was acquired, and otherwise 0.
+ *
+ * **Threads**: any thread; never blocks.
+ * **Ownership**: as libraft_store_lock: the caller frees `*lock`, even if the lock was not
+ * acquired.
+ * **Errors**: LIBRAFT_ERR_QUOTA_EXCEEDED; LIBRAFT_ERR_BUSY while no lock is granted after a
+ * restore or a recovery; those of every call of a store.
+ */
+int32_t libraft_store_try_lock(libraft_store *store,
+                               const void *name,
+                               size_t name_len,
+                               const libraft_lock_options *options,
+                               libraft_lock **lock,
+                               const libraft_completer *completer,
+                               void *user_data,
+                               libraft_error **error);
+
+/**
+ * Like libraft_store_try_lock, but waits for the result. `*lock` is NULL if the lock has another
+ * holder.
+ *
+ * **Threads**: any thread, but not in a callback. Blocks.
+ * **Ownership**: the caller owns `*lock`, and frees it with libraft_lock_free.
+ * **Errors**: as libraft_store_try_lock; LIBRAFT_ERR_WOULD_DEADLOCK.
+ */
+int32_t libraft_store_try_lock_wait(libraft_store *store,
+                                    const void *name,
+                                    size_t name_len,
+                                    const libraft_lock_options *options,
+                                    libraft_lock **lock,
+                                    libraft_error **error);
+
+/**
+ * Reads linearizably which key holds the lock `name`. Its value is that of the holder's
+ * libraft_lock_options, and its `create_revision` the token. The `result` of the completion is a
+ * libraft_item, or NULL if the lock is free.
+ *
+ * **Threads**: any thread; never blocks.
+ * **Ownership**: not transferred.
+ * **Errors**: those of every call of a store.
+ */
+int32_t libraft_store_holder(libraft_store *store,
+                             const void *name,
+                             size_t name_len,
+                             const libraft_completer *completer,
+                             void *user_data,
+                             libraft_error **error);
+
+/**
+ * Like libraft_store_holder, but waits for the result. If the lock is free, `*item` and `*memory`
+ * are NULL.
+ *
+ * **Threads**: any thread, but not in a callback. Blocks.
+ * **Ownership**: `*item` is valid until the caller frees `*memory` with libraft_bytes_free.
+ * **Errors**: as libraft_store_holder; LIBRAFT_ERR_WOULD_DEADLOCK.
+ */
+int32_t libraft_store_holder_wait(libraft_store *store,
+                                  const void *name,
+                                  size_t name_len,
+                                  const libraft_item **item,
+                                  libraft_bytes **memory,
+                                  libraft_error **error);
+
+/**
+ * The fencing token of a lock. Every later holder has a higher one.
+ *
+ * **Threads**: any thread; never blocks.
+ * **Ownership**: not transferred.
+ * **Errors**: none; 0 if the lock was not granted, or the handle is not valid.
+ */
+uint64_t libraft_lock_token(const libraft_lock *lock);
+
+/**
+ * The id of the lock's lease. Keys that are put with it are deleted when the lock is released or
+ * lost.
+ *
+ * **Threads**: any thread; never blocks.
+ * **Ownership**: not transferred.
+ * **Errors**: none; 0 if the lock was not granted, or the handle is not valid.
+ */
+uint64_t libraft_lock_lease_id(const libraft_lock *lock);
+
+/**
+ * For how many more milliseconds no one else can acquire the lock, unless its lease is revoked or
+ * its key deleted. 0 once it is lost. It does not use the network.
+ *
+ * **Threads**: any thread; never blocks.
+ * **Ownership**: not transferred.
+ * **Errors**: none; 0 if the lock was not granted, or the handle is not valid.
+ */
+uint64_t libraft_lock_valid_for_ms(const libraft_lock *lock);
+
+/**
+ * Gets a comparison that holds as long as the store counts this holder as the current one. Its
+ * `key` is the holder's key in the store.
+ *
+ * **Threads**: any thread; never blocks.
+ * **Ownership**: the caller owns the struct. Its `key` is valid until libraft_lock_free.
+ * **Errors**: LIBRAFT_ERR_INVALID_ARGUMENT, LIBRAFT_ERR_INVALID_HANDLE, LIBRAFT_ERR_FORKED.
+ */
+int32_t libraft_lock_guard(const libraft_lock *lock, libraft_compare *guard, libraft_error **error);
+
+/**
+ * Completes when the lock is lost, for whatever reason: also if it is unlocked or freed, or its
+ * store closed. It has no timeout.
+ *
+ * **Threads**: any thread; never blocks.
+ * **Ownership**: not transferred.
+ * **Errors**: those of every call of a store.
+ */
+int32_t libraft_lock_lost(libraft_lock *lock,
+                          const libraft_completer *completer,
+                          void *user_data,
+                          libraft_error **error);
+
+/**
+ * Like libraft_lock_lost, but waits for the result.
+ *
+ * **Threads**: any thread, but not in a callback. Blocks.
+ * **Ownership**: not transferred.
+ * **Errors**: as libraft_lock_lost; LIBRAFT_ERR_WOULD_DEADLOCK.
+ */
+int32_t libraft_lock_lost_wait(libraft_lock *lock, libraft_error **error);
+
+/**
+ * Releases a lock; never that of a later holder. If the call fails, the lock expires. The `result`
+ * of the completion is an int32_t: 1 if the lock was still valid when the call began, and
+ * otherwise 0.
+ *
+ * **Threads**: any thread; never blocks.
+ * **Ownership**: not transferred; the handle must still be freed with libraft_lock_free.
+ * **Errors**: those of every call of a store.
+ */
+int32_t libraft_lock_unlock(libraft_lock *lock,
+                            const libraft_completer *completer,
+                            void *user_data,
+                            libraft_error **error);
+
+/**
+ * Like libraft_lock_unlock, but waits for the result. `was_valid` may be NULL.
+ *
+ * **Threads**: any thread, but not in a callback. Blocks.
+ * **Ownership**: not transferred; the handle must still be freed with libraft_lock_free.
+ * **Errors**: as libraft_lock_unlock; LIBRAFT_ERR_WOULD_DEADLOCK.
+ */
+int32_t libraft_lock_unlock_wait(libraft_lock *lock, int32_t *was_valid, libraft_error **error);
+
+/**
+ * Frees the handle of a lock. If the lock is held, this begins to release it. If its call is still
+ * waiting, this cancels the call. NULL is allowed.
+ *
+ * **Threads**: any thread; never blocks.
+ * **Ownership**: takes the handle.
+ * **Errors**: none; an invalid handle is ignored.
+ */
+void libraft_lock_free(libraft_lock *lock);
+
+/**
+ * Fills a libraft_store_status with zeros. Do not call this function directly:
+ * libraft_store_status_init calls it with the right size.
+ *
+ * **Threads**: any thread; never blocks.
+ * **Ownership**: the caller owns the struct.
+ * **Errors**: LIBRAFT_ERR_INVALID_ARGUMENT for NULL, LIBRAFT_ERR_INVALID_SIZE.
+ */
+int32_t libraft_store_status_init_sized(libraft_store_status *status, size_t size);
+
+/**
+ * Gets the status of the store, as this member has applied it. The `result` of the completion is a
+ * libraft_store_status, whose `size` is as the library knows it.
+ *
+ * **Threads**: any thread; never blocks.
+ * **Ownership**: not transferred.
+ * **Errors**: those of every call of a store.
+ */
+int32_t libraft_store_get_status(libraft_store *store,
+                                 const libraft_completer *completer,
+                                 void *user_data,
+                                 libraft_error **error);
+
+/**
+ * Like libraft_store_get_status, but waits for the result.
+ *
+ * **Threads**: any thread, but not in a callback. Blocks.
+ * **Ownership**: the caller owns the struct, which contains no pointers.
+ * **Errors**: as libraft_store_get_status; LIBRAFT_ERR_WOULD_DEADLOCK.
+ */
+int32_t libraft_store_get_status_wait(libraft_store *store,
+                                      libraft_store_status *status,
+                                      libraft_error **error);
+
+/**
+ * Fills a libraft_store_limits with its defaults. Do not call this function directly:
+ * libraft_store_limits_init calls it with the right size.
+ *
+ * **Threads**: any thread; never blocks.
+ * **Ownership**: the caller owns the struct.
+ * **Errors**: LIBRAFT_ERR_INVALID_ARGUMENT for NULL, LIBRAFT_ERR_INVALID_SIZE.
+ */
+int32_t libraft_store_limits_init_sized(libraft_store_limits *limits, size_t size);
+
+/**
+ * Changes limits on all members. Keys, leases and locks that exceed them stay. It reads the
+ * current limits and then replaces them, so of two concurrent calls one may be lost.
+ *
+ * **Threads**: any thread, but not in a callback. Blocks.
+ * **Ownership**: not transferred.
+ * **Errors**: LIBRAFT_ERR_WOULD_DEADLOCK; those of every call of a store.
+ */
+int32_t libraft_store_set_limits_wait(libraft_store *store,
+                                      const libraft_store_limits *limits,
+                                      libraft_error **error);
+
+/**
+ * Gets the health of the store's node, from whichever process runs it. The `result` of the
+ * completion is a libraft_health.
+ *
+ * **Threads**: any thread; never blocks.
+ * **Ownership**: not transferred.
+ * **Errors**: those of every call of a store.
+ */
+int32_t libraft_store_health(libraft_store *store,
+                             const libraft_completer *completer,
+                             void *user_data,
+                             libraft_error **error);
+
+/**
+ * Like libraft_store_health, but waits for the result.
+ *
+ * **Threads**: any thread, but not in a callback. Blocks.
+ * **Ownership**: `*health` is valid until the caller frees `*memory` with libraft_bytes_free.
+ * **Errors**: as libraft_store_health; LIBRAFT_ERR_WOULD_DEADLOCK.
+ */
+int32_t libraft_store_health_wait(libraft_store *store,
+                                  const libraft_health **health,
+                                  libraft_bytes **memory,
+                                  libraft_error **error);
+
+/**
+ * Gets the metrics of the store's node, from whichever process runs it. The `result` of the
+ * completion is the text of libraft_node_metrics.
+ *
+ * **Threads**: any thread; never blocks.
+ * **Ownership**: not transferred.
+ * **Errors**: those of every call of a store.
+ */
+int32_t libraft_store_metrics(libraft_store *store,
+                              const libraft_completer *completer,
+                              void *user_data,
+                              libraft_error **error);
+
+/**
+ * Like libraft_store_metrics, but waits for the result.
+ *
+ * **Threads**: any thread, but not in a callback. Blocks.
+ * **Ownership**: the caller frees `*text` with libraft_bytes_free. It does not end with a NUL.
+ * **Errors**: as libraft_store_metrics; LIBRAFT_ERR_WOULD_DEADLOCK.
+ */
+int32_t libraft_store_metrics_wait(libraft_store *store,
+                                   libraft_bytes **text,
+                                   libraft_error **error);
+
+/**
  * Fills queue options with their defaults. Do not call this function directly:
  * libraft_queue_options_init calls it with the right size.
  *
@@ -4042,6 +5732,26 @@ static inline int32_t libraft_backup_init(libraft_backup *backup) {
 
 static inline int32_t libraft_queue_options_init(libraft_queue_options *options) {
   return libraft_queue_options_init_sized(options, sizeof(*options));
+}
+
+static inline int32_t libraft_query_init(libraft_query *query) {
+  return libraft_query_init_sized(query, sizeof(*query));
+}
+
+static inline int32_t libraft_txn_init(libraft_txn *txn) {
+  return libraft_txn_init_sized(txn, sizeof(*txn));
+}
+
+static inline int32_t libraft_lock_options_init(libraft_lock_options *options) {
+  return libraft_lock_options_init_sized(options, sizeof(*options));
+}
+
+static inline int32_t libraft_store_status_init(libraft_store_status *status) {
+  return libraft_store_status_init_sized(status, sizeof(*status));
+}
+
+static inline int32_t libraft_store_limits_init(libraft_store_limits *limits) {
+  return libraft_store_limits_init_sized(limits, sizeof(*limits));
 }
 
 #endif  /* LIBRAFT_H */

@@ -3,7 +3,8 @@
 //! were not copied.
 //!
 //! Every handle contains the *epoch* of the process that created it. A child starts the next epoch
-//! with empty tables, so it never touches a lock or an object of its parent.
+//! with empty tables, so it never touches a lock or an object of its parent. Only the handles of
+//! stores survive a fork: see `store/registry.rs`.
 
 use std::sync::atomic::{AtomicPtr, AtomicU8, Ordering};
 use std::sync::Once;

@@ -55,6 +55,8 @@ pub struct Tables {
     pub lookups: Table<crate::checkpoint_store::LookupObject>,
     pub inspections: Table<crate::stopped::InspectionObject>,
     pub connectors: Table<crate::connector::ForeignConnector>,
+    pub leases: Table<crate::store::held::Held<libraft::store::Lease>>,
+    pub locks: Table<crate::store::held::Held<libraft::store::Lock>>,
 }
 
 /// Registers an object. It lives until [`take`], and as long as a call that has looked it up runs.
@@ -62,14 +64,13 @@ pub struct Tables {
 /// **Errors**: `Busy` when a million handles of this kind are open.
 pub fn insert<H: Handle>(object: impl Into<Arc<H::Object>>) -> Result<*mut H> {
     let epoch = fork::epoch();
-    let key = H::table(fork::tables()).insert(object.into()).ok_or_else(|| {
-        Error::rejected(
-            Code::Busy,
-            format!("{SLOTS_MAX} handles of kind '{}' are open; free some", H::NOUN),
-        )
-    })?;
-    let bits = (u64::from(H::KIND) << KIND_SHIFT) | (u64::from(epoch) << EPOCH_SHIFT) | key;
-    Ok(std::ptr::without_provenance_mut(bits as usize))
+    let key = H::table(fork::tables()).insert(object.into()).ok_or_else(|| too_many(H::NOUN))?;
+    Ok(encode(H::KIND, (u64::from(epoch) << EPOCH_SHIFT) | key))
+}
+
+/// The handle of this kind whose other bits are `number`.
+pub fn encode<T>(kind: u8, number: u64) -> *mut T {
+    std::ptr::without_provenance_mut(((u64::from(kind) << KIND_SHIFT) | number) as usize)
 }
 
 /// Looks up a handle.
@@ -78,13 +79,13 @@ pub fn insert<H: Handle>(object: impl Into<Arc<H::Object>>) -> Result<*mut H> {
 /// kind; `Forked`.
 pub fn get<H: Handle>(handle: *const H) -> Result<Arc<H::Object>> {
     let key = decode::<H>(handle)?;
-    H::table(fork::tables()).with(key, Arc::clone).ok_or_else(stale::<H>)
+    H::table(fork::tables()).with(key, Arc::clone).ok_or_else(|| stale(H::NOUN))
 }
 
 /// Invalidates a handle, and returns its object. From now on the handle is stale.
 pub fn take<H: Handle>(handle: *const H) -> Result<Arc<H::Object>> {
     let key = decode::<H>(handle)?;
-    H::table(fork::tables()).take(key).ok_or_else(stale::<H>)
+    H::table(fork::tables()).take(key).ok_or_else(|| stale(H::NOUN))
 }
 
 /// Whether this is a handle of this kind, valid or not.
@@ -92,17 +93,23 @@ pub fn is_kind<H: Handle>(handle: *const H) -> bool {
     handle.addr() as u64 >> KIND_SHIFT == u64::from(H::KIND)
 }
 
-fn decode<H: Handle>(handle: *const H) -> Result<u64> {
+/// Checks the kind of a handle, and returns its other bits.
+pub fn number_of<T>(handle: *const T, kind: u8, noun: &str) -> Result<u64> {
     if handle.is_null() {
-        return Err(Error::rejected(Code::InvalidArgument, format!("the {} is NULL", H::NOUN)));
+        return Err(Error::rejected(Code::InvalidArgument, format!("the {noun} is NULL")));
     }
     let bits = handle.addr() as u64;
-    if !is_kind(handle) {
+    if bits >> KIND_SHIFT != u64::from(kind) {
         return Err(Error::rejected(
             Code::InvalidHandle,
-            format!("this is not the handle of a {}; nothing was done", H::NOUN),
+            format!("this is not the handle of a {noun}; nothing was done"),
         ));
     }
+    Ok(bits & ((1 << KIND_SHIFT) - 1))
+}
+
+fn decode<H: Handle>(handle: *const H) -> Result<u64> {
+    let bits = number_of(handle, H::KIND, H::NOUN)?;
     if (bits >> EPOCH_SHIFT) as u8 != fork::epoch() {
         return Err(Error::rejected(
             Code::Forked,
@@ -112,10 +119,14 @@ fn decode<H: Handle>(handle: *const H) -> Result<u64> {
     Ok(bits & ((1 << KEY_BITS) - 1))
 }
 
-fn stale<H: Handle>() -> Error {
+pub fn too_many(noun: &str) -> Error {
+    Error::rejected(Code::Busy, format!("{SLOTS_MAX} handles of kind '{noun}' are open; free some"))
+}
+
+pub fn stale(noun: &str) -> Error {
     Error::rejected(
         Code::InvalidHandle,
-        format!("this {} has already been freed, or has expired; nothing was done", H::NOUN),
+        format!("this {noun} has already been freed, or has expired; nothing was done"),
     )
 }
 

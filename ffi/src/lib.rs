@@ -67,6 +67,8 @@ pub mod connector;
 
 pub mod stopped;
 
+pub mod store;
+
 pub mod queue;
 
 pub mod event;

@@ -2,7 +2,7 @@
 
 use std::ffi::{c_char, c_void};
 
-use libraft::{generate_cluster_key, Code, Credentials, Error, Node};
+use libraft::{generate_cluster_key, Code, Credentials, Error, Health, Node};
 
 use crate::boundary::{self, Out};
 use crate::bytes::libraft_bytes;
@@ -184,14 +184,17 @@ pub unsafe extern "C" fn libraft_node_health(
             let problems = Out::optional(problems, "problems")?;
             let health = handle::get(node)?.node.health()?;
             if problems.is_wanted() {
-                let lines = health.problems.iter().flat_map(|problem| [problem, "\n"]);
-                problems.set(handle::insert(bytes::Bytes::from(lines.collect::<String>()))?);
+                problems.set(handle::insert(bytes::Bytes::from(problem_lines(&health)))?);
             }
             healthy.set(health.healthy.into());
             can_stop.set(health.can_stop.into());
             Ok(())
         })
     }
+}
+
+pub fn problem_lines(health: &Health) -> String {
+    health.problems.iter().flat_map(|problem| [problem, "\n"]).collect()
 }
 
 /// Replaces the cluster key, or the certificate, while the node runs. Give either `cluster_key` or
