@@ -125,6 +125,44 @@ static void structs_have_the_sizes_and_offsets_of_the_abi(void) {
   AT(libraft_log_record, message, 24);
 }
 
+static void the_structs_of_the_store_have_the_sizes_and_offsets_of_the_abi(void) {
+  SIZE(libraft_range, 40);
+  AT(libraft_range, key, 8);
+  AT(libraft_range, end, 24);
+  AT(libraft_query, range, 8);
+  AT(libraft_query, revision, 48);
+  AT(libraft_query, local, 68);
+  SIZE(libraft_item, 80);
+  AT(libraft_item, value, 16);
+  AT(libraft_item, lease, 56);
+  AT(libraft_page, items, 8);
+  AT(libraft_page, more, 40);
+  SIZE(libraft_compare, 64);
+  AT(libraft_compare, key, 8);
+  AT(libraft_compare, number, 40);
+  SIZE(libraft_operation, 128);
+  AT(libraft_operation, range, 8);
+  AT(libraft_operation, value, 48);
+  AT(libraft_operation, limit, 88);
+  AT(libraft_txn, compares, 8);
+  AT(libraft_txn, idempotency_key_len, 64);
+  SIZE(libraft_operation_result, 64);
+  AT(libraft_operation_result, page, 8);
+  AT(libraft_operation_result, value, 24);
+  AT(libraft_txn_result, results, 16);
+  AT(libraft_txn_result, revision, 32);
+  SIZE(libraft_store_event, 112);
+  AT(libraft_store_event, item, 8);
+  AT(libraft_store_event, previous, 88);
+  AT(libraft_changes, revision, 24);
+  AT(libraft_lease_info, keys_count, 40);
+  AT(libraft_lock_options, timeout_ms, 32);
+  AT(libraft_store_status, quota_bytes, 88);
+  AT(libraft_store_status, lock_ttl_ms_max, 120);
+  AT(libraft_store_limits, lock_ttl_ms_max, 40);
+  AT(libraft_health, problems, 16);
+}
+
 /* The library and the header agree on the size and the defaults of a struct. */
 static void initialized_structs_have_their_size_and_defaults(void) {
   libraft_node_options node;
@@ -197,6 +235,7 @@ static void the_library_is_the_one_that_was_compiled_against(void) {
 
 int main(void) {
   RUN(structs_have_the_sizes_and_offsets_of_the_abi);
+  RUN(the_structs_of_the_store_have_the_sizes_and_offsets_of_the_abi);
   RUN(initialized_structs_have_their_size_and_defaults);
   RUN(initializing_never_writes_past_the_size);
   RUN(the_library_is_the_one_that_was_compiled_against);
