@@ -6,7 +6,8 @@
  * A program opens a Node, which has an identity, an address and a data directory. It starts Groups
  * on the node, each with a state machine that it derives from StateMachine, and proposes entries.
  * Every member of a group applies the same entries in the same order. Acknowledged entries survive
- * the loss of a minority of the members.
+ * the loss of a minority of the members. A program that needs only keys, watches and locks writes
+ * no state machine: it opens a Store (libraft/store.hpp).
  *
  * The C++ API consists of headers only and needs C++17 or later. It is built on the C API in
  * libraft.h and uses the same names. What is not explained here is explained there.
@@ -106,5 +107,6 @@
 #include "libraft/status.hpp"
 #include "libraft/stopped.hpp"
 #include "libraft/storage.hpp"
+#include "libraft/store.hpp"
 
 #endif

@@ -13,19 +13,10 @@
 
 #include "credentials.hpp"
 #include "group.hpp"
+#include "health.hpp"
+#include "store.hpp"
 
 LIBRAFT_NAMESPACE_BEGIN
-
-/// Whether a node is healthy, and if not, why. `raftctl health` reports the same.
-struct Health {
-  /// Whether the node and all of its groups are in service. If so, a rolling restart can proceed to
-  /// the next node.
-  bool healthy = false;
-  /// Whether every group of the node remains available if the node stops now.
-  bool can_stop = false;
-  /// Why the node is not healthy: one human-readable sentence for each cause.
-  std::vector<std::string> problems;
-};
 
 namespace detail {
 
@@ -146,6 +137,20 @@ class Node {
     return Group(group);
   }
 
+  /// Starts a store as a group of this node, beside any other groups. A `group_id` of 0 means 1.
+  /// Returns at once: see Store::wait_ready. Destroying the store stops its group.
+  ///
+  /// Errors: as `start_group`.
+  Result<Store> start_store(const GroupOptions &options) {
+    std::vector<libraft_initial_member> members;
+    const libraft_group_options given = options.to_c(members);
+    libraft_store *store = nullptr;
+    const Result<void> started = detail::checked([&](libraft_error **error) {
+      return libraft_store_start(handle(), &given, &store, error);
+    });
+    return started ? Result<Store>(Store(store)) : started.error();
+  }
+
   /// A new handle to a group that was started on this node.
   ///
   /// Errors: Code::group_not_found.
@@ -197,12 +202,8 @@ class Node {
       return asked.error();
     }
     const std::unique_ptr<libraft_bytes, void (*)(libraft_bytes *)> owned(text, libraft_bytes_free);
-    const std::string lines(reinterpret_cast<const char *>(libraft_bytes_data(text)), libraft_bytes_len(text));
-    Health answer{healthy != 0, can_stop != 0, {}};
-    for (std::size_t begin = 0, end = 0; (end = lines.find('\n', begin)) != lines.npos; begin = end + 1) {
-      answer.problems.push_back(lines.substr(begin, end - begin));
-    }
-    return answer;
+    const bytes_view lines(libraft_bytes_data(text), libraft_bytes_len(text));
+    return detail::health(healthy, can_stop, lines.text());
   }
 
   /// Replaces the cluster key, or the certificate, while the node runs. Nodes that are no longer
