@@ -1,6 +1,7 @@
 #define _GNU_SOURCE
 #include "call.h"
 #include "host.h"
+#include "store.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -390,6 +391,10 @@ void serve(struct request *request) {
                                       "take_snapshot", "change_membership", "transfer_leadership"};
   libraft_node *node = find_node(request);
   struct hosted_group hosted = find_group(request);
+  if (strncmp(request->command, "store_", 6) == 0) {
+    serve_store(request, node);
+    return;
+  }
   if (is_command(request, "open")) {
     detach(open_node, request);
     return;

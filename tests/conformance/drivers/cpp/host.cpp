@@ -95,6 +95,10 @@ void Host::serve(const Request &request) {
   const std::string &command = request.command;
   if (command == "open") {
     spawn(request, [this, request] { return open(request); });
+  } else if (command.rfind("store_", 0) == 0) {
+    spawn(request, [this, request, found = node(request).value_or(nullptr)] {
+      return stores_.execute(request, found.get());
+    });
   } else if (command == "wait_ready" || command == "stop") {
     const libraft::Result<Started> found = started(request);
     spawn(request, [found, request]() -> libraft::Result<void> {

@@ -10,6 +10,7 @@
 
 #include "line.hpp"
 #include "machine.hpp"
+#include "stores.hpp"
 
 namespace driver {
 
@@ -45,6 +46,7 @@ class Host {
   std::mutex mutex_;
   std::map<std::uint64_t, Node> nodes_;
   std::map<std::pair<std::uint64_t, std::uint64_t>, Started> groups_;
+  Stores stores_;
 };
 
 /// The status of nodes, groups and members, as words of the protocol.
