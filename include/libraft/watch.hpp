@@ -67,7 +67,9 @@ class Watch {
     if (!has_ended() && position_ == received_.events.size()) {
       const Result<void> received = receive(timeout);
       if (!received && !has_ended()) {
-        has_ended_->store(!received.error().retriable());
+        if (!received.error().retriable()) {
+          has_ended_->store(true);
+        }
         return Result<StoreEvent>(received.error());
       }
     }

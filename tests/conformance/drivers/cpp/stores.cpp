@@ -249,7 +249,10 @@ Result<Words> Stores::on_store(const Request &request, libraft::Store &store) {
   if (command == "store_holder") {
     return answered(store.holder(request.bytes("lock")).get(), [](const auto &item) {
       Words words = Words().add("found", item.has_value());
-      return item ? words.add("token", item->create_revision).add("value", hex(item->value)) : words;
+      if (item) {
+        words.add("token", item->create_revision).add("value", hex(item->value));
+      }
+      return words;
     });
   }
   if (command == "store_lock" || command == "store_try_lock") {
