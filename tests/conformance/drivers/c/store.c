@@ -192,6 +192,12 @@ static int32_t take_lock(struct command *command) {
   return add(code, &objects, command, "name", (struct named){.lock = lock});
 }
 
+static int is_for_object(const struct request *request) {
+  return is_command(request, "store_next") || is_command(request, "store_renew") ||
+         is_command(request, "store_revoke") || is_command(request, "store_unlock") ||
+         is_command(request, "store_valid") || is_command(request, "store_lost");
+}
+
 /* The commands for a lease, a lock or a watch. */
 static int32_t serve_object(struct command *command, struct named *object) {
   const struct request *request = command->request;
@@ -290,11 +296,14 @@ static int32_t execute(struct command *command) {
   if (is_command(request, "store_open") || is_command(request, "store_start")) {
     return open_store(command);
   }
-  int is_for_store = request_find(request, "node") != NULL;
-  struct named *found = is_for_store ? find(&stores, command, "node") : NULL;
+  int is_object = is_for_object(request);
+  struct named *found =
+      is_object ? find(&objects, command, "name") : find(&stores, command, "node");
   if (found == NULL) {
-    found = is_for_store ? NULL : find(&objects, command, "name");
-    return found == NULL ? UNKNOWN : serve_object(command, found);
+    return UNKNOWN;
+  }
+  if (is_object) {
+    return serve_object(command, found);
   }
   libraft_store *store = command->store = found->store;
   if (is_command(request, "store_ready")) {

@@ -176,8 +176,10 @@ Result<Words> Stores::execute(const Request &request, libraft::Node *node) {
   if (request.command == "store_open" || request.command == "store_start") {
     return open(request, node);
   }
-  if (request.find("node") == nullptr) {
-    return on_object(request);
+  for (const char *verb : {"next", "renew", "revoke", "unlock", "valid", "lost"}) {
+    if (request.command == std::string("store_") + verb) {
+      return on_object(request);
+    }
   }
   const auto store = stores_.find(request.text("node"));
   return store ? on_store(request, *store) : invalid_request("there is no such store here");
