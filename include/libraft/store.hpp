@@ -227,7 +227,8 @@ class Store {
   }
 
   /// The next changes of a range after the revision `after`. Waits for up to `timeout` if there are
-  /// none, and then completes without events. Result<Changes>.
+  /// none. Result<Changes>, which may have no events even before the timeout: continue after its
+  /// revision.
   ///
   /// Errors: Code::compacted; Code::no_leader if this member has lost contact with its group.
   template <typename Callback = use_future>

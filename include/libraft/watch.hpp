@@ -64,14 +64,22 @@ class Watch {
   /// Waits for the next event, or an error. Returns nothing if there is none within `timeout`, or
   /// if the watch has ended.
   std::optional<Result<StoreEvent>> next(std::chrono::milliseconds timeout = wait_forever) {
-    if (!has_ended() && position_ == received_.events.size()) {
-      const Result<void> received = receive(timeout);
+    using std::chrono::milliseconds;
+    const auto start = std::chrono::steady_clock::now();
+    // A result without events may only report the progress of other keys.
+    for (milliseconds left = timeout; !has_ended() && position_ == received_.events.size();) {
+      const Result<void> received = receive(left);
       if (!received && !has_ended()) {
         if (!received.error().retriable()) {
           has_ended_->store(true);
         }
         return Result<StoreEvent>(received.error());
       }
+      const auto spent = std::chrono::floor<milliseconds>(std::chrono::steady_clock::now() - start);
+      if (spent >= timeout) {
+        break;
+      }
+      left = timeout == wait_forever ? timeout : timeout - spent;
     }
     if (has_ended() || position_ == received_.events.size()) {
       return std::nullopt;

@@ -44,6 +44,14 @@ void wait_for_contenders(libraft::Store &store, std::uint64_t count) {
   }
 }
 
+void wait_for_watcher(libraft::Store &store) {
+  const auto deadline = std::chrono::steady_clock::now() + timeout;
+  while (done(store.status()).watchers == 0) {
+    REQUIRE(std::chrono::steady_clock::now() < deadline);
+    std::this_thread::sleep_for(1ms);
+  }
+}
+
 }  // namespace
 
 TEST_CASE("keys and values of a store may hold any bytes") {
@@ -240,12 +248,8 @@ TEST_CASE("closing a watch ends a loop on another thread") {
     }
   });
   done(store.put("a", "x"));
-  const auto deadline = std::chrono::steady_clock::now() + timeout;
   REQUIRE(seen.wait());
-  while (done(store.status()).watchers == 0) {
-    REQUIRE(std::chrono::steady_clock::now() < deadline);
-    std::this_thread::sleep_for(1ms);
-  }
+  wait_for_watcher(store);
   watch.close();
   CHECK(loop.wait_for(timeout) == std::future_status::ready);
   CHECK(seen.passed() == 1);
@@ -268,6 +272,19 @@ TEST_CASE("a watch yields the error that ends it") {
     codes.push_back(event.error().code());
   }
   CHECK(codes == std::vector<Code>{Code::compacted, Code::closed});
+}
+
+TEST_CASE("the progress of other keys does not end a watch") {
+  libraft::Node node = ok(libraft::Node::open(node_options(fresh_directory())));
+  libraft::Store store = ok(node.start_store(group_options(node)));
+  libraft::Watch watch = ok(store.watch(KeyRange::key("quiet")));
+  auto next = std::async(std::launch::async, [&] { return watch.next(); });
+  wait_for_watcher(store);
+  const std::uint64_t newest = done(store.put("busy", "x"));
+  ok(node.close());  // the store reports its progress first, and then the error
+  const auto error = get(std::move(next));
+  CHECK((error && !*error));
+  CHECK(watch.revision() == newest);
 }
 
 TEST_CASE("a store on the program's node reports its state, also to one that is attached") {
