@@ -34,7 +34,8 @@ use crate::{
 #[derive(Clone)]
 pub struct Store {
     owner: Arc<Owner>,
-    cancelled: Vec<Arc<Latch>>,
+    /// Each with the process of its canceller.
+    cancelled: Vec<(Arc<Latch>, u32)>,
 }
 
 /// Closes the client when the last handle is dropped.
@@ -123,8 +124,9 @@ impl Store {
     /// then fail with `Stopped`. Other calls complete as usual.
     pub fn cancellable(&self) -> (Store, Canceller) {
         let (mut store, cancelled) = (self.clone(), Arc::new(Latch::default()));
-        store.cancelled.push(cancelled.clone());
-        (store, Canceller { cancelled, process_id: std::process::id() })
+        let process_id = std::process::id();
+        store.cancelled.push((cancelled.clone(), process_id));
+        (store, Canceller { cancelled, process_id })
     }
 }
 
@@ -404,7 +406,11 @@ impl Store {
     where
         F: Future<Output = Result<T>> + Send,
     {
-        let cancelled = self.cancelled.clone();
+        // An inherited latch cannot be set any more, and may be locked.
+        let is_usable =
+            |(latch, owner): &&(Arc<Latch>, u32)| *owner == std::process::id() || latch.is_set();
+        let cancelled: Vec<_> =
+            self.cancelled.iter().filter(is_usable).map(|it| it.0.clone()).collect();
         self.run(|client| async move {
             let _unfinished = client.unfinished();
             let stopped = || Error::rejected(Code::Stopped, "the wait was cancelled");
