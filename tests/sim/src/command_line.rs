@@ -10,13 +10,15 @@ use crate::moments::Reached;
 use crate::observation::Violation;
 use crate::report::Report;
 use crate::runner::{minimise, once_failed, run_many, run_one, Summary};
-use crate::settings::{Fault, Settings};
+use crate::settings::{Fault, Settings, STORE_SEEDS};
 
 const USAGE: &str = "\
 sim --seed N [--steps K] [--without KIND,KIND] [--quiet]            one world, with its transcript
 sim --seeds A..B [--steps K] [--without KIND,KIND] [--failures N]   many worlds, on all cores
 sim --seed N --state-mib M [--quiet]                                a state of this size goes to a new member
-sim --long [--minutes M] [--steps K]                                worlds until stopped, or for so long";
+sim --long [--minutes M] [--steps K]                                worlds until stopped, or for so long
+
+The seeds from 1000000001 on give store worlds.";
 /// The maximum number of failed worlds to minimise.
 const MINIMISED: usize = 3;
 
@@ -118,7 +120,12 @@ fn show_one(order: &Arguments) -> ExitCode {
 fn show_many(order: &Arguments) -> ExitCode {
     let begun = Instant::now();
     let known = once_failed().map(|(settings, _)| settings).filter(|_| order.long);
-    let worlds = known.chain(order.seeds.clone().map(|seed| order.settings(seed)));
+    // In a long run, a store world follows every third of the others.
+    let with_store = |seed| order.long && seed % 3 == 2;
+    let seeds = order.seeds.clone().flat_map(|seed| {
+        [seed].into_iter().chain(with_store(seed).then_some(STORE_SEEDS + seed / 3 + 1))
+    });
+    let worlds = known.chain(seeds.map(|seed| order.settings(seed)));
     let worlds = worlds.take_while(|_| begun.elapsed() < order.time_max);
     let sum = run_many(worlds, order.failures_max, |sum, report| {
         print_report(report);

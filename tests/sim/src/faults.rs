@@ -2,6 +2,7 @@
 
 use crate::event::{Event, FaultEnd, Time, MS, SECOND};
 use crate::network::{FaultRates, Link};
+use crate::observation::Observation;
 use crate::settings::{Family, Fault};
 use crate::world::{World, BARRIER_MAX};
 
@@ -239,7 +240,7 @@ impl World {
 
     fn skew(&mut self, node: usize, lasts: Time) {
         self.hub.count("skewed clocks");
-        let rate = self.random.between(700_000, 1_400_000);
+        let rate = self.random.between(*self.clock_rates.start(), *self.clock_rates.end());
         let mut core = self.hub.core();
         let now = core.now;
         core.nodes[node].set_rate(now, rate);
@@ -249,7 +250,8 @@ impl World {
 
     fn jump(&mut self, node: usize) {
         self.hub.count("jumps of clocks");
-        let by = self.random.skewed(1, 60_000) * MS;
+        let (by, place) = (self.random.skewed(1, 60_000) * MS, self.nodes[node].place());
+        self.hub.observe(move |see| see(&Observation::ClockJumped { place }));
         let mut core = self.hub.core();
         let now = core.now;
         core.nodes[node].jump(now, by);

@@ -64,6 +64,7 @@ impl World {
         self.restart_all();
         self.wait_for(&|world| world.not_restarted(last_run), judge);
         self.wait_until_all_serve(judge);
+        self.abandon_leases(judge);
         self.wait_for(&|world| world.not_compacted(), judge);
         if self.random.once_in(2) && !self.is_broken() {
             self.serve_with_faulty_nodes(judge);

@@ -18,6 +18,7 @@ use crate::large_state::{check_filler, write_filler};
 use crate::observation::{Observation, Violation};
 use crate::random::Random;
 use crate::registers::{Payload, Registers};
+use crate::store::{HostedStore, PreparedStore};
 use crate::trace::Trace;
 
 /// The padding of a saved state consists of sections of this size.
@@ -79,6 +80,8 @@ pub struct RegisterMachine {
     pub shared: Shared,
     pub store: Store,
     pub caller: Caller,
+    /// In a store world: the store, which gets the same entries and is part of each snapshot.
+    pub hosted: Option<HostedStore>,
 }
 
 impl RegisterMachine {
@@ -218,7 +221,10 @@ impl RegisterMachine {
         if self.run.hub.core().nodes[self.run.node].apply_fails {
             return self.answer(reply, Err(MachineError::new("the node is out of memory")));
         }
-        let results = entries.into_iter().map(|entry| self.apply_one(entry)).collect();
+        let mut results: Vec<_> = entries.iter().map(|it| self.apply_one(it.clone())).collect();
+        if let Some(Err(error)) = self.hosted.as_mut().map(|it| it.apply(&entries, &mut results)) {
+            return self.answer(reply, Err(error));
+        }
         if self.is_on_disk() {
             self.store.put(self.registers());
         }
@@ -243,8 +249,10 @@ impl RegisterMachine {
         }
         let bytes = self.save();
         let (run, behaviour) = (self.run.clone(), self.behaviour.clone());
-        let filler_mib = self.shape.filler_mib;
-        self.answer(reply, Ok(Prepared { filler_mib, bytes, run, behaviour }.into_saver()));
+        let (filler_mib, applied) = (self.shape.filler_mib, lock(&self.shared).swapped);
+        let hosted = self.hosted.as_mut().map(|hosted| hosted.prepare(applied)).transpose();
+        let prepared = hosted.map(|hosted| Prepared { filler_mib, hosted, bytes, run, behaviour });
+        self.answer(reply, prepared.map(Prepared::into_saver));
     }
 
     fn save_snapshot(&mut self, mut writer: Box<dyn SnapshotWriter>, reply: Reply<Saved>) {
@@ -274,11 +282,10 @@ impl RegisterMachine {
         if let Some(failure) = self.failure() {
             return self.answer(reply, Err(failure));
         }
-        let mut bytes = Vec::new();
-        let checked = check_filler(&mut reader, self.shape.filler_mib);
-        if let Err(error) = checked.and_then(|()| reader.read_to_end(&mut bytes)) {
-            return self.answer(reply, Err(error.into()));
-        }
+        let (of_hosted, bytes) = match self.read_saved(&mut reader) {
+            Ok(parts) => parts,
+            Err(error) => return self.answer(reply, Err(error.into())),
+        };
         let Some(registers) = decode_saved(&bytes) else {
             return self.answer(reply, Err(MachineError::new("this is no saved state")));
         };
@@ -292,11 +299,25 @@ impl RegisterMachine {
         self.run.observe(move |see| {
             see(&Observation::Restored { place, group_id, applied, hash, content });
         });
-        self.answer(reply, Ok(()));
+        let hosted = self.hosted.as_mut().zip(of_hosted);
+        let restored = hosted.map_or(Ok(()), |(hosted, saved)| hosted.restore(saved));
+        self.answer(reply, restored);
+    }
+
+    /// Returns the snapshot of the hosted store, if there is one, and the bytes after it.
+    fn read_saved(
+        &self,
+        reader: &mut SnapshotReader,
+    ) -> std::io::Result<(Option<SnapshotReader>, Vec<u8>)> {
+        check_filler(reader, self.shape.filler_mib)?;
+        let of_hosted = self.hosted.as_ref().map(|_| HostedStore::read(reader)).transpose()?;
+        let mut bytes = Vec::new();
+        reader.read_to_end(&mut bytes)?;
+        Ok((of_hosted, bytes))
     }
 }
 
-fn hash_of(bytes: &[u8]) -> String {
+pub fn hash_of(bytes: &[u8]) -> String {
     let mut trace = Trace::new();
     trace.bytes(bytes);
     trace.hash()
@@ -320,6 +341,7 @@ fn decode_saved(bytes: &[u8]) -> Option<Registers> {
 
 struct Prepared {
     filler_mib: u64,
+    hosted: Option<PreparedStore>,
     bytes: Vec<u8>,
     run: NodeRun,
     behaviour: Behaviour,
@@ -328,6 +350,7 @@ struct Prepared {
 impl PreparedSnapshot for Prepared {
     fn save(self, writer: &mut dyn SnapshotWriter) -> MachineResult<()> {
         write_filler(writer, self.filler_mib)?;
+        self.hosted.map_or(Ok(()), |hosted| hosted.save(writer))?;
         for piece in wanted(&self.bytes, writer).chunks(10_000) {
             self.behaviour.maybe_block(&self.run);
             if self.behaviour.fails(&self.run) {

@@ -11,6 +11,7 @@ use libraft::{Completion, GroupStatus};
 use raft::eraftpb::Entry;
 
 use crate::network::Arrived;
+use crate::store::StoreObservation;
 
 /// Milliseconds of simulated time, which no node can see.
 pub type WorldTime = u64;
@@ -147,6 +148,11 @@ pub enum Observation<'a> {
     Completed { call: CallId, answer: Answer },
     /// A limit of the library, and how much of it is in use.
     Bound { place: Place, what: &'static str, used: u64, limit: u64 },
+
+    /// The monotonic clock of a node has jumped ahead.
+    ClockJumped { place: Place },
+    /// Something has happened in a store.
+    Store { place: Place, group_id: GroupId, seen: &'a StoreObservation },
 }
 
 /// A violated rule.

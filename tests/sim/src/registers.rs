@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use libraft::ids::{Index, Term};
+use libraft::store::Command;
 
 use crate::observation::CallId;
 
@@ -33,14 +34,17 @@ impl Payload {
         bytes.len() == Payload::BYTES && Payload::decode(bytes) == Some(Payload::POISON)
     }
 
-    /// `None` for bytes that no client of a world proposes.
-    pub fn decode(mut bytes: &[u8]) -> Option<Payload> {
+    /// `None` for bytes that are no swap.
+    pub fn decode(all: &[u8]) -> Option<Payload> {
+        let mut bytes = all;
         if bytes.len() < Payload::BYTES {
             return None;
         }
         let payload =
             Payload { call: bytes.get_u64_le(), key: bytes.get_u8(), value: bytes.get_u64_le() };
-        bytes.iter().all(|byte| *byte == payload.key).then_some(payload)
+        // A command of the store may look like a swap by chance.
+        let is_padded = bytes.iter().all(|byte| *byte == payload.key);
+        (is_padded && Command::decode(all).is_err()).then_some(payload)
     }
 }
 

@@ -3,6 +3,9 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
+/// The seeds above this one give store worlds: see `store/`.
+pub const STORE_SEEDS: u64 = 1_000_000_000;
+
 /// When a kind of fault happens.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Family {
@@ -101,6 +104,11 @@ impl Settings {
     pub fn new(seed: u64) -> Settings {
         let without = BTreeSet::new();
         Settings { seed, steps: 10_000, without, transcript: false, trace: false, state_mib: 0 }
+    }
+
+    /// The store world with this number, counted from 1.
+    pub fn of_store_world(number: u64) -> Settings {
+        Settings::new(STORE_SEEDS + number)
     }
 }
 

@@ -61,6 +61,10 @@ impl Swarm {
         }
     }
 
+    pub fn add(&mut self, fault: Fault) {
+        self.drawn.push(fault);
+    }
+
     pub fn has(&self, fault: Fault) -> bool {
         self.drawn.contains(&fault) && self.allows(fault)
     }

@@ -17,6 +17,8 @@ type Body = Box<dyn FnOnce() + Send>;
 /// How long a task waits for a signal before its first poll: slightly longer than a new
 /// task takes to start.
 const FIRST_LOOK: Duration = Duration::from_micros(400);
+/// The Unix time at which every world begins.
+const WORLD_BEGINS: Duration = Duration::from_secs(1_800_000_000);
 
 /// See the module.
 pub struct SimulatedSystem {
@@ -36,6 +38,11 @@ impl SimulatedSystem {
         let process = PROCESSES.fetch_add(1, Ordering::Relaxed);
         SimulatedSystem { run, process, spawned, slept_after_end: AtomicU64::new(0) }
     }
+
+    fn shown(&self) -> Time {
+        let core = self.run.hub.core();
+        core.nodes[self.run.node].shows(core.now) + self.slept_after_end.load(Ordering::Relaxed)
+    }
 }
 
 impl System for SimulatedSystem {
@@ -44,9 +51,17 @@ impl System for SimulatedSystem {
     }
 
     fn now(&self) -> Instant {
-        let core = self.run.hub.core();
-        let shown = core.nodes[self.run.node].shows(core.now);
-        instant(shown + self.slept_after_end.load(Ordering::Relaxed))
+        instant(self.shown())
+    }
+
+    /// The same on all nodes. Fencing tokens rely on a wall clock that does not go back.
+    fn unix_time(&self) -> Duration {
+        WORLD_BEGINS + Duration::from_micros(self.run.hub.core().now)
+    }
+
+    /// The clock of a node keeps running while its process is paused, so one clock serves for both.
+    fn uptime(&self) -> Duration {
+        Duration::from_micros(self.shown())
     }
 
     fn spawn(&self, name: &'static str, body: Body) -> Result<()> {

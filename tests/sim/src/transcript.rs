@@ -150,6 +150,10 @@ impl fmt::Display for Observation<'_> {
             Observation::Bound { place, what, used, limit } => {
                 write!(f, "{place} has {used} {what}, of {limit}")
             }
+            Observation::ClockJumped { place } => write!(f, "the clock of {place} jumps"),
+            Observation::Store { place, group_id, seen } => {
+                write!(f, "{place}, store {group_id}: {seen}")
+            }
         }
     }
 }

@@ -1,6 +1,7 @@
 //! A world is made from a seed, runs event by event, and is healed at its end.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use libraft::disk::MemoryDisk;
@@ -12,7 +13,7 @@ use crate::behaviour::{Behaviour, MachineShape};
 use crate::client::{Caller, Load, Running as RunningGroup};
 use crate::event::{Event, RunId, Time, MS, SECOND};
 use crate::hub::Hub;
-use crate::machine::RegisterMachine;
+use crate::machine::{lock, RegisterMachine};
 use crate::moments::{Aim, Moment};
 use crate::network::Net;
 use crate::node::{HostedGroup, Node, Seen};
@@ -21,8 +22,9 @@ use crate::observation::{Judge, Observation, Place, Violation};
 use crate::operator::{is_poison, SharedNotes};
 use crate::random::Random;
 use crate::report::Report;
-use crate::settings::{Fault, Settings};
+use crate::settings::{Fault, Settings, STORE_SEEDS};
 use crate::storages::give_storages;
+use crate::store::StoreClients;
 use crate::swarm::Swarm;
 use crate::tasks::{Pause, Tasks};
 
@@ -38,7 +40,11 @@ pub struct World {
     /// A group's id is its position here, counted from 1.
     pub groups: Vec<Plan>,
     pub caller: Caller,
+    /// Set in a store world.
+    pub stores: Option<StoreClients>,
     pub swarm: Swarm,
+    /// The rates that a skewed clock may have, in millionths.
+    pub clock_rates: RangeInclusive<u64>,
     /// Holds the backups of all groups.
     pub archive: ObjectStore,
     /// Directories that are permanently lost.
@@ -151,7 +157,9 @@ impl World {
             tasks: Tasks::default(),
             nodes,
             groups,
+            stores: None,
             swarm,
+            clock_rates: 700_000..=1_400_000,
             archive: ObjectStore::new(Random::new(random.next())),
             lost: BTreeSet::new(),
             forgotten: BTreeSet::new(),
@@ -167,6 +175,8 @@ impl World {
         };
         if settings.state_mib > 0 {
             world.give_large_state(settings.state_mib);
+        } else if settings.seed > STORE_SEEDS {
+            world.give_stores();
         }
         world.begin(random.between(2, 6) as usize);
         world
@@ -297,12 +307,18 @@ impl World {
         let group = self.random.below(self.groups.len() as u64) as usize;
         let group_id = self.groups[group].options.group_id;
         let node = &self.nodes[node];
-        match node.run().filter(|_| node.serves()) {
-            Some(run) if self.caller.running(run.id, group_id).is_some() => {
-                let run = run.clone();
-                self.caller.next_call(&run, group_id, client);
+        let run = node.run().filter(|_| node.serves()).cloned();
+        let running = run.as_ref().and_then(|run| self.caller.running(run.id, group_id));
+        let (Some(run), Some(running)) = (run, running) else {
+            return self.hub.core().after(20 * MS, Event::Client { client });
+        };
+        // In a store world, one call in sixteen still goes to the registers.
+        match self.stores.as_ref().filter(|_| !self.random.once_in(16)) {
+            Some(stores) => {
+                let applied = lock(&running.shared).swapped;
+                stores.next_call(&run, group_id, applied, client);
             }
-            _ => self.hub.core().after(20 * MS, Event::Client { client }),
+            None => self.caller.next_call(&run, group_id, client),
         }
     }
 
@@ -349,8 +365,13 @@ impl World {
             shared: shared.clone(),
             store,
             caller: self.caller.clone(),
+            hosted: None,
         };
-        match running.node.start_group(options, libraft::Machine::deferred(machine)) {
+        let started = match &self.stores {
+            Some(stores) => stores.start(&running.node, options, machine),
+            None => running.node.start_group(options, libraft::Machine::deferred(machine)),
+        };
+        match started {
             Ok(group) => {
                 let hosted = HostedGroup { seen: None, stopping: false };
                 running.groups.insert(group_id, hosted);
@@ -460,9 +481,10 @@ impl World {
         let Some(stopped) = self.caller.stopped(run.id, group_id) else { return };
         let place = run.place;
         self.hub.count("groups stopped");
-        stopped
-            .group
-            .stop()
+        let store = self.stores.as_ref().and_then(|stores| stores.stopped(run.id, group_id));
+        store
+            .as_ref()
+            .map_or_else(|| stopped.group.stop(), libraft::Store::close)
             .on_complete(move |_| {
                 let removed = false;
                 run.observe(move |see| see(&Observation::Stopped { place, group_id, removed }));

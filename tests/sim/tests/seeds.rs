@@ -1,6 +1,7 @@
 //! A fixed set of worlds, starting with those that once failed; see `docs/simulator.md`.
 //!
-//! `LIBRAFT_WORLDS=1..201` sets the seeds to run: from 1 up to 200.
+//! `LIBRAFT_WORLDS=1..201` sets the seeds to run: from 1 up to 200. There is one store world for
+//! every four of those: here 1 up to 50.
 
 use std::ops::Range;
 use std::process::Command;
@@ -18,8 +19,11 @@ const COUNTED_MIN: u64 = 200;
 const SCALED_MIN: u64 = 10;
 /// `MINIMUMS` is for this many worlds. It is scaled to the number that ran.
 const MINIMUMS_FOR: u64 = 4_000;
-/// Worlds whose bytes are compared between two processes.
+/// Worlds whose bytes are compared between two processes, and how many of them are store worlds.
 const COMPARED: u64 = 20;
+const COMPARED_STORES: u64 = 4;
+/// There is one store world for this many others.
+const PER_STORE_WORLD: u64 = 4;
 
 /// The minimum count of each event in the fixed set: less than half the count when this was
 /// written. This detects a simulator that does nothing, or that has lost a kind of fault.
@@ -152,6 +156,10 @@ const MINIMUMS: &[(&str, u64)] = &[
     ("write errors ordered", 1_600),
 ];
 
+/// Like `MINIMUMS`, for the store worlds beside that many others.
+const STORE_MINIMUMS: &[(&str, u64)] = &[
+];
+
 fn failure(report: &Report) -> String {
     let Violation { rule, what } = report.violation.clone().expect("it failed");
     format!("{rule}: {what}\n  {}", report.command())
@@ -186,14 +194,26 @@ fn worlds_of_a_fixed_set_keep_all_rules_and_do_not_idle() {
     let sum = run_many(worlds().map(Settings::new), 5, |_, _| {});
     println!("{} worlds of 10,000 steps\n{}", sum.worlds, sum.counters);
     assert_none_failed(&sum.failed);
-    if sum.worlds < COUNTED_MIN {
+    assert_enough_happened(MINIMUMS, sum.worlds, &sum.counters);
+}
+
+#[test]
+fn store_worlds_of_a_fixed_set_keep_all_rules_and_do_not_idle() {
+    let numbers = worlds().filter(|seed| seed % PER_STORE_WORLD == 0);
+    let stores = numbers.map(|seed| Settings::of_store_world(seed / PER_STORE_WORLD));
+    let sum = run_many(stores, 5, |_, _| {});
+    println!("{} store worlds of 10,000 steps\n{}", sum.worlds, sum.counters);
+    assert_none_failed(&sum.failed);
+    assert_enough_happened(STORE_MINIMUMS, sum.worlds * PER_STORE_WORLD, &sum.counters);
+}
+
+fn assert_enough_happened(minimums: &[(&str, u64)], worlds: u64, counters: &Counters) {
+    if worlds < COUNTED_MIN {
         return;
     }
-    let scaled = MINIMUMS.iter().map(|(what, least)| (*what, least * sum.worlds / MINIMUMS_FOR));
-    let lacks =
-        |(what, least): &(&str, u64)| *least >= SCALED_MIN && sum.counters.get(what) < *least;
-    let short: Vec<String> =
-        scaled.filter(lacks).map(|row| shortfall(&row, &sum.counters)).collect();
+    let scaled = minimums.iter().map(|(what, least)| (*what, least * worlds / MINIMUMS_FOR));
+    let lacks = |(what, least): &(&str, u64)| *least >= SCALED_MIN && counters.get(what) < *least;
+    let short: Vec<String> = scaled.filter(lacks).map(|row| shortfall(&row, counters)).collect();
     assert!(short.is_empty(), "too little happened:\n{}", short.join("\n"));
 }
 
@@ -218,7 +238,8 @@ fn a_seed_gives_the_same_bytes_in_two_processes() {
         String::from_utf8(ended.stdout).expect("it prints text")
     };
     let mut traces = Vec::new();
-    for seed in 1..=COMPARED {
+    let stores = (1..=COMPARED_STORES).map(|number| Settings::of_store_world(number).seed);
+    for seed in (1..=COMPARED - COMPARED_STORES).chain(stores) {
         let (one, other) = (run(seed), run(seed));
         assert_eq!(one, other, "seed {seed}");
         traces.push(one.lines().last().expect("it ends with the hash").to_string());

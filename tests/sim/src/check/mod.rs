@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 
 use libraft::ids::{GroupId, Index, NodeId};
 use libraft::log::{HardState, Lsn, Record};
+use libraft::store::Command;
 use raft::eraftpb::EntryType;
 
 use crate::observation::{Held, Judge, Observation, Place, Violation, WorldTime};
@@ -25,6 +26,7 @@ mod order;
 mod pauses;
 mod reads;
 mod state;
+mod store;
 #[cfg(test)]
 mod tests;
 mod transfers;
@@ -39,6 +41,7 @@ use machines::Machines;
 use pauses::Pauses;
 use reads::Reads;
 use state::Position;
+use store::{Stores, When};
 use transfers::Transfers;
 
 /// Whether a rule holds.
@@ -61,6 +64,7 @@ pub struct Checks {
     calls: Calls,
     reads: Reads,
     pauses: Pauses,
+    stores: Stores,
     /// A forced change names these nodes, so they may vote without the state.
     forced: BTreeSet<(GroupId, NodeId)>,
 }
@@ -192,6 +196,7 @@ impl Checks {
     fn branch(&mut self, parent: History, history: History, kept: Index) {
         self.machines.branch(parent, history, kept);
         self.calls.branch(parent, history, kept);
+        self.stores.branch(parent, history, kept, self.moment);
     }
 
     fn forgot(&mut self, place: Place, group_id: GroupId, held: Option<&Held>) {
@@ -219,7 +224,10 @@ impl Checks {
                 let history = self.histories.of(place, group_id);
                 self.commits.prove(place, history, entry.index, &self.logs)?;
                 let known = (&self.logs, &self.commits);
-                match self.machines.applied(place, history, entry, (result, hash), known)? {
+                let is_first =
+                    self.machines.applied(place, history, entry, (result, hash), known)?;
+                // The commands of a store have rules of their own.
+                match is_first && Command::decode(&entry.data).is_err() {
                     true => self.calls.took_effect(history, entry, result),
                     false => Ok(()),
                 }
@@ -262,7 +270,7 @@ fn hard_state_in(record: &Record) -> Option<HardState> {
 }
 
 impl Judge for Checks {
-    fn observe(&mut self, _now: WorldTime, observation: &Observation<'_>) -> Verdict {
+    fn observe(&mut self, now: WorldTime, observation: &Observation<'_>) -> Verdict {
         self.moment += 1;
         match observation {
             Observation::Opened { place, held } => self.opened(*place, held),
@@ -276,11 +284,12 @@ impl Judge for Checks {
             Observation::Crashed { place } => {
                 self.all_ended(*place);
                 self.calls.crashed(*place);
+                self.stores.crashed(*place);
                 Ok(())
             }
             Observation::Closed { place } => {
                 self.all_ended(*place);
-                self.calls.closed(*place)
+                self.calls.closed(*place).and(self.stores.closed(*place))
             }
             Observation::Lost { place } => {
                 self.logs.lost(*place);
@@ -360,6 +369,14 @@ impl Judge for Checks {
             Observation::Called { .. }
             | Observation::Refused { .. }
             | Observation::Completed { .. } => self.of_client(observation),
+            Observation::ClockJumped { .. } => {
+                self.stores.clock_jumped(now);
+                Ok(())
+            }
+            Observation::Store { place, group_id, seen } => {
+                let now = When { moment: self.moment, time: now };
+                self.stores.observe(*place, self.histories.of(*place, *group_id), seen, now)
+            }
         }
     }
 

@@ -11,6 +11,7 @@ mod cargo;
 mod suite;
 mod table;
 
+use std::mem::discriminant;
 use std::process::ExitCode;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::Mutex;
@@ -72,13 +73,11 @@ fn with_nothing_broken(suites: &Suites, rows: &[&Row]) -> Vec<String> {
     let mut tests: Vec<By> = rows.iter().flat_map(|row| row.by).copied().collect();
     tests.sort();
     tests.dedup();
-    // The largest set of worlds contains the smaller ones.
-    let seeds = |by: &By| match by {
-        By::Worlds { seeds } => Some(*seeds),
-        By::Test { .. } => None,
-    };
-    let most = tests.iter().filter_map(seeds).max();
-    tests.retain(|by| seeds(by).is_none() || seeds(by) == most);
+    // The largest set of worlds of a kind contains the smaller ones, which now follow it.
+    tests.reverse();
+    tests.dedup_by(|smaller, larger| {
+        !matches!(smaller, By::Test { .. }) && discriminant(smaller) == discriminant(larger)
+    });
     let outcomes = in_parallel(&tests, |by| suites.run(*by, None));
     let failed = tests.iter().zip(outcomes).filter(|(_, run)| run.has_failed);
     failed.map(|(by, run)| format!("{by} fails\n{}", run.output)).collect()

@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use std::process::Command;
 
 use libraft::deliberate::Bug;
+use libraft_sim::STORE_SEEDS;
 
 use super::table::{By, Row, Suite};
 
@@ -34,7 +35,7 @@ impl Suites {
     pub fn build(rows: &[&Row]) -> Suites {
         let suite = |by: &By| match by {
             By::Test { suite, .. } => Some(*suite),
-            By::Worlds { .. } => None,
+            By::Worlds { .. } | By::StoreWorlds { .. } => None,
         };
         let suites: BTreeSet<Suite> =
             rows.iter().flat_map(|row| row.by).filter_map(suite).collect();
@@ -45,7 +46,8 @@ impl Suites {
     pub fn run(&self, by: By, bug: Option<Bug>) -> Run {
         let (mut command, sign) = match by {
             By::Test { suite, module, name } => self.test(suite, module, name),
-            By::Worlds { seeds } => worlds(seeds),
+            By::Worlds { seeds } => worlds(1, seeds),
+            By::StoreWorlds { count } => worlds(STORE_SEEDS + 1, count),
         };
         command.env_remove("LIBRAFT_DELIBERATE_BUG");
         if let Some(bug) = bug {
@@ -69,9 +71,9 @@ impl Suites {
 }
 
 /// Runs this program as the simulator. It exits at the first violation.
-fn worlds(seeds: u64) -> (Command, &'static str) {
+fn worlds(first: u64, count: u64) -> (Command, &'static str) {
     let mut command = Command::new(std::env::current_exe().expect("a program knows where it is"));
-    let seeds = format!("1..{}", seeds + 1);
+    let seeds = format!("{first}..{}", first + count);
     command.args([SIMULATE, "--seeds", &seeds, "--failures", "1", "--quiet"]);
     (command, " failed\n")
 }

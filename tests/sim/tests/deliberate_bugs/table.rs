@@ -29,6 +29,10 @@ pub enum By {
     Worlds {
         seeds: u64,
     },
+    /// The first `count` store worlds.
+    StoreWorlds {
+        count: u64,
+    },
 }
 
 /// A program with tests.
@@ -85,6 +89,7 @@ impl fmt::Display for By {
         match self {
             By::Test { name, .. } => f.write_str(name),
             By::Worlds { seeds } => write!(f, "worlds 1 to {seeds}"),
+            By::StoreWorlds { count } => write!(f, "store worlds 1 to {count}"),
         }
     }
 }
@@ -109,6 +114,10 @@ const fn core(module: &'static str, name: &'static str) -> By {
 
 const fn worlds(seeds: u64) -> By {
     By::Worlds { seeds }
+}
+
+const fn store_worlds(count: u64) -> By {
+    By::StoreWorlds { count }
 }
 
 const fn row(bug: Bug, by: &'static [By]) -> Row {
@@ -486,4 +495,18 @@ pub const TABLE: &[Row] = &[
             name: "machines_that_block_hold_up_their_own_groups_only",
         }],
     ),
+    row(Bug::ReadARangeWithoutAReadIndex, &[store_worlds(40)]),
+    row(Bug::KeepHalfATransaction, &[store_worlds(40)]),
+    row(Bug::RepeatAWriteWithoutAKey, &[store_worlds(40)]),
+    row(Bug::RejectAfterAnUnknownAttempt, &[store_worlds(40)]),
+    row(Bug::RestoreWithoutIdempotencyKeys, &[store_worlds(40)]),
+    row(Bug::ApplyAfterTheKeyHasExpired, &[store_worlds(40)]),
+    row(Bug::ExpireKeysEarly, &[store_worlds(40)]),
+    row(Bug::SweepWhatIsPinned, &[store_worlds(40)]),
+    row(Bug::LetWatchersSleepThroughASnapshot, &[store_worlds(40)]),
+    row(Bug::ExpireARenewedLease, &[store_worlds(40)]),
+    row(Bug::CountALeaseFromTheAcknowledgement, &[store_worlds(40)]),
+    row(Bug::NeverExpireRestoredLeases, &[store_worlds(40)]),
+    row(Bug::KeepTheRevisionOfABackup, &[store_worlds(40)]),
+    row(Bug::GrantLocksRightAfterARestore, &[store_worlds(40)]),
 ];

@@ -1,0 +1,95 @@
+//! Store worlds: every group runs libraft's store, and clients use its keys, watches, leases and
+//! locks. `check/store` has their rules.
+//!
+//! The store runs beside the registers, in the same state machine (`machine.rs`). So the faults,
+//! the operator, the healing phase and all rules of other worlds apply unchanged.
+
+mod clients;
+mod holdings;
+mod machine;
+mod observation;
+mod workload;
+
+use std::ops::RangeInclusive;
+use std::sync::{Arc, Mutex};
+
+use libraft::machine::MachineKind;
+use libraft::store::{Limits, StoreStatus};
+use libraft::Store;
+
+pub(crate) use clients::StoreClients;
+pub(crate) use machine::{HostedStore, PreparedStore};
+pub use observation::{Held, Reply, Request, StoreObservation};
+pub use workload::TTL_MAX_MS;
+
+use crate::event::MS;
+use crate::machine::lock;
+use crate::observation::Judge;
+use crate::settings::Fault;
+use crate::world::World;
+use workload::Workload;
+
+/// The rates of clocks, in millionths. Leases are safe if no two differ by more than 10%.
+pub const CLOCK_RATES: RangeInclusive<u64> = 950_000..=1_050_000;
+/// An abandoned lease ends within its TTL and this many election timeouts.
+const EXPIRES_WITHIN_ELECTIONS: u64 = 10;
+
+/// What a member has applied. The store answers this at once; `None` if it is closed.
+fn status_of(store: &Store) -> Option<StoreStatus> {
+    let answer = Arc::new(Mutex::new(None));
+    let slot = answer.clone();
+    store.status().on_complete_quick(move |status| *lock(&slot) = status.ok()).ok()?;
+    let status = *lock(&answer);
+    status
+}
+
+impl World {
+    /// Makes this a store world.
+    pub fn give_stores(&mut self) {
+        self.hub.count("store worlds");
+        let workload = Workload::drawn(&mut self.random);
+        self.stores = Some(StoreClients::new(&self.hub, workload));
+        self.clock_rates = CLOCK_RATES;
+        for plan in &mut self.groups {
+            (plan.shape.kind, plan.shape.quick) = (MachineKind::Concurrent, false);
+        }
+        // Tokens and locks are most at risk when a group gets a new formation.
+        match self.random.below(8) {
+            0 => self.swarm.add(Fault::Restore),
+            1 => self.swarm.add(Fault::Recover),
+            _ => {}
+        }
+    }
+
+    /// The clients have stopped. Every call must complete, and once the holders have abandoned
+    /// their leases, every lease must end.
+    pub fn abandon_leases(&mut self, judge: &mut dyn Judge) {
+        let Some(clients) = self.stores.clone() else { return };
+        self.wait_for(&|_| clients.not_completed(), judge);
+        clients.abandon_all();
+        // After a restore or a recovery, one lease stands for the locks of earlier formations.
+        let default_ms = Limits::default().lock_ttl_ms_max;
+        let is_formed_anew = self.groups.iter().any(|plan| plan.formations.len() > 1);
+        let ttl = if is_formed_anew { default_ms } else { TTL_MAX_MS } * MS;
+        let until = self.now() + ttl + EXPIRES_WITHIN_ELECTIONS * self.election_timeout();
+        self.run_until_met(&[&|world| world.not_expired(&clients)], until, judge);
+        self.wait_until_equal(judge);
+    }
+
+    /// Reports a member that still has a lease.
+    fn not_expired(&self, clients: &StoreClients) -> Option<String> {
+        self.groups.iter().find_map(|plan| {
+            let group_id = plan.options.group_id;
+            let members = match self.member_nodes(group_id) {
+                Ok(members) => members,
+                Err(what) => return Some(what),
+            };
+            members.into_iter().find_map(|node| {
+                let leases = status_of(&clients.store(node.run()?.id, group_id)?)?.leases;
+                let place = node.place();
+                (leases > 0)
+                    .then(|| format!("{place} keeps {leases} abandoned leases of {group_id}"))
+            })
+        })
+    }
+}
