@@ -164,7 +164,9 @@ impl Contender {
                     Err(error) if is_passing(&error) => obstacle = Some(error.message),
                     queued => return queued,
                 }
-                pauses.next(Deadline::after(&self.client.scheduler, Duration::MAX)).await;
+                if !pauses.next(Deadline::after(&self.client.scheduler, Duration::MAX)).await {
+                    return Err(closed());
+                }
             }
         };
         deadline.limit(attempts).await?.unwrap_or_else(|| {
