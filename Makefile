@@ -128,13 +128,12 @@ demo-sql: sql ## load this checkout into replicated SQLite, kill the leader and 
 # The simulator is optimised, with debug assertions.
 SIM = $(CARGO) run --locked --quiet --profile sim -p libraft-sim --
 SEED    ?= 1
-STEPS   ?= 10000
 WITHOUT ?=
 sim: ## one simulated world: SEED=1 STEPS=10000 WITHOUT=loss,kill
-	@$(SIM) --seed $(SEED) --steps $(STEPS) --without "$(WITHOUT)"
+	@$(SIM) --seed $(SEED) $(STEPS:%=--steps %) --without "$(WITHOUT)"
 
 sim-long: ## simulate one world after the other, until stopped
-	@$(SIM) --long --steps $(STEPS)
+	@$(SIM) --long $(STEPS:%=--steps %)
 
 conformance-accept: ## accept the results of the conformance suite as the new table
 	@.ci/setup conformance

@@ -313,7 +313,10 @@ impl World {
         self.pump(node);
         let (has_tasks, storage) = (self.tasks.has_any(run), self.nodes[node].storage.clone());
         let Some(running) = self.nodes[node].in_run(run) else { return };
-        if !running.stepped.may_finish_shutdown() || !running.is_idle() || has_tasks {
+        let may_finish = running.stepped.may_finish_shutdown();
+        // That has closed the timers, which completes the calls that were waiting for one.
+        running.gather();
+        if !may_finish || !running.is_idle() || has_tasks {
             self.hub.core().after(MS, Event::MayEnd { node, run });
             return;
         }

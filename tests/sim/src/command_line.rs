@@ -25,7 +25,8 @@ const MINIMISED: usize = 3;
 /// The command-line arguments.
 struct Arguments {
     seeds: Range<u64>,
-    steps: u64,
+    /// `None` for the usual number.
+    steps: Option<u64>,
     state_mib: u64,
     without: BTreeSet<Fault>,
     one: bool,
@@ -51,7 +52,7 @@ pub fn main(arguments: &[String]) -> ExitCode {
 fn parse(arguments: &[String]) -> Option<Arguments> {
     let (seeds, without) = (0..0, BTreeSet::new());
     let (one, long, quiet) = (false, false, false);
-    let (steps, time_max, failures_max) = (10_000, Duration::MAX, 20);
+    let (steps, time_max, failures_max) = (None, Duration::MAX, 20);
     let mut order =
         Arguments { seeds, steps, state_mib: 0, without, one, long, quiet, time_max, failures_max };
     let mut arguments = arguments.iter();
@@ -69,7 +70,7 @@ fn parse(arguments: &[String]) -> Option<Arguments> {
             "--minutes" => {
                 order.time_max = Duration::from_secs(60 * arguments.next()?.parse::<u64>().ok()?);
             }
-            "--steps" => order.steps = arguments.next()?.parse().ok()?,
+            "--steps" => order.steps = Some(arguments.next()?.parse().ok()?),
             "--state-mib" => order.state_mib = arguments.next()?.parse().ok()?,
             "--failures" => order.failures_max = arguments.next()?.parse().ok()?,
             "--without" => {
@@ -85,8 +86,9 @@ fn parse(arguments: &[String]) -> Option<Arguments> {
 
 impl Arguments {
     fn settings(&self, seed: u64) -> Settings {
-        let (steps, without) = (self.steps, self.without.clone());
-        Settings { steps, without, state_mib: self.state_mib, ..Settings::new(seed) }
+        let usual = Settings::new(seed);
+        let (steps, without) = (self.steps.unwrap_or(usual.steps), self.without.clone());
+        Settings { steps, without, state_mib: self.state_mib, ..usual }
     }
 }
 

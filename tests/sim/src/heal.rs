@@ -65,6 +65,23 @@ impl World {
         self.wait_for(&|world| world.not_restarted(last_run), judge);
         self.wait_until_all_serve(judge);
         self.abandon_leases(judge);
+        // The clients of a store have stopped, so it has little to do with what follows.
+        if self.stores.is_none() || self.random.once_in(4) {
+            self.disturb_quiet_world(judge);
+        } else {
+            self.wait_for(&|world| world.not_deleted(), judge);
+        }
+        let checked: Vec<usize> =
+            self.nodes.iter().filter(|node| !keeps_blocks(node)).map(|node| node.index).collect();
+        self.wait_for(&|world| world.not_closed(), judge);
+        let unnamed = checked.into_iter().find_map(|node| unnamed_block(&self.nodes[node]));
+        if let Some(what) = unnamed.filter(|_| !self.is_broken()) {
+            self.hub.break_rule(Violation { rule: "space", what });
+        }
+    }
+
+    /// Persistent faults, and the requirements for idle groups.
+    fn disturb_quiet_world(&mut self, judge: &mut dyn Judge) {
         self.wait_for(&|world| world.not_compacted(), judge);
         if self.random.once_in(2) && !self.is_broken() {
             self.serve_with_faulty_nodes(judge);
@@ -89,13 +106,6 @@ impl World {
         }
         if self.random.once_in(4) && !self.is_broken() {
             self.run_beside(node, judge);
-        }
-        let checked: Vec<usize> =
-            self.nodes.iter().filter(|node| !keeps_blocks(node)).map(|node| node.index).collect();
-        self.wait_for(&|world| world.not_closed(), judge);
-        let unnamed = checked.into_iter().find_map(|node| unnamed_block(&self.nodes[node]));
-        if let Some(what) = unnamed.filter(|_| !self.is_broken()) {
-            self.hub.break_rule(Violation { rule: "space", what });
         }
     }
 

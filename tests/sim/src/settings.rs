@@ -103,7 +103,9 @@ pub struct Settings {
 impl Settings {
     pub fn new(seed: u64) -> Settings {
         let without = BTreeSet::new();
-        Settings { seed, steps: 10_000, without, transcript: false, trace: false, state_mib: 0 }
+        // Leases take seconds to expire, and the store's timers use up steps meanwhile.
+        let steps = if seed > STORE_SEEDS { 30_000 } else { 10_000 };
+        Settings { seed, steps, without, transcript: false, trace: false, state_mib: 0 }
     }
 
     /// The store world with this number, counted from 1.

@@ -157,8 +157,7 @@ const MINIMUMS: &[(&str, u64)] = &[
 ];
 
 /// Like `MINIMUMS`, for the store worlds beside that many others.
-const STORE_MINIMUMS: &[(&str, u64)] = &[
-];
+const STORE_MINIMUMS: &[(&str, u64)] = &[];
 
 fn failure(report: &Report) -> String {
     let Violation { rule, what } = report.violation.clone().expect("it failed");
@@ -202,7 +201,7 @@ fn store_worlds_of_a_fixed_set_keep_all_rules_and_do_not_idle() {
     let numbers = worlds().filter(|seed| seed % PER_STORE_WORLD == 0);
     let stores = numbers.map(|seed| Settings::of_store_world(seed / PER_STORE_WORLD));
     let sum = run_many(stores, 5, |_, _| {});
-    println!("{} store worlds of 10,000 steps\n{}", sum.worlds, sum.counters);
+    println!("{} store worlds\n{}", sum.worlds, sum.counters);
     assert_none_failed(&sum.failed);
     assert_enough_happened(STORE_MINIMUMS, sum.worlds * PER_STORE_WORLD, &sum.counters);
 }

@@ -1,4 +1,4 @@
-//! The clients of a store world. They do not wait for their calls, and each call goes to any member.
+//! The clients of a store world. They do not wait for their calls, which go to any member.
 //!
 //! The store completes many calls at once, on the caller's stack, and dropping one of its handles
 //! is a call too. So nothing here calls it, or drops a handle, while it holds the table.
@@ -159,6 +159,7 @@ impl StoreClients {
                     store.compact(workload::revision_near(random, known)),
                 );
             }
+            Action::Renew => self.other(member, "renew_lease", store.renew_lease(known.lease)),
             Action::Revoke => {
                 StoreObservation::Revokes(known.lease).report(&member.run, group_id);
                 self.other(member, "revoke_lease", store.revoke_lease(known.lease));

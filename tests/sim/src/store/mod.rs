@@ -53,8 +53,18 @@ impl World {
         for plan in &mut self.groups {
             (plan.shape.kind, plan.shape.quick) = (MachineKind::Concurrent, false);
         }
-        // Tokens and locks are most at risk when a group gets a new formation.
-        match self.random.below(8) {
+        // A watcher is most at risk when its member falls behind, and gets a snapshot.
+        if self.random.once_in(2) {
+            for plan in &mut self.groups {
+                (plan.options.snapshot_entries, plan.options.retained_entries) = (20, 0);
+            }
+        }
+        // A lease is when its renewals, or their acknowledgements, are late.
+        let delays = [Fault::Partition, Fault::Stall, Fault::LateCommit, Fault::SlowDisk];
+        let count = self.random.below(3) as usize;
+        self.random.sample(delays.to_vec(), count).into_iter().for_each(|it| self.swarm.add(it));
+        // Tokens and locks are when a group gets a new formation.
+        match self.random.below(6) {
             0 => self.swarm.add(Fault::Restore),
             1 => self.swarm.add(Fault::Recover),
             _ => {}

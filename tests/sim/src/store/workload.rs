@@ -28,7 +28,8 @@ pub enum Action {
     Lease,
     Lock,
     Compact,
-    /// Revokes a lease that another client may hold.
+    /// Renews or revokes a lease that another client may hold.
+    Renew,
     Revoke,
 }
 
@@ -63,11 +64,11 @@ impl Workload {
             limits.lock_ttl_ms_max = random.between(2_000, TTL_MAX_MS);
         }
         use Action::*;
-        let mut actions = vec![Compact, Revoke];
+        let mut actions = vec![Compact, Renew, Renew, Revoke];
         for action in [Txn, KeyedTxn, Repeat, Range, Watch, Lease, Lock] {
             actions.extend(std::iter::repeat_n(action, 2 << random.below(4)));
         }
-        let (pause_max_ms, value_bytes_max) = (100 << random.below(4), 16 << random.below(8));
+        let (pause_max_ms, value_bytes_max) = (50 << random.below(4), 16 << random.below(8));
         Workload { limits, pause_max_ms, actions, value_bytes_max }
     }
 

@@ -55,6 +55,16 @@ impl Leases {
         self.successors.insert(history, (now, highest));
     }
 
+    /// Called when a history begins to serve at `revision`. Its next change may be a token.
+    pub fn formed(&self, history: History, revision: Revision) -> Verdict {
+        match self.successors.get(&history) {
+            Some((_, highest)) if revision < *highest => broken("token", || {
+                format!("store {history} begins at revision {revision}, after the token {highest}")
+            }),
+            _ => Ok(()),
+        }
+    }
+
     pub fn revokes(&mut self, group_id: GroupId, lease: LeaseId) {
         self.promises.remove(&(group_id, lease));
         self.revoked.insert((group_id, lease));

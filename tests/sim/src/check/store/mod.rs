@@ -133,6 +133,7 @@ impl Stores {
         for lease in effects.ended_leases {
             self.leases.ended(history, lease, now, &self.clocks)?;
         }
+        effects.forms.map_or(Ok(()), |revision| self.leases.formed(history, revision))?;
         if let Some(recorded) = effects.forgets_key_of {
             let (age_ms, window_ms) = (now.time - recorded.time, model.window_ms());
             if age_ms < self.clocks.least_ms(window_ms, recorded.time) {

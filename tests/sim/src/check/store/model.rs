@@ -74,6 +74,8 @@ pub struct Effects {
     pub ended_leases: Vec<LeaseId>,
     /// When the newest idempotency key that it forgets was recorded.
     pub forgets_key_of: Option<When>,
+    /// The revision at which it begins a formation.
+    pub forms: Option<Revision>,
     is_executed: bool,
 }
 
@@ -239,6 +241,7 @@ impl Model {
         self.keys.jump_to(actual.max(least));
         self.jumps.push(actual.max(least));
         self.quarantine = Some(entry.index);
+        entry.effects.forms = Some(actual.max(least));
     }
 
     /// The quarantine is a lease too.
