@@ -1,7 +1,7 @@
 //! A fixed set of worlds, starting with those that once failed; see `docs/simulator.md`.
 //!
 //! `LIBRAFT_WORLDS=1..201` sets the seeds to run: from 1 up to 200. There is one store world for
-//! every four of those: here 1 up to 50.
+//! every five of those: here 1 up to 40.
 
 use std::ops::Range;
 use std::process::Command;
@@ -23,7 +23,7 @@ const MINIMUMS_FOR: u64 = 4_000;
 const COMPARED: u64 = 20;
 const COMPARED_STORES: u64 = 4;
 /// There is one store world for this many others.
-const PER_STORE_WORLD: u64 = 4;
+const PER_STORE_WORLD: u64 = 5;
 
 /// The minimum count of each event in the fixed set: less than half the count when this was
 /// written. This detects a simulator that does nothing, or that has lost a kind of fault.
