@@ -10,12 +10,12 @@ use libraft::ids::GroupId;
 use libraft::store::{LeaseId, Revision};
 
 use super::model::Model;
-use super::{Clocks, When};
+use super::{Clocks, When, ROUNDING_MS};
 use crate::check::calls::Moment;
 use crate::check::histories::History;
 use crate::check::{broken, Verdict};
 use crate::observation::{Place, WorldTime};
-use crate::store::{Held, TTL_MAX_MS};
+use crate::store::{Held, CLOCK_RATES, TTL_MAX_MS};
 
 /// See the module.
 #[derive(Default)]
@@ -99,8 +99,14 @@ impl Leases {
         if self.revoked.contains(&key) || !promise.holds_at(now.time, clocks) {
             return Ok(());
         }
-        if renewed.is_none() {
+        let Some(known) = model.leases.get(&lease) else {
             return broken("lease", || format!("lease {lease} has ended: {promise:?}"));
+        };
+        // The last renewal was sent before it was applied, and a tenth is kept for clock drift.
+        let counted_ms = (now.time - known.renewed.time) * CLOCK_RATES.start() / 1_000_000;
+        if counted_ms + promise.held.valid_for_ms > known.ttl_ms * 9 / 10 + ROUNDING_MS {
+            let (ttl_ms, at) = (known.ttl_ms, known.renewed.time);
+            return broken("lease", || format!("{ttl_ms} ms from {at} do not cover {promise:?}"));
         }
         if let Some((name, token)) = promise.held.lock {
             self.promises.retain(|_, other| other.holds_at(now.time, clocks));

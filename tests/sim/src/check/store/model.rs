@@ -54,7 +54,7 @@ pub struct Step {
 }
 
 pub struct Lease {
-    ttl_ms: u64,
+    pub ttl_ms: u64,
     /// The entry of its last renewal, or else of its grant.
     index: Index,
     pub renewed: When,
