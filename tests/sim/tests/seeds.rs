@@ -157,7 +157,36 @@ const MINIMUMS: &[(&str, u64)] = &[
 ];
 
 /// Like `MINIMUMS`, for the store worlds beside that many others.
-const STORE_MINIMUMS: &[(&str, u64)] = &[];
+const STORE_MINIMUMS: &[(&str, u64)] = &[
+    ("clusters restored", 340),
+    ("groups recovered", 180),
+    ("skewed clocks", 420),
+    ("snapshots installed", 2_300),
+    ("store worlds", 320),
+    ("store: answers compacted", 9_800),
+    ("store: answers future revision", 1_800),
+    ("store: answers idempotency conflict", 130),
+    ("store: answers idempotency table full", 1_900),
+    ("store: answers key expired", 120),
+    ("store: answers lease lost", 9_100),
+    ("store: answers quota exceeded", 7_300),
+    ("store: answers with an unknown outcome", 5_800),
+    ("store: compactions applied", 20_000),
+    ("store: expiries of idempotency keys applied", 14_000),
+    ("store: expiries of leases applied", 19_000),
+    ("store: keyed transactions repeated", 32_000),
+    ("store: leases abandoned", 5_800),
+    ("store: leases and locks lost", 2_500),
+    ("store: leases granted", 12_000),
+    ("store: locks acquired", 2_300),
+    ("store: locks refused after a new formation", 83_000),
+    ("store: new formations applied", 3_200),
+    ("store: ranges", 15_000),
+    ("store: snapshots restored", 7_800),
+    ("store: transactions", 28_000),
+    ("store: watches with events", 8_200),
+    ("store: watches without events", 4_400),
+];
 
 fn failure(report: &Report) -> String {
     let Violation { rule, what } = report.violation.clone().expect("it failed");

@@ -505,8 +505,8 @@ pub const TABLE: &[Row] = &[
     row(Bug::SweepWhatIsPinned, &[store_worlds(40)]),
     row(Bug::LetWatchersSleepThroughASnapshot, &[store_worlds(40)]),
     row(Bug::ExpireARenewedLease, &[store_worlds(40)]),
-    row(Bug::CountALeaseFromTheAcknowledgement, &[store_worlds(114)]),
+    row(Bug::CountALeaseFromTheAcknowledgement, &[store_worlds(40)]),
     row(Bug::NeverExpireRestoredLeases, &[store_worlds(40)]),
-    row(Bug::KeepTheRevisionOfABackup, &[store_worlds(114)]),
-    row(Bug::GrantLocksRightAfterARestore, &[store_worlds(114)]),
+    row(Bug::KeepTheRevisionOfABackup, &[store_worlds(80)]),
+    row(Bug::GrantLocksRightAfterARestore, &[store_worlds(80)]),
 ];
