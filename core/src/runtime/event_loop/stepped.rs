@@ -50,15 +50,21 @@ pub struct Environment {
 pub struct SteppedNode {
     event_loop: EventLoop,
     machines: Option<Arc<Latch>>,
-    timers: OwnedTimers,
+    timers: Arc<Timers>,
+    _remains: Remains,
 }
 
-/// Closes the timers of a node that has crashed. They and their tasks hold each other.
-struct OwnedTimers(Arc<Timers>);
+/// Frees a node that has crashed. The tasks that wait for its timers and calls hold the node, and
+/// it holds them.
+struct Remains(Arc<NodeHandle>);
 
-impl Drop for OwnedTimers {
+impl Drop for Remains {
     fn drop(&mut self) {
-        self.0.close();
+        self.0.inbox.close();
+        self.0.timers.close();
+        self.0.inbox.take(&mut Default::default());
+        self.0.groups().iter().for_each(|group| drop(group.set_ended()));
+        drop(self.0.completions.try_take());
     }
 }
 
@@ -88,9 +94,9 @@ impl SteppedNode {
         let network = Transport::new(sockets, transport);
         let connected = Connected { address, network, waker, system, security: None };
         let event_loop = make_event_loop(options, identity, storage, connected, random);
-        let timers = OwnedTimers(event_loop.node.timers.clone());
-        timers.0.leave_to_simulator(event_loop.node.inbox.clone());
-        Ok(SteppedNode { event_loop, machines: None, timers })
+        let (timers, _remains) = (event_loop.node.timers.clone(), Remains(event_loop.node.clone()));
+        timers.leave_to_simulator(event_loop.node.inbox.clone());
+        Ok(SteppedNode { event_loop, machines: None, timers, _remains })
     }
 
     pub(crate) fn handle(&self) -> &Arc<NodeHandle> {
@@ -149,13 +155,13 @@ impl SteppedNode {
     /// Returns how long the next turn would sleep. From now on the waker is called if it must begin
     /// sooner.
     pub fn sleep_for(&mut self) -> Duration {
-        self.event_loop.prepare_to_sleep().min(self.timers.0.until_next().unwrap_or(Duration::MAX))
+        self.event_loop.prepare_to_sleep().min(self.timers.until_next().unwrap_or(Duration::MAX))
     }
 
     /// Runs one turn of the event loop, as the worker thread does, or the standby thread while a
     /// barrier runs. The program's timers fire before it.
     pub fn turn(&mut self) -> Turn {
-        self.timers.0.fire();
+        self.timers.fire();
         self.event_loop.turn()
     }
 
@@ -189,7 +195,7 @@ impl SteppedNode {
         if !self.machines.as_ref().is_some_and(|machines| machines.is_open()) {
             return false;
         }
-        self.timers.0.close();
+        self.timers.close();
         let jobs = self.event_loop.node.background.all();
         jobs.iter().for_each(|jobs| jobs.begin_stop());
         jobs.iter().all(|jobs| jobs.is_idle())
