@@ -27,7 +27,7 @@ WARNINGS    := -std=c11 -Wall -Wextra -pedantic -Werror
 SYSTEM_LIBS := -pthread -ldl -lm
 
 .DEFAULT_GOAL := help
-.PHONY: help help-all bench-chart setup build lib check-size raftctl kv sql demo demo-sql demo-rocksdb demo-mixed faults repairs test test-all test-loaded test-long lint \
+.PHONY: help help-all bench-chart setup build lib check-size raftctl kv sql demo demo-sql demo-kubernetes bench-store demo-rocksdb demo-mixed faults repairs test test-all test-loaded test-long lint \
         conformance-accept exit-matrix fuzz bench bench-compare bench-snapshots bench-databases bench-languages sim sim-long soak soak-bindings power-cuts package-python \
         package-node package-java generate header abi-accept third-party install clean
 
@@ -125,6 +125,10 @@ sql: lib ## replicated SQL on SQLite, examples/c/sql.c
 demo-sql: sql ## load this checkout into replicated SQLite, kill the leader and add a member
 	@tests/examples/sql/demo $(BUILD)/sql
 
+# With CONTROL=1, etcd takes the place of libraft.
+demo-kubernetes: ## kube-apiserver on three libraft nodes, whose leader is killed (needs go, micromamba)
+	@tests/etcd/run kubernetes $(if $(CONTROL),-control)
+
 # The simulator is optimised, with debug assertions.
 SIM = $(CARGO) run --locked --quiet --profile sim -p libraft-sim --
 SEED    ?= 1
@@ -169,6 +173,11 @@ bench-compare: ## compare the working tree with a commit, in alternating turns: 
 	@CARGO="$(CARGO)" cli/build-commit "$(BASE)" $(PROFILE) target/bench-base/raftctl
 	@$(MAKE) --no-print-directory raftctl
 	@$(BUILD)/raftctl bench --base target/bench-base/raftctl --json $(BENCH) >target/bench-compare.json
+
+# For example BENCH_STORE="-rows puts,lock -seconds 5 -rounds 5".
+BENCH_STORE ?=
+bench-store: ## measure the store beside etcd, in three minutes (needs go): BENCH_STORE="-rows puts,lock"
+	@tests/etcd/run bench $(BENCH_STORE)
 
 # For example BENCH_SNAPSHOTS="--state-mib 256".
 BENCH_SNAPSHOTS ?=
