@@ -20,8 +20,10 @@ pub(super) struct Watchers(Mutex<Table>);
 
 #[derive(Default)]
 struct Table {
-    /// By the common prefix of their ranges, and then by their numbers. None is empty.
-    buckets: BTreeMap<Box<[u8]>, BTreeMap<u64, Watcher>>,
+    /// The watchers of single keys, which a change finds with one lookup.
+    keys: Buckets,
+    /// The others, which take a few lookups.
+    ranges: Buckets,
     count: u64,
     last_number: u64,
     /// The changes up to here have been matched against all watchers.
@@ -29,6 +31,24 @@ struct Table {
     /// Why this member may be missing changes.
     outage: Option<Error>,
     was_used: bool,
+}
+
+/// Watchers by the common prefix of their ranges, and then by their numbers. No bucket is empty.
+type Buckets = BTreeMap<Box<[u8]>, BTreeMap<u64, Watcher>>;
+
+#[derive(Clone, Copy)]
+enum Kind {
+    Key,
+    Range,
+}
+
+impl Kind {
+    fn of(range: &KeyRange) -> Kind {
+        match range {
+            KeyRange::Key(_) => Kind::Key,
+            _ => Kind::Range,
+        }
+    }
 }
 
 struct Watcher {
@@ -89,7 +109,8 @@ impl Watchers {
         table.count += 1;
         table.last_number += 1;
         let (number, (sender, woken)) = (table.last_number, oneshot::channel());
-        let bucket = table.buckets.entry(range.common_prefix().into()).or_default();
+        let bucket =
+            table.buckets(Kind::of(range)).entry(range.common_prefix().into()).or_default();
         bucket.insert(number, Watcher { range: range.clone(), after, sender });
         Ok(Some(Waiting { watchers: self, range, number, woken }))
     }
@@ -102,8 +123,8 @@ impl Watchers {
     ) -> Wakeups {
         let (mut table, mut wakeups) = (self.0.lock(), Wakeups::default());
         for (revision, key) in changes {
-            for (prefix, number) in table.matching(revision, key) {
-                let watcher = table.remove(prefix, number);
+            for (kind, prefix, number) in table.matching(revision, key) {
+                let watcher = table.remove(kind, prefix, number);
                 wakeups.0.extend(watcher.map(|watcher| (watcher.sender, revision - 1)));
             }
         }
@@ -138,15 +159,21 @@ impl Watchers {
 impl Table {
     /// The buckets and numbers of the watchers that a change concerns. Each step finds a bucket
     /// that is a prefix of the key, or shortens the longest prefix that can be one.
-    fn matching<'a>(&self, revision: Revision, key: &'a [u8]) -> Vec<(&'a [u8], u64)> {
+    fn matching<'a>(&self, revision: Revision, key: &'a [u8]) -> Vec<(Kind, &'a [u8], u64)> {
         let (mut found, mut longest) = (Vec::new(), key);
+        let mut add = |kind, prefix, bucket: &BTreeMap<u64, Watcher>| {
+            let concerned = |it: &Watcher| revision > it.after && it.range.contains(key);
+            let numbers = bucket.iter().filter(|(_, watcher)| concerned(watcher));
+            found.extend(numbers.map(|(number, _)| (kind, prefix, *number)));
+        };
+        if let Some(bucket) = self.keys.get(key) {
+            add(Kind::Key, key, bucket);
+        }
         let up_to = |prefix| (Bound::Unbounded, Bound::Included(prefix));
-        while let Some((name, bucket)) = self.buckets.range::<[u8], _>(up_to(longest)).next_back() {
+        while let Some((name, bucket)) = self.ranges.range::<[u8], _>(up_to(longest)).next_back() {
             longest = common_prefix(key, name);
             if longest.len() == name.len() {
-                let concerned = |it: &Watcher| revision > it.after && it.range.contains(key);
-                let numbers = bucket.iter().filter(|(_, watcher)| concerned(watcher));
-                found.extend(numbers.map(|(number, _)| (longest, *number)));
+                add(Kind::Range, longest, bucket);
                 let Some((_, shorter)) = longest.split_last() else { break };
                 longest = shorter;
             }
@@ -154,11 +181,18 @@ impl Table {
         found
     }
 
-    fn remove(&mut self, prefix: &[u8], number: u64) -> Option<Watcher> {
-        let bucket = self.buckets.get_mut(prefix)?;
+    fn buckets(&mut self, kind: Kind) -> &mut Buckets {
+        match kind {
+            Kind::Key => &mut self.keys,
+            Kind::Range => &mut self.ranges,
+        }
+    }
+
+    fn remove(&mut self, kind: Kind, prefix: &[u8], number: u64) -> Option<Watcher> {
+        let bucket = self.buckets(kind).get_mut(prefix)?;
         let watcher = bucket.remove(&number)?;
         if bucket.is_empty() {
-            self.buckets.remove(prefix);
+            self.buckets(kind).remove(prefix);
         }
         self.count -= 1;
         Some(watcher)
@@ -167,7 +201,9 @@ impl Table {
     /// Nothing has changed for them through `revision`.
     fn remove_all(&mut self, revision: Revision) -> Wakeups {
         self.count = 0;
-        let all = std::mem::take(&mut self.buckets).into_values().flat_map(BTreeMap::into_values);
+        let buckets = [std::mem::take(&mut self.keys), std::mem::take(&mut self.ranges)];
+        let all =
+            buckets.into_iter().flat_map(Buckets::into_values).flat_map(BTreeMap::into_values);
         Wakeups(all.map(|watcher| (watcher.sender, watcher.after.max(revision))).collect())
     }
 }
@@ -177,7 +213,7 @@ impl Waiting<'_> {
     /// watcher is being woken.
     pub fn give_up(&self) -> Option<Revision> {
         let mut table = self.watchers.0.lock();
-        let watcher = table.remove(self.range.common_prefix(), self.number);
+        let watcher = table.remove(Kind::of(self.range), self.range.common_prefix(), self.number);
         let revision = table.revision;
         // Dropping its sender wakes the task.
         drop(table);
