@@ -29,7 +29,12 @@ def recipe(file: str, name: str) -> Any:
 @pytest.fixture
 def stores(tmp_path: Path) -> Iterator[list[Store]]:
     """Three handles that share a node, as three workers do."""
-    options: dict[str, Any] = {"cluster": "recipes", "node_id": 1, "directory": tmp_path, "tick_ms": 20}
+    options: dict[str, Any] = {
+        "cluster": "recipes",
+        "node_id": 1,
+        "directory": tmp_path,
+        "tick_ms": 20,
+    }
     with contextlib.ExitStack() as opened:
         yield [
             opened.enter_context(Store.open(members={1: "127.0.0.1:0"}, **options))
@@ -45,7 +50,9 @@ def until_closed(function: Callable[..., None], *arguments: object) -> None:
     threading.Thread(target=run, daemon=True).start()
 
 
-def test_an_elected_job_moves_on_when_its_holder_is_deposed_and_no_period_runs_twice(stores: list[Store]) -> None:
+def test_an_elected_job_moves_on_when_its_holder_is_deposed_and_no_period_runs_twice(
+    stores: list[Store],
+) -> None:
     runs, slots = queue.Queue[int](), stores[0].watch("runs/report")
     for store in stores[1:]:
         until_closed(recipe("elected_job", "run_elected"), store, "report", 0.05, runs.put)

@@ -135,7 +135,7 @@ impl Keys {
                     OperationResult::Delete(draft.delete(|item| contains(range, &item.key)))
                 }
                 Operation::Increment { key, amount } => draft.increment(key, *amount)?,
-                other => unimplemented!("the reference store lacks {other:?}"),
+                other => panic!("the reference store lacks {other:?}"),
             });
         }
         done.revision = draft.revision();

@@ -164,7 +164,7 @@ impl Model {
                     self.form_anew(entry);
                 }
             }
-            other => unimplemented!("the reference store lacks {other:?}"),
+            other => panic!("the reference store lacks {other:?}"),
         }
         Ok(Response::Done(self.keys.readable().revision))
     }
