@@ -8,9 +8,9 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any, TypeVar
 
-import libraft
 import pytest
 from libraft import Store
+from libraft.store import Operation
 
 RECIPES = Path(__file__).resolve().parents[3] / "examples/python/store"
 TIMEOUT = 60
@@ -43,11 +43,7 @@ def stores(tmp_path: Path) -> Iterator[list[Store]]:
 
 
 def until_closed(function: Callable[..., None], *arguments: object) -> None:
-    def run() -> None:
-        with contextlib.suppress(libraft.ClosedError):
-            function(*arguments)
-
-    threading.Thread(target=run, daemon=True).start()
+    threading.Thread(target=function, args=arguments, daemon=True).start()
 
 
 def test_an_elected_job_moves_on_when_its_holder_is_deposed_and_no_period_runs_twice(
@@ -70,12 +66,14 @@ def test_flags_are_followed_across_a_compaction(stores: list[Store]) -> None:
     store = stores[0]
     store.put("flags/a", "1")
     flags = recipe("flags", "follow")(stores[1], "flags/")
-    assert next(flags) == {"flags/a": "1"}
+    assert next(flags) == {b"flags/a": b"1"}
     store.delete("flags/a")
     store.compact(store.put("flags/b", "2"))
-    assert next(flags) == {"flags/b": "2"}
-    store.delete("flags/b")
-    assert next(flags) == {}
+    assert next(flags) == {b"flags/b": b"2"}
+    store.txn(then=[Operation.delete("flags/b"), Operation.put("flags/c", b"\xff")])
+    assert next(flags) == {b"flags/c": b"\xff"}
+    stores[1].close()
+    assert next(flags, None) is None
 
 
 def test_a_service_registers_again_after_it_has_lost_its_lease(stores: list[Store]) -> None:

@@ -10,6 +10,8 @@ def announce(store, service, address):
             with store.lease(ttl=10) as lease:
                 store.put(f"services/{service}/{address}", address, lease=lease)
                 lease.lost.result()
+        except libraft.ClosedError:
+            return
         except (libraft.UnavailableError, libraft.OutcomeUnknownError):
             time.sleep(1)
 

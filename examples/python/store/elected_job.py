@@ -17,5 +17,7 @@ def run_elected(store, name, period, job):
                             break
                         job(lock.token)
                     time.sleep(period - time.time() % period)
+        except libraft.ClosedError:
+            return
         except (libraft.UnavailableError, libraft.OutcomeUnknownError):
             time.sleep(1)

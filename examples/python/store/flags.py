@@ -8,14 +8,20 @@ def follow(store, prefix):
     while True:
         try:
             page = store.range(prefix=prefix)
-            values = {item.key_text: item.text for item in page.items}
+            values, revision = {item.key: item.value for item in page.items}, page.revision
             yield dict(values)
-            for event in store.watch(prefix=prefix, after=page.revision):
-                if event.kind == "put":
-                    values[event.key_text] = event.text
-                else:
-                    del values[event.key_text]
-                yield dict(values)
+            while True:
+                changes = store.changes(prefix=prefix, after=revision)  # whole transactions
+                revision = changes.revision
+                for event in changes.events:
+                    if event.kind == "put":
+                        values[event.key] = event.value
+                    else:
+                        del values[event.key]
+                if changes.events:
+                    yield dict(values)
+        except libraft.ClosedError:
+            return
         except libraft.Error as error:  # no quorum, or too far behind: read again
             if not error.retriable and error.code != libraft.Code.COMPACTED:
                 raise
