@@ -78,7 +78,8 @@ public final class Lease implements AutoCloseable {
     }
 
     /**
-     * Blocks until {@link #validFor} has become zero, or until the timeout.
+     * Blocks until {@link #validFor} has become zero, or until the timeout, as
+     * {@link Lock#awaitLost} does.
      *
      * @param timeout the longest time to wait
      * @return whether the lease is lost

@@ -83,7 +83,8 @@ public final class Lock implements AutoCloseable {
 
     /**
      * Blocks until {@link #validFor} has become zero, or until the timeout. A periodic job is
-     * {@code while (!lock.awaitLost(period)) run();}.
+     * {@code while (!lock.awaitLost(period)) run();}. Unlike {@link #lost}, this does not depend on
+     * the delivery thread: if that is busy, it notices the loss within 50 ms.
      *
      * @param timeout the longest time to wait
      * @return whether the lock is lost

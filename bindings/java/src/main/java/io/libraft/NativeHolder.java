@@ -19,6 +19,9 @@ final class NativeHolder {
     private static final int RELEASE = 1;
     private static final int RENEW = 2;
 
+    /** How late {@link #awaitLost} may notice a loss that is not delivered. */
+    private static final long POLL_NANOS = TimeUnit.MILLISECONDS.toNanos(50);
+
     private final long pointer;
     private final StoreCalls calls;
     private final CompletableFuture<Void> lost = new CompletableFuture<>();
@@ -36,7 +39,7 @@ final class NativeHolder {
     }
 
     Pending<Void> lost() {
-        return calls.<Void>pending(true).follow(lost);
+        return calls.<Void>pending(Pending.Effect.WAIT).follow(lost);
     }
 
     boolean awaitLost(Duration timeout) throws InterruptedException {
@@ -44,16 +47,23 @@ final class NativeHolder {
         if (Thread.interrupted()) {
             throw new InterruptedException();
         }
-        if (timeoutMs > 0 && calls.pending(false).wouldDeadlock()) {
+        if (timeoutMs > 0 && calls.pending(Pending.Effect.READ).wouldDeadlock()) {
             throw Pending.deadlock(Outcome.REJECTED);
         }
-        try {
-            lost.get(timeoutMs, TimeUnit.MILLISECONDS);
-            return true;
-        } catch (TimeoutException | ExecutionException e) {
-            // The delivery thread may be too busy to report the loss.
-            return validFor().isZero();
+        long start = System.nanoTime();
+        while (!validFor().isZero()) {
+            long leftNanos = TimeUnit.MILLISECONDS.toNanos(timeoutMs) - (System.nanoTime() - start);
+            if (leftNanos <= 0) {
+                return false;
+            }
+            try {
+                lost.get(Math.min(leftNanos, POLL_NANOS), TimeUnit.NANOSECONDS);
+                break;
+            } catch (TimeoutException | ExecutionException e) {
+                // The delivery thread may be too busy to report the loss.
+            }
         }
+        return true;
     }
 
     Pending<Void> renew() {

@@ -119,6 +119,9 @@ public final class Node implements AutoCloseable {
      * store uses the node's delivery thread, and is closed with the node at the latest. Other
      * processes can {@linkplain Store#attach(java.nio.file.Path, long) attach} to it.
      *
+     * <p>The node is closed as soon as the JVM begins to shut down. A store that the program's
+     * shutdown hooks use must come from {@link Store#open} or {@link Store#attach} instead.
+     *
      * @param options the options of the store's group
      * @return the store
      * @throws LibraftException as {@link #startGroup} does

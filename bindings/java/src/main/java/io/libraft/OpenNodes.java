@@ -15,6 +15,9 @@ import java.util.WeakHashMap;
  * So callbacks end before the JVM does, and the next start finds a clean log. The hook is not
  * needed for safety: everything that was acknowledged is durable.
  *
+ * <p>A store without a {@link Node} counts as a node, but the hook leaves it open. Hooks run
+ * concurrently, and those of the program still need the store to finish requests and to unlock.
+ *
  * <p>All of this ends with the last node. A thread or a hook that stayed would keep the class
  * loader in memory, and with it an application that its container has stopped.
  */
@@ -23,9 +26,6 @@ final class OpenNodes {
     private static final long WAIT_MS = 2_000;
 
     private static final Set<Node> NODES = Collections.newSetFromMap(new WeakHashMap<>());
-
-    /** The stores that do not run on one of {@code NODES}. They count as nodes. */
-    private static final Set<StoreCalls> STORES = Collections.newSetFromMap(new WeakHashMap<>());
 
     /** How many nodes are open, or are being opened. */
     private static int count;
@@ -77,12 +77,6 @@ final class OpenNodes {
         }
     }
 
-    static void add(StoreCalls store) {
-        synchronized (NODES) {
-            STORES.add(store);
-        }
-    }
-
     /**
      * Creates a thread for all nodes. The first node may belong to another application than the
      * last one. So the thread must not inherit anything from its creator: no class loader, no
@@ -125,20 +119,13 @@ final class OpenNodes {
 
     private static void closeAll() {
         List<Node> nodes;
-        List<StoreCalls> stores;
         synchronized (NODES) {
             nodes = new ArrayList<>(NODES);
-            stores = new ArrayList<>(STORES);
         }
-        Runnable closeEach =
-                () -> {
-                    nodes.forEach(node -> close(node::closeNative));
-                    stores.forEach(store -> close(store::closeNative));
-                };
+        Runnable closeEach = () -> nodes.forEach(OpenNodes::close);
         Thread closer = new Thread(closeEach, "libraft-closer");
         closer.setDaemon(true);
         nodes.forEach(Node::beginClose);
-        stores.forEach(StoreCalls::closeAsync);
         closer.start();
         try {
             closer.join(WAIT_MS);
@@ -147,9 +134,9 @@ final class OpenNodes {
         }
     }
 
-    private static void close(Runnable closeNative) {
+    private static void close(Node node) {
         try {
-            closeNative.run();
+            node.closeNative();
         } catch (LibraftException e) {
             LogThread.log(Level.WARNING, "a node could not be closed cleanly", e);
         }

@@ -76,6 +76,13 @@ final class OptionWriter {
         return connector == null ? null : new ConnectorBridge(connector);
     }
 
+    /** Repeats the options of {@code other}. {@code testing.OptionCopies} calls this by name. */
+    void copyFrom(OptionWriter other) {
+        options.writeRaw(other.finish());
+        storages.addAll(other.storages);
+        connector = other.connector;
+    }
+
     byte[] finish() {
         return options.finish();
     }

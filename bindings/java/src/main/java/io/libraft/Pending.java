@@ -1,9 +1,15 @@
 package io.libraft;
 
+import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.CompletionStage;
 import java.util.concurrent.ExecutionException;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.BooleanSupplier;
+import java.util.function.Function;
 
 /**
  * A call of a {@link Store} that has been made. Block for its result with {@link #await}, or use it
@@ -14,21 +20,54 @@ import java.util.concurrent.ExecutionException;
  * store.get("flags/dark-mode").thenAccept(item -> ...);
  * }</pre>
  *
+ * <p><b>Blocking.</b> On the store's delivery thread and in a callback of a state machine,
+ * {@code await}, {@code join} and {@code get} fail with {@link ErrorCode#WOULD_DEADLOCK}, unless
+ * the future is done. So do those of dependent futures, such as the result of {@code thenApply}.
+ * Other futures, such as the result of {@code allOf}, do not detect the deadlock.
+ *
  * <p><b>Cancellation.</b> {@code cancel} and {@code orTimeout} end a wait for a lock or for
  * changes, and release a lock or a lease that is granted nevertheless. They do not undo a write.
- * Call them on this object: cancelling a dependent future does not affect it.
+ * A call for a lock or a lease is also cancelled by a {@code get} that times out or is interrupted.
+ *
+ * <p>On a dependent future, these cancel a call for a lock or a lease that has not completed yet,
+ * for all its dependents. They affect no other call, nor one that is made inside a stage, as in
+ * {@code thenCompose}. Once the call has completed, they release nothing, but {@code cancel} and
+ * {@code orTimeout} may skip the stage that would have unlocked. So put a timeout on the call
+ * itself, or use {@link LockOptions#timeout}.
  *
  * @param <T> the result
  */
 public final class Pending<T> extends CompletableFuture<T> {
+    /** What a call does, and so what becomes of it when its caller stops waiting. */
+    enum Effect {
+        /** Changes nothing, and ends by itself. */
+        READ,
+        /** May change something, and cannot be undone. */
+        WRITE,
+        /** Changes nothing, and may last until it is cancelled. */
+        WAIT,
+        /** Acquires a lock or a lease, which is renewed forever if no one receives it. */
+        GRANT
+    }
+
     private final Deliveries deliveries;
+    private final Effect effect;
 
-    /** Whether cancelling the call undoes it. If not, an interrupt leaves the call running. */
-    private final boolean isCancellable;
+    /** The {@code GRANT} call that this future depends on, or null. */
+    private final Pending<?> grant;
 
-    Pending(Deliveries deliveries, boolean isCancellable) {
+    /** Of a {@code GRANT} call: set by its result or by a dependent that gives up, never both. */
+    private final AtomicBoolean isDecided;
+
+    Pending(Deliveries deliveries, Effect effect) {
+        this(deliveries, effect, null);
+    }
+
+    private Pending(Deliveries deliveries, Effect effect, Pending<?> grant) {
         this.deliveries = deliveries;
-        this.isCancellable = isCancellable;
+        this.effect = effect;
+        this.grant = grant;
+        isDecided = effect == Effect.GRANT ? new AtomicBoolean() : null;
     }
 
     /**
@@ -42,30 +81,149 @@ public final class Pending<T> extends CompletableFuture<T> {
      *     store's delivery thread and in a callback of a state machine
      */
     public T await() throws InterruptedException {
-        if (!isDone() && wouldDeadlock()) {
-            if (!isCancellable) {
-                throw deadlock(Outcome.UNKNOWN);
-            }
-            if (cancel(false)) {
-                throw deadlock(Outcome.REJECTED);
-            }
-        }
         try {
             return get();
         } catch (ExecutionException e) {
             throw unchecked(e.getCause());
         } catch (InterruptedException e) {
-            if (!isCancellable || cancel(false)) {
+            if (effect != Effect.WAIT || cancel(false)) {
                 throw e;
             }
-            // The result came first. It may be a lock, which the caller must get.
+            // The result came first.
             Thread.currentThread().interrupt();
-            try {
-                return join();
-            } catch (CompletionException failed) {
-                throw unchecked(failed.getCause());
+            return await();
+        }
+    }
+
+    /**
+     * Blocks until the call has completed, regardless of interrupts.
+     *
+     * @return the result
+     * @throws CompletionException whose cause is what {@link #await} would throw
+     */
+    @Override
+    public T join() {
+        refuseDeadlock(CompletionException::new);
+        return super.join();
+    }
+
+    /**
+     * Blocks until the call has completed.
+     *
+     * @return the result
+     * @throws InterruptedException if the thread is interrupted first. A call for a lock or a lease
+     *     is then cancelled.
+     * @throws ExecutionException whose cause is what {@link #await} would throw
+     */
+    @Override
+    public T get() throws InterruptedException, ExecutionException {
+        refuseDeadlock(ExecutionException::new);
+        try {
+            return super.get();
+        } catch (InterruptedException e) {
+            return giveUp(e);
+        }
+    }
+
+    /**
+     * Like {@link #get()}, with a timeout.
+     *
+     * @param timeout the longest time to wait
+     * @param unit the unit of the timeout
+     * @return the result
+     * @throws InterruptedException as {@link #get()} does
+     * @throws ExecutionException as {@link #get()} does
+     * @throws TimeoutException after the timeout. A call for a lock or a lease is then cancelled,
+     *     so poll it with {@code isDone}. Other calls continue.
+     */
+    @Override
+    public T get(long timeout, TimeUnit unit)
+            throws InterruptedException, ExecutionException, TimeoutException {
+        if (timeout > 0) {
+            refuseDeadlock(ExecutionException::new);
+        }
+        try {
+            return super.get(timeout, unit);
+        } catch (InterruptedException e) {
+            return giveUp(e);
+        } catch (TimeoutException e) {
+            return giveUp(e);
+        }
+    }
+
+    @Override
+    public <U> CompletableFuture<U> newIncompleteFuture() {
+        // A stage of the program may write, whatever this call does.
+        return new Pending<>(deliveries, Effect.WRITE, effect == Effect.GRANT ? this : grant);
+    }
+
+    @Override
+    public boolean complete(T value) {
+        if (effect == Effect.GRANT) {
+            return decide() && super.complete(value);
+        }
+        return endEarly(() -> super.complete(value));
+    }
+
+    @Override
+    public boolean completeExceptionally(Throwable error) {
+        Objects.requireNonNull(error, "error");
+        return endEarly(() -> super.completeExceptionally(error));
+    }
+
+    @Override
+    public boolean cancel(boolean mayInterruptIfRunning) {
+        return endEarly(() -> super.cancel(mayInterruptIfRunning));
+    }
+
+    /**
+     * Runs {@code end}, and cancels the grant that this future still waits for. The grant is
+     * decided first, so that no lock arrives in between. It is cancelled last, so that this future
+     * keeps its own error. Stages complete their futures without the public methods, so only the
+     * program and its timeouts end a dependent here.
+     */
+    private boolean endEarly(BooleanSupplier end) {
+        boolean isAbandoned = grant != null && !isDone() && grant.decide();
+        try {
+            return end.getAsBoolean();
+        } finally {
+            if (isAbandoned) {
+                grant.cancel(false);
             }
         }
+    }
+
+    private boolean decide() {
+        return isDecided.compareAndSet(false, true);
+    }
+
+    private boolean cancelGrant() {
+        return grant != null && grant.cancel(false);
+    }
+
+    /** Throws {@code reason}, unless a lock or a lease came first, which the caller must get. */
+    private <E extends Exception> T giveUp(E reason)
+            throws E, InterruptedException, ExecutionException {
+        if (effect != Effect.GRANT || cancel(false)) {
+            cancelGrant();
+            throw reason;
+        }
+        if (reason instanceof InterruptedException) {
+            Thread.currentThread().interrupt();
+        }
+        return super.get();
+    }
+
+    private <E extends Exception> void refuseDeadlock(Function<Throwable, E> wrap) throws E {
+        if (isDone() || !wouldDeadlock()) {
+            return;
+        }
+        if ((effect == Effect.WAIT || effect == Effect.GRANT) && !cancel(false)) {
+            // The result came first.
+            return;
+        }
+        boolean mayTakeEffect = effect == Effect.WRITE && !cancelGrant();
+        throw wrap.apply(deadlock(mayTakeEffect ? Outcome.UNKNOWN : Outcome.REJECTED));
     }
 
     boolean wouldDeadlock() {

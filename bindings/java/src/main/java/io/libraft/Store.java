@@ -1,5 +1,6 @@
 package io.libraft;
 
+import io.libraft.Pending.Effect;
 import io.libraft.StoreCalls.Kind;
 
 import java.nio.file.Path;
@@ -40,8 +41,11 @@ import java.util.function.UnaryOperator;
  * {@link ErrorCode#UNREACHABLE} if no process runs the node. A write without an idempotency key may
  * end with an {@link OutcomeUnknownException}.
  *
- * <p><b>Closing.</b> Like a {@link Node}, a store is closed when the JVM shuts down, and when it is
- * garbage-collected. Calls in flight, and leases and locks that are held, prevent the latter.
+ * <p><b>Closing.</b> A store is closed when it is garbage-collected. Calls in flight, and leases
+ * and locks that are held, prevent that. A store from {@code open} or {@code attach} works until
+ * the JVM halts, so shutdown hooks can use it. One that is still open then ends as in a crash,
+ * which loses nothing that was acknowledged. A store from {@link Node#startStore} is closed with
+ * its node, as soon as the JVM begins to shut down.
  */
 public final class Store extends StoreKeys implements AutoCloseable {
     Store(StoreCalls calls) {
@@ -160,7 +164,7 @@ public final class Store extends StoreKeys implements AutoCloseable {
      * @return the watch, at once
      */
     public Pending<Watch> watch(KeyRange range, long after) {
-        Pending<Watch> watch = calls.pending(false);
+        Pending<Watch> watch = calls.pending(Effect.READ);
         try {
             LibraftException.required(range, "range");
             watch.complete(new Watch(this, range, LibraftException.notNegative(after, "after")));
@@ -275,6 +279,7 @@ public final class Store extends StoreKeys implements AutoCloseable {
      * Waits until this call holds a lock, also through elections and outages. Waiters acquire it in
      * the order of their arrival, and a call that fails or is cancelled leaves the queue. A lock is
      * not reentrant. Each holder and each waiter has a key that begins with the name and a slash.
+     * To limit the wait, use {@link LockOptions#timeout}; {@link Pending} describes cancellation.
      *
      * @param name the lock's name
      * @return the lock, which the caller closes
@@ -396,7 +401,7 @@ public final class Store extends StoreKeys implements AutoCloseable {
     public Pending<Void> setLimits(UnaryOperator<Limits> change) {
         // The linearizable read makes the status current.
         CompletableFuture<StoreStatus> current = revision().thenCompose(revision -> status());
-        return calls.<Void>pending(false)
+        return calls.<Void>pending(Effect.WRITE)
                 .follow(current.thenCompose(status -> replaceLimits(change, status.limits())));
     }
 

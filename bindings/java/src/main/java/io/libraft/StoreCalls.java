@@ -1,5 +1,7 @@
 package io.libraft;
 
+import io.libraft.Pending.Effect;
+
 import java.lang.ref.Cleaner;
 import java.lang.ref.Reference;
 import java.util.concurrent.Executor;
@@ -16,26 +18,32 @@ import java.util.function.LongFunction;
 final class StoreCalls {
     /** The kinds of calls, as in {@code store/calls.rs}. */
     enum Kind {
-        WAIT_READY,
-        GET,
-        RANGE,
-        TXN,
-        REVISION,
-        WATCH,
-        CHANGES,
-        COMPACT,
-        LEASE,
-        RENEW_LEASE,
-        REVOKE_LEASE,
-        LEASE_INFO,
-        LEASES,
-        LOCK,
-        TRY_LOCK,
-        HOLDER,
-        STATUS,
-        SET_LIMITS,
-        HEALTH,
-        METRICS
+        WAIT_READY(Effect.READ),
+        GET(Effect.READ),
+        RANGE(Effect.READ),
+        TXN(Effect.WRITE),
+        REVISION(Effect.READ),
+        WATCH(Effect.READ),
+        CHANGES(Effect.WAIT),
+        COMPACT(Effect.WRITE),
+        LEASE(Effect.GRANT),
+        RENEW_LEASE(Effect.WRITE),
+        REVOKE_LEASE(Effect.WRITE),
+        LEASE_INFO(Effect.READ),
+        LEASES(Effect.READ),
+        LOCK(Effect.GRANT),
+        TRY_LOCK(Effect.GRANT),
+        HOLDER(Effect.READ),
+        STATUS(Effect.READ),
+        SET_LIMITS(Effect.WRITE),
+        HEALTH(Effect.READ),
+        METRICS(Effect.READ);
+
+        final Effect effect;
+
+        Kind(Effect effect) {
+            this.effect = effect;
+        }
     }
 
     final NativeStore handle;
@@ -68,20 +76,17 @@ final class StoreCalls {
     static StoreCalls open(
             String name, long groupId, Executor executor, LongFunction<byte[]> open) {
         LogThread log = OpenNodes.enter();
-        StoreCalls calls;
         try {
             FlatReader opened = FlatReader.answer(open.apply(log.pointer()));
             NativeStore handle = new NativeStore(opened.readLong());
             long callsMax = opened.readLong();
             Cleaner.Cleanable collected = NativeNode.whenCollected(handle);
             Deliveries deliveries = new Deliveries(opened.readLong(), collected, name, executor);
-            calls = new StoreCalls(null, groupId, handle, callsMax, deliveries);
+            return new StoreCalls(null, groupId, handle, callsMax, deliveries);
         } catch (Throwable e) {
             OpenNodes.leave();
             throw e;
         }
-        OpenNodes.add(calls);
-        return calls;
     }
 
     <T> Pending<T> call(Kind kind, Function<FlatReader, T> decode) {
@@ -90,7 +95,8 @@ final class StoreCalls {
 
     /** Never throws: if {@code arguments} does, the call fails. */
     <T> Pending<T> call(Kind kind, Consumer<FlatWriter> arguments, Function<FlatReader, T> decode) {
-        return begin(limit, token -> request(token, kind, 0, arguments), decode, null);
+        IntFunction<byte[]> make = token -> request(token, kind, 0, arguments);
+        return begin(limit, kind.effect, make, decode, null);
     }
 
     /**
@@ -103,8 +109,8 @@ final class StoreCalls {
             Function<FlatReader, T> decode,
             Consumer<T> discard) {
         long wait = lastWait.incrementAndGet();
-        Pending<T> call =
-                begin(limit, token -> request(token, kind, wait, arguments), decode, discard);
+        IntFunction<byte[]> make = token -> request(token, kind, wait, arguments);
+        Pending<T> call = begin(limit, kind.effect, make, decode, discard);
         call.whenComplete((result, error) -> handle.cancel(wait));
         return call;
     }
@@ -114,12 +120,12 @@ final class StoreCalls {
      * prevents a renewal or a release.
      */
     <T> Pending<T> urgent(IntFunction<byte[]> make, Function<FlatReader, T> decode) {
-        return begin(null, make, decode, null);
+        return begin(null, Effect.WRITE, make, decode, null);
     }
 
     /** A future that the Java half completes itself. */
-    <T> Pending<T> pending(boolean isCancellable) {
-        return new Pending<>(deliveries, isCancellable);
+    <T> Pending<T> pending(Effect effect) {
+        return new Pending<>(deliveries, effect);
     }
 
     synchronized Group group() {
@@ -134,22 +140,17 @@ final class StoreCalls {
     }
 
     void close() {
-        closeNative();
+        forgetGroup();
+        FlatReader.answer(handle.close());
         if (node == null) {
             deliveries.join();
         }
     }
 
-    /** Closes without waiting for deliveries. */
-    void closeNative() {
-        forgetGroup();
-        FlatReader.answer(handle.close());
-    }
-
     Pending<Void> closeAsync() {
         forgetGroup();
         PendingCall<Void> call = new PendingCall<>(null, 0, done -> null);
-        return this.<Void>pending(false)
+        return this.<Void>pending(Effect.WRITE)
                 .follow(deliveries.calls().beginEnd(call, handle::closeAsync, () -> {}));
     }
 
@@ -171,10 +172,11 @@ final class StoreCalls {
      */
     private <T> Pending<T> begin(
             CallLimit counted,
+            Effect effect,
             IntFunction<byte[]> make,
             Function<FlatReader, T> decode,
             Consumer<T> discard) {
-        Pending<T> pending = pending(discard != null);
+        Pending<T> pending = pending(effect);
         PendingCall<T> call;
         try {
             call = new PendingCall<>(counted, 1, decode);

@@ -121,7 +121,7 @@ public final class Watch implements Iterable<Event>, AutoCloseable {
     /**
      * Calls a listener for each event, without a thread of its own. The listener runs on the
      * store's delivery thread, or at first on this one. So it should be quick, and cannot
-     * {@linkplain Pending#await await} a call.
+     * {@linkplain Pending#await await}, {@code join} or {@code get} a call.
      *
      * @param listener gets the events in order
      * @return completes when the watch is closed; fails with the error of the watch or of the
@@ -139,7 +139,7 @@ public final class Watch implements Iterable<Event>, AutoCloseable {
      * @return completes when the watch is closed
      */
     public Pending<Void> forEachAsync(Consumer<? super Event> listener, Executor executor) {
-        Pending<Void> end = store.calls.pending(true);
+        Pending<Void> end = store.calls.pending(Pending.Effect.WAIT);
         try {
             LibraftException.required(listener, "listener");
             LibraftException.required(executor, "executor");

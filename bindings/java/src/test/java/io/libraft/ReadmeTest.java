@@ -43,6 +43,12 @@ class ReadmeTest {
         Programs.Ended ended =
                 Programs.run(folder, "-cp", Programs.binding().toString(), "Calls.java");
         assertEquals("on -30 DELETE flags/dark-mode\n", ended.out(), ended.err());
+
+        // Another request for the same order.
+        String other = program.replace("request-8c1f", "request-other");
+        Files.writeString(folder.resolve("Calls.java"), "import java.time.*;\n" + other);
+        ended = Programs.run(folder, "-cp", Programs.binding().toString(), "Calls.java");
+        assertEquals("on paid before DELETE flags/dark-mode\n", ended.out(), ended.err());
     }
 
     @Test

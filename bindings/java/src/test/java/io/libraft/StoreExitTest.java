@@ -22,10 +22,22 @@ class StoreExitTest {
         Path folder = OneNode.folder();
         Programs.Ended ended = run(folder, how);
         assertEquals(code, ended.code(), ended.err());
-        assertEquals(List.of("ending", "lost"), ended.lines(), ended.err());
+        assertEquals(List.of("ending"), ended.lines(), ended.err());
         try (Store store = OneStore.open(folder.resolve("data"))) {
             assertEquals("v", store.get("k").await().orElseThrow().valueText());
             store.lock("x").await().close();
+        }
+    }
+
+    @Test
+    void aShutdownHookCanUseEveryStoreButThatOfANode() throws Exception {
+        Path folder = OneNode.folder();
+        Programs.Ended ended = run(folder, "hook");
+        assertEquals(List.of("unlocked true"), ended.lines(), ended.err());
+        assertEquals(0, ended.code(), ended.err());
+        try (Store store = OneStore.open(folder.resolve("data"))) {
+            assertEquals("2", store.get("requests").await().orElseThrow().valueText());
+            assertEquals(List.of(), store.leases().await());
         }
     }
 
@@ -69,18 +81,37 @@ class StoreExitTest {
                 readWithoutRoom(store);
                 return;
             }
+            if (arguments[0].equals("hook")) {
+                useInHook(store);
+                return;
+            }
             store.put("k", "v").await();
             LockOptions options = new LockOptions().ttl(Duration.ofSeconds(4));
-            Pending<Void> lost = store.lock("x", options).await().lost();
+            store.lock("x", options).await();
             store.lock("x", options);
             store.watch(KeyRange.all()).await().forEachAsync(event -> {});
-            // The lock is renewed, and this hook waits, until the library's hook closes the store.
-            Runnable hook = () -> lost.thenRun(() -> System.out.println("lost")).join();
-            Runtime.getRuntime().addShutdownHook(new Thread(hook));
             System.out.println("ending");
             if (arguments[0].equals("exit")) {
                 System.exit(3);
             }
+        }
+
+        private static void useInHook(Store store) throws InterruptedException {
+            Lock lock = store.lock("x").await();
+            Store attached = Store.attach(Path.of("data"));
+            Node node = Node.open(new NodeOptions("test", 1, Path.of("node")));
+            Store ofNode = node.startStore(new GroupOptions(1).initialMember(1, "127.0.0.1:0"));
+            Pending<Void> lost = ofNode.lock("x").await().lost();
+            Runnable hook =
+                    () -> {
+                        // This lock is renewed until the library's hook closes the node.
+                        lost.join();
+                        node.close();
+                        store.increment("requests").join();
+                        attached.increment("requests").join();
+                        System.out.println("unlocked " + lock.unlock().join());
+                    };
+            Runtime.getRuntime().addShutdownHook(new Thread(hook));
         }
 
         private static void readWithoutRoom(Store store) throws InterruptedException {

@@ -196,6 +196,22 @@ class TestingTest {
     }
 
     @Test
+    void theSameOptionsServeEveryNodeAndEveryCluster() throws Exception {
+        GroupOptions shared = new GroupOptions(7).proposalBytesMax(1024);
+        shared.backupTo(new MemoryStorage());
+        try (Cluster<Store> cluster = Cluster.open(node -> node.startStore(shared), options())) {
+            cluster.get(1).put("k", "v").await();
+        }
+        Starter<Group> starter = node -> node.startGroup(shared, new Ledger());
+        try (Cluster<Group> cluster = Cluster.open(starter, options().size(1))) {
+            assertEquals(7, cluster.get(1).groupId());
+            OneNode.await(cluster.get(1).propose(OneNode.bytes("entry")));
+            var large = cluster.get(1).propose(new byte[2048]).handle((done, error) -> error);
+            assertEquals(ErrorCode.TOO_LARGE, ((LibraftException) large.get()).code());
+        }
+    }
+
+    @Test
     void aMistakeGetsAClearErrorAndChangesNothing() throws Exception {
         try (var cluster = Cluster.open(Program::start, options().size(1))) {
             assertRefused(IllegalArgumentException.class, "no node 4", () -> cluster.stop(1, 4));

@@ -72,13 +72,12 @@ public final class ClusterNode {
     /**
      * Like {@link Node#startGroup}, with all nodes as the initial members. Registers the group.
      *
-     * @param options new options without initial members, which this adds to them
+     * @param options options without initial members; they are not changed, and may be reused
      * @param machine the state machine
      * @return the group
      */
     public Group startGroup(GroupOptions options, StateMachine machine) {
-        initialMembers.forEach(options::initialMember);
-        return register(node.startGroup(options, machine));
+        return register(node.startGroup(withMembers(options), machine));
     }
 
     /**
@@ -94,12 +93,11 @@ public final class ClusterNode {
     /**
      * Like {@link Node#startStore}, with all nodes as the initial members. Registers its group.
      *
-     * @param options new options without initial members, which this adds to them
+     * @param options options without initial members; they are not changed, and may be reused
      * @return the store, which is closed when the node stops
      */
     public Store startStore(GroupOptions options) {
-        initialMembers.forEach(options::initialMember);
-        Store store = node.startStore(options);
+        Store store = node.startStore(withMembers(options));
         onStop(store);
         register(store.group());
         return store;
@@ -124,5 +122,11 @@ public final class ClusterNode {
      */
     public void onStop(AutoCloseable cleanup) {
         resources.push(Objects.requireNonNull(cleanup, "cleanup"));
+    }
+
+    private GroupOptions withMembers(GroupOptions options) {
+        GroupOptions copy = OptionCopies.of(Objects.requireNonNull(options, "options"));
+        initialMembers.forEach(copy::initialMember);
+        return copy;
     }
 }
