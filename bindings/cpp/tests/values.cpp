@@ -116,6 +116,6 @@ TEST_CASE("every code of the library is thrown as one of the subclasses") {
       CHECK(typeid(thrown) != typeid(libraft::Error));
     }
   }
-  CHECK(codes == 48);
+  CHECK(codes == 53);
 }
 #endif
