@@ -50,7 +50,7 @@ impl World {
         self.crash(node, false, SECOND);
         self.wipe(node);
         let random = &mut self.random;
-        let breaks = (0..3).map(|_| random.skewed(8_000, 100_000)).collect();
+        let breaks = (0..3).map(|_| random.skewed(1_000, 50_000)).collect();
         self.hub.core().net.transfer_breaks = breaks;
         self.wait_until_equal(judge);
         self.hub.core().net.transfer_breaks.clear();
