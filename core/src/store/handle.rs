@@ -417,7 +417,7 @@ impl Store {
             if cancelled.iter().any(|latch| latch.is_set()) {
                 return Err(stopped());
             }
-            let waiting = while_open(&client, call(client.clone()));
+            let waiting = while_open(&client, Box::pin(call(client.clone())));
             unless(Latch::wait_for_any(&cancelled), waiting)
                 .await
                 .unwrap_or_else(|()| Err(stopped()))

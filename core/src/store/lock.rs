@@ -169,7 +169,7 @@ impl Contender {
                 }
             }
         };
-        deadline.limit(attempts).await?.unwrap_or_else(|| {
+        deadline.limit(Box::pin(attempts)).await?.unwrap_or_else(|| {
             let (name, ms) = (quoted(&self.name), self.options.timeout.as_millis());
             let cause = obstacle.map(|cause| format!(": {cause}")).unwrap_or_default();
             let message = format!("the lock {name} was not acquired within {ms} ms{cause}");

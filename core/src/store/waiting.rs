@@ -84,12 +84,22 @@ impl Drop for LatchWait<'_> {
 }
 
 /// The output of `work`, or else that of `interruption` if it is ready first.
-pub(super) async fn unless<T, E>(
+///
+/// `work` is boxed, because an `async fn` holds its arguments twice. With each level of nesting the
+/// future would double, and it is built on the stack of the program's thread.
+pub(super) fn unless<T, E>(
     interruption: impl Future<Output = E>,
     work: impl Future<Output = T>,
+) -> impl Future<Output = Result<T, E>> {
+    unless_pinned(interruption, Box::pin(work))
+}
+
+async fn unless_pinned<T, E>(
+    interruption: impl Future<Output = E>,
+    mut work: impl Future<Output = T> + Unpin,
 ) -> Result<T, E> {
-    let (mut interruption, mut work) = (pin!(interruption), pin!(work));
-    poll_fn(|context| match work.as_mut().poll(context) {
+    let mut interruption = pin!(interruption);
+    poll_fn(|context| match Pin::new(&mut work).poll(context) {
         Poll::Ready(output) => Poll::Ready(Ok(output)),
         Poll::Pending => interruption.as_mut().poll(context).map(Err),
     })
@@ -122,8 +132,8 @@ impl<'a> Deadline<'a> {
     }
 
     /// The output of `work`, or `None` if the deadline passes first. **Errors**: `Closed`.
-    pub async fn limit<T>(self, work: impl Future<Output = T>) -> Result<Option<T>> {
-        match unless(async move { self.scheduler.sleep(self.left()).await }, work).await {
+    pub async fn limit<T>(self, work: impl Future<Output = T> + Unpin) -> Result<Option<T>> {
+        match unless_pinned(async move { self.scheduler.sleep(self.left()).await }, work).await {
             Ok(output) => Ok(Some(output)),
             Err(slept) => slept.map(|()| None),
         }

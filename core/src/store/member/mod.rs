@@ -9,6 +9,7 @@ mod metrics;
 mod reads;
 mod watchers;
 
+use std::pin::pin;
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
@@ -183,7 +184,7 @@ impl Member {
         let permit = match kind {
             WriteKind::Urgent => None,
             WriteKind::Once | WriteKind::Repeatable => {
-                let permit = end.limit(self.admission.admit(command.len() as u64)).await?;
+                let permit = end.limit(pin!(self.admission.admit(command.len() as u64))).await?;
                 let waited = "the write waited too long for earlier ones to complete";
                 Some(permit.ok_or_else(|| self.timed_out(Outcome::Rejected, waited))??)
             }
@@ -246,7 +247,7 @@ impl Member {
         if self.replayed.is_set() {
             return Ok(());
         }
-        unless(self.replayed.wait(), Box::pin(self.catch_up(deadline))).await.unwrap_or(Ok(()))
+        unless(self.replayed.wait(), self.catch_up(deadline)).await.unwrap_or(Ok(()))
     }
 
     fn check_replayed(&self, group: &GroupStatus) {

@@ -132,3 +132,18 @@ fn a_node_closes_while_a_call_to_its_store_waits_for_a_lock() {
     assert_eq!(error.code, Code::Closed, "{error}");
     closing.wait_timeout(TIMEOUT).expect("the node closes").unwrap();
 }
+
+/// A call begins on the thread that makes it, and those of other languages have small stacks.
+#[test]
+fn calls_work_on_a_thread_with_a_small_stack() {
+    let folder = Folder::new();
+    let store = alone(&folder);
+    put(&store, "k", "v");
+    let calls = move || {
+        store.lock("job", options()).wait().unwrap().unlock().wait().unwrap();
+        drop(store.try_lock("job", options()).wait().unwrap());
+        store.watch_after(KeyRange::all(), 1).next().unwrap().unwrap();
+        text(&store, "k")
+    };
+    std::thread::Builder::new().stack_size(256 << 10).spawn(calls).unwrap().join().unwrap();
+}
