@@ -31,7 +31,8 @@ pub struct LockOptions {
     pub ttl: Duration,
     /// What [`Store::holder`] shows to others, such as the address of an elected leader.
     pub value: Bytes,
-    /// How long [`Store::lock`] waits. By default there is no limit.
+    /// How long [`Store::lock`] waits. By default there is no limit. With zero it takes a lock
+    /// that is free, and does not wait for another holder.
     pub timeout: Duration,
 }
 
@@ -158,7 +159,7 @@ impl Contender {
         self.check()?;
         let deadline = Deadline::after(&self.client.scheduler, self.options.timeout);
         let (mut pauses, mut obstacle) = (Pauses::new(&self.client.scheduler), None);
-        let attempts = async {
+        let attempts = Box::pin(async {
             loop {
                 match self.queue().await {
                     Err(error) if is_passing(&error) => obstacle = Some(error.message),
@@ -168,8 +169,15 @@ impl Contender {
                     return Err(closed());
                 }
             }
+        });
+        let acquired = match self.options.timeout.is_zero() {
+            true => {
+                drop(attempts);
+                Box::pin(self.try_lock()).await.transpose()
+            }
+            false => deadline.limit(attempts).await?,
         };
-        deadline.limit(Box::pin(attempts)).await?.unwrap_or_else(|| {
+        acquired.unwrap_or_else(|| {
             let (name, ms) = (quoted(&self.name), self.options.timeout.as_millis());
             let cause = obstacle.map(|cause| format!(": {cause}")).unwrap_or_default();
             let message = format!("the lock {name} was not acquired within {ms} ms{cause}");

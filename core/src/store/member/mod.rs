@@ -236,6 +236,14 @@ impl Member {
             let result = self.propose(&form.encode()?, WriteKind::Urgent, deadline).await;
             // The request that waits for this has had no effect.
             Response::decode(&result.map_err(|error| Error::rejected(error.code, error.message))?)?;
+            if group.has_predecessor {
+                tracing::warn!(
+                    group = group.group_id,
+                    lock_ttl_ms_max = self.applied.status().limits.lock_ttl_ms_max,
+                    "the store was restored or recovered: its leases have ended, and it grants no \
+                     lock until the longest TTL of a lock has passed"
+                );
+            }
         }
         self.caught_up.set();
         self.replayed.set();

@@ -56,7 +56,9 @@ fn a_lock_is_an_election_and_its_name_does_not_nest() {
 fn a_call_that_times_out_or_is_cancelled_leaves_the_queue() {
     let folder = Folder::new();
     let store = alone(&folder);
-    let _held = store.lock("job", options()).wait().unwrap();
+    let at_once = || store.lock("job", options().with_timeout(Duration::ZERO)).wait();
+    let _held = at_once().unwrap();
+    assert_eq!(at_once().unwrap_err().code, Code::Timeout);
     let (cancellable, canceller) = store.cancellable();
     let cancelled = cancellable.lock("job", options()).submit().unwrap();
     wait_for_keys(&store, 2);
