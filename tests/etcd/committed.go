@@ -24,8 +24,8 @@ type record struct {
 				Then, Otherwise []operation
 			}
 		}
-		Revoke, Compact *int64
-		Grant, Form     *struct{}
+		Revoke, Compact   *int64
+		Grant, Form, Tick *struct{}
 	}
 }
 
@@ -57,7 +57,7 @@ func committedRequests(c *cluster) (requests []model.EtcdRequest) {
 	for _, index := range slices.Sorted(maps.Keys(lines)) {
 		var r record
 		must(json.Unmarshal([]byte(lines[index]), &r))
-		if r.Command.Form != nil {
+		if r.Command.Form != nil || r.Command.Tick != nil {
 			continue
 		}
 		request, ok := r.toRequest()

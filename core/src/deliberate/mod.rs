@@ -252,6 +252,10 @@ bugs! {
     LetWatchersSleepThroughASnapshot,
     /// A lease expires although it was renewed after the leader had decided on its expiry.
     ExpireARenewedLease,
+    /// The replicated clock counts the age of a renewal from the tick before it.
+    CountTimeFromBeforeARenewal,
+    /// The leader records no time, so nothing expires while all nodes keep restarting.
+    RestartEveryTimerWithTheNode,
     /// A holder counts its lease from the acknowledgement of a renewal, not from its sending.
     CountALeaseFromTheAcknowledgement,
     /// The leases of a restored snapshot never expire, unless they are renewed again.

@@ -56,6 +56,14 @@ pub enum Command {
         /// The proposer's clock.
         unix_time_us: u64,
     },
+    /// Records that time has passed, so that expiry makes progress across restarts. It changes no
+    /// key, lease or revision.
+    Tick {
+        /// The index of the previous tick, or 0. This one counts only if that is still the last.
+        after: Index,
+        /// How long the proposer has led since it applied that tick.
+        elapsed_ms: u64,
+    },
 }
 
 /// The result of a [`Command`] that was not refused.

@@ -157,25 +157,13 @@ impl Contender {
     /// Waits through outages, and takes a new place in the queue if it loses its own.
     pub async fn lock(&self) -> Result<Lock> {
         self.check()?;
-        let deadline = Deadline::after(&self.client.scheduler, self.options.timeout);
-        let (mut pauses, mut obstacle) = (Pauses::new(&self.client.scheduler), None);
-        let attempts = Box::pin(async {
-            loop {
-                match self.queue().await {
-                    Err(error) if is_passing(&error) => obstacle = Some(error.message),
-                    queued => return queued,
-                }
-                if !pauses.next(Deadline::after(&self.client.scheduler, Duration::MAX)).await {
-                    return Err(closed());
-                }
+        let mut obstacle = None;
+        let acquired = match self.options.timeout {
+            Duration::ZERO => Box::pin(self.try_lock()).await.transpose(),
+            timeout => {
+                let attempts = Box::pin(self.queue_until_acquired(&mut obstacle));
+                Deadline::after(&self.client.scheduler, timeout).limit(attempts).await?
             }
-        });
-        let acquired = match self.options.timeout.is_zero() {
-            true => {
-                drop(attempts);
-                Box::pin(self.try_lock()).await.transpose()
-            }
-            false => deadline.limit(attempts).await?,
         };
         acquired.unwrap_or_else(|| {
             let (name, ms) = (quoted(&self.name), self.options.timeout.as_millis());
@@ -201,6 +189,20 @@ impl Contender {
 
     fn check(&self) -> Result<()> {
         check_name(&self.name).and(check_value(&self.name, &self.options.value))
+    }
+
+    /// Notes why the last attempt failed in `obstacle`.
+    async fn queue_until_acquired(&self, obstacle: &mut Option<String>) -> Result<Lock> {
+        let mut pauses = Pauses::new(&self.client.scheduler);
+        loop {
+            match self.queue().await {
+                Err(error) if is_passing(&error) => *obstacle = Some(error.message),
+                queued => return queued,
+            }
+            if !pauses.next(Deadline::after(&self.client.scheduler, Duration::MAX)).await {
+                return Err(closed());
+            }
+        }
     }
 
     async fn queue(&self) -> Result<Lock> {

@@ -1,14 +1,14 @@
 //! When leases, history and idempotency keys are old enough to go, on this member's clock.
 //!
 //! Every member keeps these times, so a change of leader does not start them again (etcd #9888). A
-//! member notes an entry after it was proposed, so nothing expires early. A restart starts them
-//! anew.
+//! member notes an entry after it was proposed, so nothing expires early. A restart loses these
+//! times, and leaves what the replicated clock has recorded: see `state/clock.rs`.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use super::machine::LeaseChanges;
-use crate::store::state::Grant;
+use crate::store::state::{Clock, Grant};
 use crate::store::LeaseId;
 use crate::Index;
 
@@ -19,47 +19,65 @@ const SAMPLES: u32 = 64;
 #[derive(Default)]
 pub(super) struct LeaseDeadlines {
     now: Duration,
-    by_lease: BTreeMap<LeaseId, (Duration, Index)>,
+    clock: Clock,
+    /// The deadline is zero if the TTL has passed on the replicated clock.
+    by_lease: BTreeMap<LeaseId, (Duration, Grant)>,
     by_deadline: BTreeSet<(Duration, LeaseId)>,
 }
 
 impl LeaseDeadlines {
-    pub fn advance(&mut self, now: Duration, LeaseChanges { changed, is_complete }: LeaseChanges) {
-        self.now = now;
-        if is_complete {
-            let existing: BTreeSet<_> = changed.iter().map(|(id, _)| *id).collect();
+    pub fn advance(&mut self, now: Duration, changes: LeaseChanges, clock: &Clock) {
+        let has_ticked = clock.last().index != self.clock.last().index;
+        (self.now, self.clock) = (now, clock.clone());
+        if changes.is_complete {
+            let existing: BTreeSet<_> = changes.changed.iter().map(|(id, _)| *id).collect();
             self.by_lease.retain(|id, _| existing.contains(id));
             self.by_deadline.retain(|(_, id)| existing.contains(id));
         }
-        changed.into_iter().for_each(|(id, grant)| self.update(id, grant));
+        changes.changed.into_iter().for_each(|(id, grant)| self.update(id, grant));
+        if has_ticked {
+            let all = self.by_lease.iter();
+            let earlier = all.filter(|(_, (deadline, grant))| self.deadline_of(grant) < *deadline);
+            let earlier: Vec<_> = earlier.map(|(id, (_, grant))| (*id, *grant)).collect();
+            earlier.into_iter().for_each(|(id, grant)| self.replace(id, Some(grant)));
+        }
     }
 
     fn update(&mut self, id: LeaseId, grant: Option<Grant>) {
-        let known = self.by_lease.get(&id).copied();
-        if known.map(|(_, index)| index) == grant.map(|grant| grant.renewed_at) {
-            return;
+        let known = self.by_lease.get(&id).map(|(_, known)| known.renewed_at);
+        if known != grant.map(|grant| grant.renewed_at) {
+            self.replace(id, grant);
         }
+    }
+
+    fn replace(&mut self, id: LeaseId, grant: Option<Grant>) {
         if let Some((deadline, _)) = self.by_lease.remove(&id) {
             self.by_deadline.remove(&(deadline, id));
         }
-        if let Some(Grant { ttl_ms, renewed_at, .. }) = grant {
-            let deadline = self.now + Duration::from_millis(ttl_ms);
-            self.by_lease.insert(id, (deadline, renewed_at));
+        if let Some(grant) = grant {
+            let deadline = self.deadline_of(&grant);
+            self.by_lease.insert(id, (deadline, grant));
             self.by_deadline.insert((deadline, id));
         }
     }
 
-    /// The leases whose TTL has passed, with the index of the renewal since which it has.
-    pub fn due(&self) -> impl Iterator<Item = (LeaseId, Index)> + '_ {
-        let due = self.by_deadline.iter().take_while(|(deadline, _)| *deadline <= self.now);
-        due.map(|(_, id)| (*id, self.by_lease[id].1))
+    /// For a lease of which this member knows only what is replicated.
+    fn deadline_of(&self, grant: &Grant) -> Duration {
+        match grant.ttl_ms.saturating_sub(self.clock.age_ms(grant.renewed_at)) {
+            0 => Duration::ZERO,
+            left_ms => self.now + Duration::from_millis(left_ms),
+        }
+    }
+
+    /// The leases whose TTL had passed at `time`, with the index of their last renewal.
+    pub fn due(&self, time: Duration) -> impl Iterator<Item = (LeaseId, Index)> + '_ {
+        let due = self.by_deadline.iter().take_while(move |(deadline, _)| *deadline <= time);
+        due.map(|(_, id)| (*id, self.by_lease[id].1.renewed_at))
     }
 
     pub fn remaining(&self, id: LeaseId, grant: Grant) -> Duration {
-        match self.by_lease.get(&id) {
-            Some((at, index)) if *index == grant.renewed_at => at.saturating_sub(self.now),
-            _ => Duration::from_millis(grant.ttl_ms),
-        }
+        let known = self.by_lease.get(&id).filter(|(_, it)| it.renewed_at == grant.renewed_at);
+        known.map_or_else(|| self.deadline_of(&grant), |(at, _)| *at).saturating_sub(self.now)
     }
 }
 

@@ -113,11 +113,12 @@ impl Applied {
     }
 
     pub fn summary(&self) -> Summary {
-        self.current.lock().summary
+        self.current.lock().summary.clone()
     }
 
     pub fn status(&self) -> StoreStatus {
-        StoreStatus { watchers: self.watchers.count(), ..self.summary().status }
+        let status = self.current.lock().summary.status;
+        StoreStatus { watchers: self.watchers.count(), ..status }
     }
 
     pub fn take_lease_changes(&self) -> LeaseChanges {

@@ -1,32 +1,40 @@
 //! What a member does periodically. Each member frees compacted history and checks that its
-//! watchers are not cut off. The leader also proposes expiry and compaction.
+//! watchers are not cut off. The leader also proposes expiry, compaction, and the ticks of the
+//! replicated clock.
 
 use std::future::Future;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use super::expiry::Timeline;
-use super::machine::LeaseChanges;
 use super::Member;
 use crate::deliberate::{is_on, Bug};
 use crate::store::request::WriteKind;
 use crate::store::state::Summary;
 use crate::store::waiting::{unless, Deadline};
-use crate::store::{Command, LeaseId, Revision};
+use crate::store::{Command, Revision, StoreStatus};
 use crate::{Code, Error, InFlight, Index, Role, Term};
 
-const SWEPT_PER_TICK: usize = 8192;
+const PERIOD_MIN: Duration = Duration::from_millis(5);
+const PERIOD_MAX: Duration = Duration::from_millis(100);
+/// A member that has just started works more often, and a new leader ticks more often: each time
+/// after this fraction of its life, or of its term. So a short life counts too, and a long one
+/// costs few entries: about 60 in its first day, and 3 in its second.
+const BACKOFF_DIVISOR: u32 = 4;
+const SWEPT_PER_ROUND: usize = 8192;
 const EXPIRED_PER_ENTRY: usize = 4096;
 
 pub(super) struct Maintenance {
     member: Arc<Member>,
-    tick: Duration,
-    /// Advances by at most two ticks at a time. So it never runs fast, and a member that was
+    period: Duration,
+    /// Advances by at most two periods at a time. So it never runs fast, and a member that was
     /// paused applies the renewals that it has missed before it finds anything expired.
     now: Duration,
-    last_tick: Instant,
+    last_round: Instant,
     /// The term in which this member leads, and since when.
     leading: Option<(Term, Duration)>,
+    /// The index of the replicated clock's last tick, and when this member found it applied.
+    ticked: (Index, Duration),
     revisions: Timeline,
     indexes: Timeline,
     /// The applied index, and when this member last had a sign that it is not cut off.
@@ -36,6 +44,7 @@ pub(super) struct Maintenance {
     expiring_leases: Job,
     expiring_keys: Job,
     compacting: Job,
+    ticking: Job,
 }
 
 /// A task of which only one runs at a time.
@@ -57,7 +66,7 @@ impl Job {
         }
     }
 
-    /// A command that fails is decided on again at the next tick.
+    /// A command that fails is decided on again in the next round.
     fn propose(&mut self, member: &Arc<Member>, command: Command) {
         self.start(member, |member| async move {
             member.propose(&command.encode()?, WriteKind::Urgent, member.deadline()).await.map(drop)
@@ -68,12 +77,12 @@ impl Job {
 impl Maintenance {
     /// Runs until the group has stopped.
     pub async fn run(member: Arc<Member>) {
-        let tick = member.election_timeout / 10;
         let mut maintenance = Maintenance {
-            tick: tick.clamp(Duration::from_millis(5), Duration::from_millis(100)),
+            period: (member.election_timeout / 10).clamp(PERIOD_MIN, PERIOD_MAX),
             now: Duration::ZERO,
-            last_tick: member.scheduler.now(),
+            last_round: member.scheduler.now(),
             leading: None,
+            ticked: (0, Duration::ZERO),
             revisions: Timeline::default(),
             indexes: Timeline::default(),
             progress: (0, Duration::ZERO),
@@ -82,14 +91,15 @@ impl Maintenance {
             expiring_leases: Job::default(),
             expiring_keys: Job::default(),
             compacting: Job::default(),
+            ticking: Job::default(),
             member: member.clone(),
         };
-        let ticking = async {
-            while member.scheduler.sleep(maintenance.tick).await.is_ok() {
-                maintenance.on_tick();
+        let rounds = async {
+            while member.scheduler.sleep(maintenance.pause()).await.is_ok() {
+                maintenance.round();
             }
         };
-        let is_closing = unless(member.applied.ended.wait(), ticking).await.is_ok();
+        let is_closing = unless(member.applied.ended.wait(), rounds).await.is_ok();
         let failure = member.group.status().ok().and_then(|status| status.failure);
         member.applied.watchers.set_outage(Some(failure.unwrap_or_else(|| match is_closing {
             true => Error::rejected(Code::Closed, "the node is closed"),
@@ -97,18 +107,26 @@ impl Maintenance {
         })));
     }
 
-    fn on_tick(&mut self) {
+    fn pause(&self) -> Duration {
+        (self.now / BACKOFF_DIVISOR).clamp(PERIOD_MIN, self.period)
+    }
+
+    fn round(&mut self) {
         let member = self.member.clone();
         let Ok(group) = member.group.status() else { return };
-        member.applied.sweep(SWEPT_PER_TICK);
+        member.applied.sweep(SWEPT_PER_ROUND);
         let (summary, leases) = (member.applied.summary(), member.applied.take_lease_changes());
         // After those: every entry that they reflect was proposed before this time.
         self.advance_clock();
         let (status, compaction) = (summary.status, self.compaction(&summary));
-        let expired = self.expired_leases(leases);
+        member.lease_deadlines.lock().advance(self.now, leases, &summary.clock);
+        if summary.clock.last().index != self.ticked.0 {
+            self.ticked = (summary.clock.last().index, self.now);
+        }
         let window = Duration::from_millis(status.limits.idempotency_window_ms);
         let window = if is_on(Bug::ExpireKeysEarly) { window / 2 } else { window };
         let aged_index = self.indexes.advance(self.now, status.applied_index, window);
+        let aged_index = aged_index.max(summary.clock.aged(window.as_millis() as u64).index);
         let has_aged_keys = summary.oldest_key_index.is_some_and(|at| at <= aged_index);
 
         if !member.caught_up.is_set() {
@@ -122,37 +140,54 @@ impl Maintenance {
             self.leading.filter(|(term, _)| *term == group.term).unwrap_or((group.term, self.now))
         });
         let Some((_, since)) = self.leading.filter(|_| member.caught_up.is_set()) else { return };
-        // Renewals could not be committed while the group had no leader.
-        if !expired.is_empty() && self.now >= since + 2 * member.election_timeout {
-            self.expiring_leases.propose(&member, Command::Expire(expired));
-        }
+        self.expire_leases(since);
         if has_aged_keys {
             self.expiring_keys.propose(&member, Command::ExpireKeys(aged_index));
         }
         if let Some(revision) = compaction {
             self.compacting.propose(&member, Command::Compact(revision));
         }
+        if has_anything_to_expire(&status) && !is_on(Bug::RestartEveryTimerWithTheNode) {
+            self.tick(since);
+        }
     }
 
     fn advance_clock(&mut self) {
         let now = self.member.scheduler.now();
-        let elapsed = now.saturating_duration_since(std::mem::replace(&mut self.last_tick, now));
-        self.now += elapsed.min(2 * self.tick);
+        let elapsed = now.saturating_duration_since(std::mem::replace(&mut self.last_round, now));
+        self.now += elapsed.min(2 * self.period);
     }
 
-    fn expired_leases(&self, changes: LeaseChanges) -> Vec<(LeaseId, Index)> {
-        let mut deadlines = self.member.lease_deadlines.lock();
-        deadlines.advance(self.now, changes);
-        deadlines.due().take(EXPIRED_PER_ENTRY).collect()
+    /// Renewals could not be committed while the group had no leader, so a new one waits for them.
+    /// Meanwhile it goes only by the replicated clock, which has not counted that time.
+    fn expire_leases(&mut self, leading_since: Duration) {
+        let has_waited = self.now >= leading_since + 2 * self.member.election_timeout;
+        let time = if has_waited { self.now } else { Duration::ZERO };
+        let deadlines = self.member.lease_deadlines.lock();
+        let expired: Vec<_> = deadlines.due(time).take(EXPIRED_PER_ENTRY).collect();
+        drop(deadlines);
+        if !expired.is_empty() {
+            self.expiring_leases.propose(&self.member, Command::Expire(expired));
+        }
+    }
+
+    fn tick(&mut self, leading_since: Duration) {
+        let (after, ticked_at) = self.ticked;
+        let elapsed = self.now - ticked_at.max(leading_since);
+        if elapsed >= ((self.now - leading_since) / BACKOFF_DIVISOR).max(PERIOD_MIN) {
+            let elapsed_ms = elapsed.as_millis() as u64;
+            self.ticking.propose(&self.member, Command::Tick { after, elapsed_ms });
+        }
     }
 
     fn compaction(
         &mut self,
-        Summary { status, crowded_revision, .. }: &Summary,
+        Summary { status, clock, crowded_revision, .. }: &Summary,
     ) -> Option<Revision> {
         let by_age = match status.limits.history_ms {
             0 => 0,
-            ms => self.revisions.advance(self.now, status.revision, Duration::from_millis(ms)),
+            ms => (self.revisions.advance(self.now, status.revision, Duration::from_millis(ms)))
+                .max(clock.aged(ms).revision),
         };
         // Revision 1 has no history before it.
         Some(by_age.max(*crowded_revision)).filter(|to| *to > status.compacted_revision.max(1))
@@ -180,6 +215,11 @@ impl Maintenance {
             });
         }
     }
+}
+
+fn has_anything_to_expire(status: &StoreStatus) -> bool {
+    let has_history = status.revision > status.compacted_revision.max(1);
+    status.leases + status.idempotency_keys > 0 || (has_history && status.limits.history_ms > 0)
 }
 
 fn outage_of(error: Error) -> Option<Error> {

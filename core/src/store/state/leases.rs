@@ -1,4 +1,4 @@
-//! The leases, as all members know them. When they expire is not replicated: see
+//! The leases, as all members know them. Each member decides when they are due: see
 //! `member/expiry.rs`.
 
 use std::collections::BTreeMap;

@@ -1,6 +1,7 @@
 //! The replicated state of a store, and what each command does to it. It is a function of the log:
 //! nothing here reads a clock, or an option of one member.
 
+mod clock;
 mod history;
 mod idempotency;
 mod keyspace;
@@ -13,6 +14,7 @@ mod versions;
 #[cfg(test)]
 mod tests;
 
+pub(super) use self::clock::Clock;
 pub(super) use self::leases::Grant;
 pub(super) use self::snapshot::{restore, Snapshot};
 
@@ -33,6 +35,7 @@ pub(super) struct State {
     pub keyspace: Keyspace,
     pub leases: Leases,
     idempotency: IdempotencyTable,
+    clock: Clock,
     limits: Limits,
     applied_index: Index,
     /// The formation under which the store serves; zero before the first.
@@ -43,9 +46,10 @@ pub(super) struct State {
 }
 
 /// What a member needs of the state without its lock.
-#[derive(Clone, Copy)]
+#[derive(Clone)]
 pub(super) struct Summary {
     pub status: StoreStatus,
+    pub clock: Clock,
     pub formation: [u8; 16],
     /// That of the oldest idempotency key.
     pub oldest_key_index: Option<Index>,
@@ -84,7 +88,8 @@ impl State {
         let is_over = status.history_bytes > budget_bytes;
         let crowded = is_over.then(|| self.keyspace.revision_leaving(budget_bytes / 2)).flatten();
         let (formation, oldest_key_index) = (self.formation, self.idempotency.oldest_index());
-        Summary { status, formation, oldest_key_index, crowded_revision: crowded.unwrap_or(0) }
+        let (clock, crowded_revision) = (self.clock.clone(), crowded.unwrap_or(0));
+        Summary { status, clock, formation, oldest_key_index, crowded_revision }
     }
 
     /// All but the watchers, which are not part of the state.
@@ -135,6 +140,10 @@ impl State {
             Command::SetLimits(limits) => self.limits = limits,
             Command::Form { formation, has_predecessor, unix_time_us } => {
                 self.form(formation, has_predecessor, unix_time_us.min(UNIX_TIME_US_MAX));
+            }
+            Command::Tick { after, elapsed_ms } => {
+                let at = (self.applied_index, self.keyspace.revision());
+                self.clock.advance(after, elapsed_ms, at);
             }
         }
         respond(Response::Done(self.keyspace.revision()))

@@ -9,6 +9,7 @@ use std::io::{self, BufReader, BufWriter, Read, Write};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+use super::clock::{Clock, Tick};
 use super::idempotency::{IdempotencyTable, Receipts};
 use super::keyspace::{Keyspace, Pin};
 use super::leases::{Grant, Leases};
@@ -36,6 +37,7 @@ struct Header {
     last_lease: LeaseId,
     lock_barrier: LeaseId,
     keys_expired_through: Index,
+    ticks: Vec<Tick>,
 }
 
 /// The state at one moment. The keys are not copied: their versions are pinned, and read later.
@@ -58,6 +60,7 @@ impl Snapshot {
             last_lease: state.leases.last_id(),
             lock_barrier: state.lock_barrier,
             keys_expired_through: receipts.expired_through,
+            ticks: state.clock.ticks().to_vec(),
         };
         let leases = state.leases.iter().collect();
         Snapshot { header, leases, receipts, _pin: state.keyspace.pin() }
@@ -112,6 +115,7 @@ pub(in crate::store) fn restore(reader: impl Read) -> io::Result<State> {
         keyspace: keyspace.ok_or_else(malformed)?,
         leases: Leases::restore(header.last_lease, leases),
         idempotency,
+        clock: Clock::restore(header.ticks).ok_or_else(malformed)?,
         limits: header.limits,
         applied_index: header.applied_index,
         formation: header.formation,

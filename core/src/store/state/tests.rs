@@ -104,6 +104,10 @@ impl Random {
             2 => Command::Renew(vec![self.below(leases + 1)]),
             3 => Command::Compact(status.revision.saturating_sub(self.below(8))),
             4 => Command::ExpireKeys(log.index.saturating_sub(self.below(40))),
+            23 => {
+                let after = log.state.read().clock.last().index + self.below(2);
+                Command::Tick { after, elapsed_ms: self.below(500) }
+            }
             kind => {
                 let operations: Vec<_> =
                     (0..=self.below(3)).map(|_| self.operation(leases)).collect();

@@ -1,3 +1,5 @@
+use std::time::Instant;
+
 use libraft::store::*;
 use libraft::Code;
 
@@ -63,4 +65,30 @@ fn a_holder_that_is_cut_off_learns_of_the_loss_without_the_network() {
     [two, three].iter().for_each(|store| store.close().wait().unwrap());
     lease.lost().wait().unwrap();
     assert_eq!(lease.valid_for(), Duration::ZERO);
+}
+
+/// Each run is far shorter than the TTL, as when a server recycles the worker that runs the node.
+#[test]
+fn leases_idempotency_keys_and_history_expire_although_the_node_keeps_restarting() {
+    let folder = Folder::new();
+    folder.expect_elections();
+    let store = alone(&folder);
+    let ttl_ms = SHORT_TTL.as_millis() as u64;
+    limit(&store, |limits| (limits.history_ms, limits.idempotency_window_ms) = (ttl_ms, ttl_ms));
+    let txn = Txn::new().then([Operation::put("key", "")]).with_idempotency_key("once");
+    store.txn(txn).wait().unwrap();
+    let lease = register(&store, "abandoned", SHORT_TTL, Renewal::Manual);
+    let valid_until = Instant::now() + lease.valid_for();
+    store.close().wait().unwrap();
+
+    eventually("the expiry", || {
+        let store = alone(&folder);
+        let revision = store.revision().wait().unwrap();
+        store.changes(KeyRange::all(), revision, SHORT_TTL / 8).wait().unwrap();
+        let status = store.status().wait().unwrap();
+        assert!(status.leases == 1 || Instant::now() >= valid_until);
+        store.close().wait().unwrap();
+        (status.leases + status.idempotency_keys == 0 && status.compacted_revision > 0)
+            .then_some(())
+    });
 }

@@ -24,7 +24,7 @@ pub use workload::TTL_MAX_MS;
 
 use crate::event::MS;
 use crate::machine::lock;
-use crate::observation::Judge;
+use crate::observation::{Judge, Violation};
 use crate::settings::Fault;
 use crate::world::World;
 use workload::Workload;
@@ -33,6 +33,8 @@ use workload::Workload;
 pub const CLOCK_RATES: RangeInclusive<u64> = 950_000..=1_050_000;
 /// An abandoned lease ends within its TTL and this many election timeouts.
 const EXPIRES_WITHIN_ELECTIONS: u64 = 10;
+/// If all nodes keep restarting, it ends once the group has served for this many TTLs.
+const EXPIRES_WITHIN_TTLS: u64 = 3;
 
 /// What a member has applied. The store answers this at once; `None` if it is closed.
 fn status_of(store: &Store) -> Option<StoreStatus> {
@@ -80,10 +82,32 @@ impl World {
         // After a restore or a recovery, one lease stands for the locks of earlier formations.
         let default_ms = Limits::default().lock_ttl_ms_max;
         let is_formed_anew = self.groups.iter().any(|plan| plan.formations.len() > 1);
+        if !is_formed_anew && self.random.once_in(3) {
+            self.expire_between_restarts(&clients, judge);
+        }
         let ttl = if is_formed_anew { default_ms } else { TTL_MAX_MS } * MS;
         let until = self.now() + ttl + EXPIRES_WITHIN_ELECTIONS * self.election_timeout();
         self.run_until_met(&[&|world| world.not_expired(&clients)], until, judge);
         self.wait_until_equal(judge);
+    }
+
+    /// Leases must also end if no node runs for as long as their TTL.
+    fn expire_between_restarts(&mut self, clients: &StoreClients, judge: &mut dyn Judge) {
+        let mut led = 0;
+        while let Some(what) = self.not_expired(clients).filter(|_| !self.is_broken()) {
+            if led > EXPIRES_WITHIN_TTLS * TTL_MAX_MS * MS {
+                let what = format!("after {} ms of short runs, {what}", led / MS);
+                return self.hub.break_rule(Violation { rule: "progress", what });
+            }
+            self.hub.count("store: restarts with abandoned leases");
+            let last_run = self.last_run;
+            (0..self.nodes.len()).for_each(|node| self.crash(node, false, MS));
+            self.wait_for(&|world| world.not_restarted(last_run), judge);
+            self.wait_until_all_serve(judge);
+            let length = self.random.between(1_000, 2_000) * MS;
+            self.run_for(length, judge);
+            led += length;
+        }
     }
 
     /// Reports a member that still has a lease.

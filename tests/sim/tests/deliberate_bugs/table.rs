@@ -505,6 +505,8 @@ pub const TABLE: &[Row] = &[
     row(Bug::SweepWhatIsPinned, &[store_worlds(40)]),
     row(Bug::LetWatchersSleepThroughASnapshot, &[store_worlds(40)]),
     row(Bug::ExpireARenewedLease, &[store_worlds(40)]),
+    row(Bug::CountTimeFromBeforeARenewal, &[store_worlds(40)]),
+    row(Bug::RestartEveryTimerWithTheNode, &[store_worlds(40)]),
     row(Bug::CountALeaseFromTheAcknowledgement, &[store_worlds(40)]),
     row(Bug::NeverExpireRestoredLeases, &[store_worlds(40)]),
     row(Bug::KeepTheRevisionOfABackup, &[store_worlds(80)]),

@@ -158,6 +158,8 @@ impl Model {
             Command::Compact(to) if to > revision => return Err(Code::FutureRevision),
             Command::Compact(to) => self.keys.compacted = to,
             Command::SetLimits(limits) => self.limits = limits,
+            // What expires because of it is judged by the time of the world.
+            Command::Tick { .. } => {}
             Command::Form { formation, has_predecessor, .. } => {
                 let before = self.formation.replace(formation);
                 if before.map_or(has_predecessor, |before| before != formation) {

@@ -1,0 +1,112 @@
+//! The replicated clock: a lower bound on the age of each entry, which survives restarts.
+//!
+//! A member's own timers start again when it does, so they expire nothing while all nodes restart
+//! more often than a TTL. Therefore the leader records the time that passes, in *ticks*. It
+//! measures a tick from when it had applied the previous one, and the tick counts only if that is
+//! still the last. So no time counts twice, whoever proposes a tick and however late it arrives.
+
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use crate::deliberate::{is_on, Bug};
+use crate::store::Revision;
+use crate::Index;
+
+/// A tick is forgotten if that lowers no age by more than this fraction. So a few hundred remain.
+const PRECISION: u64 = 8;
+
+/// A clone shares the ticks.
+#[derive(Clone, Default)]
+pub(in crate::store) struct Clock {
+    /// Oldest first.
+    ticks: Arc<[Tick]>,
+}
+
+/// The state when a tick was applied.
+#[derive(Clone, Copy, Default, Serialize, Deserialize)]
+pub(in crate::store) struct Tick {
+    pub index: Index,
+    pub revision: Revision,
+    time_ms: u64,
+}
+
+impl Clock {
+    /// `None` if the ticks are not in order.
+    pub(super) fn restore(ticks: Vec<Tick>) -> Option<Clock> {
+        ticks.is_sorted_by_key(|tick| tick.time_ms).then(|| Clock { ticks: ticks.into() })
+    }
+
+    pub(super) fn ticks(&self) -> &[Tick] {
+        &self.ticks
+    }
+
+    /// All zeros before the first.
+    pub fn last(&self) -> Tick {
+        self.ticks.last().copied().unwrap_or_default()
+    }
+
+    /// At least this much time has passed since the entry at `index` was committed. It counts from
+    /// the next tick, since that one includes time from before the entry.
+    pub fn age_ms(&self, index: Index) -> u64 {
+        let next = self.ticks.partition_point(|tick| tick.index < index);
+        let next = next.saturating_sub(usize::from(is_on(Bug::CountTimeFromBeforeARenewal)));
+        self.ticks.get(next).map_or(0, |tick| self.age_of(tick))
+    }
+
+    /// The newest tick that is at least `age_ms` old; all zeros if there is none.
+    pub fn aged(&self, age_ms: u64) -> Tick {
+        let count = self.ticks.partition_point(|tick| self.age_of(tick) >= age_ms);
+        self.ticks[..count].last().copied().unwrap_or_default()
+    }
+
+    /// Applies the tick at `index`, if the one at `after` is still the last.
+    pub(super) fn advance(&mut self, after: Index, elapsed_ms: u64, at: (Index, Revision)) {
+        if after != self.last().index {
+            return;
+        }
+        let time_ms = self.last().time_ms.saturating_add(elapsed_ms);
+        let mut kept: Vec<Tick> = Vec::with_capacity(self.ticks.len() + 1);
+        let (index, revision) = at;
+        for tick in self.ticks.iter().copied().chain([Tick { index, revision, time_ms }]) {
+            let earliest_ms = tick.time_ms.saturating_sub((time_ms - tick.time_ms) / PRECISION);
+            if matches!(kept[..], [.., before, _] if before.time_ms >= earliest_ms) {
+                kept.pop();
+            }
+            kept.push(tick);
+        }
+        self.ticks = kept.into();
+    }
+
+    fn age_of(&self, tick: &Tick) -> u64 {
+        self.last().time_ms - tick.time_ms
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_tick_that_is_repeated_or_overtaken_does_not_count() {
+        let mut clock = Clock::default();
+        clock.advance(0, 500, (10, 1));
+        clock.advance(10, 100, (11, 1));
+        clock.advance(10, 100, (12, 1));
+        clock.advance(0, 900, (13, 1));
+        assert_eq!([9, 10, 11, 12].map(|index| clock.age_ms(index)), [100, 100, 0, 0]);
+    }
+
+    #[test]
+    fn few_ticks_are_kept_and_no_age_is_too_high_or_much_too_low() {
+        const TICKS: u64 = 20_000;
+        let mut clock = Clock::default();
+        (1..=TICKS).for_each(|index| clock.advance(index - 1, 10, (index, 2 * index)));
+        assert!(clock.ticks().len() < 200, "{}", clock.ticks().len());
+        for index in 1..=TICKS {
+            let (age_ms, true_ms) = (clock.age_ms(index), 10 * (TICKS - index));
+            assert!((true_ms - true_ms / PRECISION..=true_ms).contains(&age_ms), "{index}");
+            assert!(clock.aged(true_ms).index <= index && clock.aged(age_ms).index >= index);
+        }
+    }
+}
