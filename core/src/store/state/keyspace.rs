@@ -3,11 +3,13 @@
 //! Compaction only moves a number. [`Keyspace::sweep`] frees the memory later, in small steps,
 //! except what a reader has pinned. No result depends on how far a member has swept.
 
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::{Bound, RangeInclusive};
 use std::sync::{Arc, Weak};
 
 use super::history::{Change, History};
+use super::key::Key;
 use super::record::{Header, Record};
 use super::versions::Versions;
 use crate::deliberate::{is_on, Bug};
@@ -16,7 +18,7 @@ use crate::store::{Changes, KeyRange, LeaseId, Page, Query, Revision};
 use crate::{Code, Error, Result};
 
 pub(in crate::store) struct Keyspace {
-    keys: BTreeMap<Box<[u8]>, Versions>,
+    keys: BTreeMap<Key, Versions>,
     history: History,
     /// The keys that have a lease.
     attached: BTreeSet<(LeaseId, Box<[u8]>)>,
@@ -209,16 +211,17 @@ impl Keyspace {
 impl Keyspace {
     pub(super) fn put(&mut self, key: &[u8], value: &[u8], lease: LeaseId) {
         let header = self.next_header();
-        let (record, previous) = match self.keys.get_mut(key) {
-            Some(versions) => {
+        let (record, previous) = match self.keys.entry(key.into()) {
+            Entry::Occupied(entry) => {
+                let versions = entry.into_mut();
                 let previous = versions.current().cloned();
                 let record = successor(header, previous.as_ref(), key, value, lease);
                 versions.push(record.clone());
                 (record, previous)
             }
-            None => {
+            Entry::Vacant(entry) => {
                 let record = successor(header, None, key, value, lease);
-                self.keys.insert(key.into(), Versions::One(record.clone()));
+                entry.insert(Versions::One(record.clone()));
                 (record, None)
             }
         };
@@ -342,7 +345,7 @@ impl Keyspace {
             return None;
         }
         let mut keyspace = Keyspace { revision, ..Keyspace::default() };
-        let (mut keys, mut changes) = (Vec::<(Box<[u8]>, Versions)>::new(), Vec::new());
+        let (mut keys, mut changes) = (Vec::<(Key, Versions)>::new(), Vec::new());
         for record in records {
             let mut previous = None;
             match keys.last_mut().filter(|(key, _)| **key == *record.key()) {

@@ -1,6 +1,6 @@
 //! One version of one key, in one allocation.
 
-use std::sync::Arc;
+use triomphe::ThinArc;
 
 use crate::store::{Item, LeaseId, Revision};
 use crate::Bytes;
@@ -18,9 +18,10 @@ const HEADER_BYTES: usize = 40;
 /// and the history. It decides results, so it is part of the format.
 const OVERHEAD_BYTES: u64 = 200;
 
-/// An immutable version. The index, the history, snapshots and readers share it.
+/// An immutable version. The index, the history, snapshots and readers share it. The pointer is
+/// one word, since there are about three of them for each version.
 #[derive(Clone)]
-pub(in crate::store) struct Record(Arc<[u8]>);
+pub(in crate::store) struct Record(ThinArc<(), u8>);
 
 /// The numbers of a record. Version 0 marks a deletion.
 #[derive(Default)]
@@ -43,25 +44,26 @@ impl Record {
         bytes.extend_from_slice(&(key.len() as u32).to_le_bytes());
         bytes.extend_from_slice(key);
         bytes.extend_from_slice(value);
-        Record(bytes.into())
+        Record(ThinArc::from_header_and_slice((), &bytes))
     }
 
     /// `None` if `bytes` are not those of a record.
     pub(super) fn from_bytes(bytes: &[u8]) -> Option<Record> {
-        let record = (bytes.len() > HEADER_BYTES).then(|| Record(bytes.into()))?;
+        let record = (bytes.len() > HEADER_BYTES)
+            .then(|| Record(ThinArc::from_header_and_slice((), bytes)))?;
         (record.key_end() <= bytes.len()).then_some(record)
     }
 
     pub fn as_bytes(&self) -> &[u8] {
-        &self.0
+        &self.0.slice
     }
 
     pub fn key(&self) -> &[u8] {
-        &self.0[HEADER_BYTES..self.key_end()]
+        &self.as_bytes()[HEADER_BYTES..self.key_end()]
     }
 
     pub fn value(&self) -> &[u8] {
-        &self.0[self.key_end()..]
+        &self.as_bytes()[self.key_end()..]
     }
 
     pub fn create_revision(&self) -> Revision {
@@ -95,7 +97,7 @@ impl Record {
 
     /// The key and the value are not copied.
     pub fn to_item(&self, keys_only: bool) -> Item {
-        let mut key = Bytes::from_owner(self.0.clone()).slice(HEADER_BYTES..);
+        let mut key = Bytes::from_owner(self.clone()).slice(HEADER_BYTES..);
         let value = key.split_off(self.key().len());
         Item {
             key,
@@ -113,7 +115,13 @@ impl Record {
 
     fn field<const N: usize>(&self, offset: usize) -> [u8; N] {
         let mut field = [0; N];
-        field.copy_from_slice(&self.0[offset..offset + N]);
+        field.copy_from_slice(&self.as_bytes()[offset..offset + N]);
         field
+    }
+}
+
+impl AsRef<[u8]> for Record {
+    fn as_ref(&self) -> &[u8] {
+        self.as_bytes()
     }
 }
