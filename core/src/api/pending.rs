@@ -225,6 +225,7 @@ impl<T> InFlight<T> {
             if is_library_thread() {
                 return Some(Err(Error::unknown(Code::WouldDeadlock, WOULD_DEADLOCK)));
             }
+            *state = State::Blocked;
             state = match left {
                 Some(left) => self.0.completed.wait_timeout(state, left),
                 None => self.0.completed.wait(state),
@@ -267,6 +268,8 @@ struct Slot<T> {
 
 enum State<T> {
     Waiting(Option<Waker>),
+    /// A thread may be waiting on the condition variable. Notifying one is a system call.
+    Blocked,
     Completed(Result<T>),
     Taken,
 }
@@ -278,16 +281,17 @@ impl<T> Slot<T> {
 
     fn complete(&self, result: Result<T>) {
         let before = std::mem::replace(&mut *self.state.lock(), State::Completed(result));
-        self.completed.notify_one();
-        if let State::Waiting(Some(waker)) = before {
-            waker.wake();
+        match before {
+            State::Blocked => self.completed.notify_one(),
+            State::Waiting(Some(waker)) => waker.wake(),
+            _ => {}
         }
     }
 }
 
 impl<T> State<T> {
     fn take(&mut self) -> Option<Result<T>> {
-        if let State::Waiting(_) = self {
+        if let State::Waiting(_) | State::Blocked = self {
             return None;
         }
         Some(match std::mem::replace(self, State::Taken) {
