@@ -23,7 +23,7 @@ pub use api::events::{EventStream, Events};
 pub use api::group::Group;
 pub use api::node::{Node, Registration};
 pub use api::pending::{InFlight, Pending, PendingFuture};
-pub use api::scheduler::{Scheduler, Sleep};
+pub use api::scheduler::{Completer, Scheduler, Sleep};
 pub use backup::Backup;
 pub use bytes::Bytes;
 pub use diagnostics::logging;

@@ -90,14 +90,28 @@ impl Scheduler {
         &self,
         future: impl Future<Output = Result<T>> + Send + 'static,
     ) -> Pending<'static, T> {
+        // Otherwise the future would be copied into the closure, and twice into the task.
+        let future = Box::pin(future);
+        self.call(move |completer| {
+            let task = async move { completer.complete(future.await) };
+            let (runnable, handle) = async_task::spawn(task, run);
+            handle.detach();
+            run(runnable);
+        })
+    }
+
+    /// A call that needs no task, because a callback completes it. `start` runs on the thread that
+    /// submits the call, and must not block.
+    ///
+    /// **Errors**: that which the [`Completer`] is given; `Closed` if it is dropped; `Forked`.
+    pub fn call<T: Send + 'static>(
+        &self,
+        start: impl FnOnce(Completer<T>) + Send + 'static,
+    ) -> Pending<'static, T> {
         let timers = self.0.clone();
         Pending::new(move |callback| {
             timers.check_process()?;
-            let mut task = TaskEnd { timers, callback: Some(callback) };
-            let (runnable, handle) =
-                async_task::spawn(async move { task.complete(future.await) }, run);
-            handle.detach();
-            run(runnable);
+            start(Completer { timers, callback: Some(callback) });
             Ok(())
         })
     }
@@ -115,8 +129,8 @@ impl Scheduler {
             // If no thread starts, the callback must be dropped without being called.
             let system = timers.system.clone();
             let body = move || {
-                let mut task = TaskEnd { timers, callback: Some(callback) };
-                let _ = catch_unwind(AssertUnwindSafe(move || task.complete(work())));
+                let completer = Completer { timers, callback: Some(callback) };
+                let _ = catch_unwind(AssertUnwindSafe(move || completer.complete(work())));
             };
             system.spawn("libraft-task", Box::new(body))
         })
@@ -184,28 +198,39 @@ impl fmt::Debug for Sleep {
     }
 }
 
-/// Completes the call of a task, even if the task is dropped before its end.
-struct TaskEnd<T: Send + 'static> {
+/// Completes one call: see [`Scheduler::call`]. Dropping it fails the call, with an unknown outcome.
+pub struct Completer<T: Send + 'static> {
     timers: Arc<Timers>,
     callback: Option<Callback<T>>,
 }
 
-impl<T: Send + 'static> TaskEnd<T> {
-    fn complete(&mut self, result: Result<T>) {
+impl<T: Send + 'static> Completer<T> {
+    /// **Threads**: any. It does not block, but a quick callback of the call runs inside it.
+    pub fn complete(mut self, result: Result<T>) {
+        self.deliver(result);
+    }
+
+    fn deliver(&mut self, result: Result<T>) {
         if let Some(callback) = self.callback.take() {
             self.timers.complete(callback, result);
         }
     }
 }
 
-impl<T: Send + 'static> Drop for TaskEnd<T> {
+impl<T: Send + 'static> fmt::Debug for Completer<T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Completer").finish_non_exhaustive()
+    }
+}
+
+impl<T: Send + 'static> Drop for Completer<T> {
     fn drop(&mut self) {
         if self.callback.is_some() {
             let error = match std::thread::panicking() {
                 true => Error::unknown(Code::Panicked, "the task panicked"),
                 false => Error::unknown(Code::Closed, "what the task waited for was dropped"),
             };
-            self.complete(Err(error));
+            self.deliver(Err(error));
         }
     }
 }

@@ -165,10 +165,9 @@ fn encode_after(prefix: &[u8], value: &impl Serialize) -> Bytes {
     const INFALLIBLE: &str = "the store's types have known lengths, and a Vec accepts any";
     let size = postcard::ser_flavors::Size::default();
     let size: usize = postcard::serialize_with_flavor(value, size).expect(INFALLIBLE);
-    let mut bytes = vec![0; prefix.len() + size];
-    bytes[..prefix.len()].copy_from_slice(prefix);
-    postcard::to_slice(value, &mut bytes[prefix.len()..]).expect(INFALLIBLE);
-    bytes.into()
+    let mut bytes = Vec::with_capacity(prefix.len() + size);
+    bytes.extend_from_slice(prefix);
+    postcard::to_extend(value, bytes).expect(INFALLIBLE).into()
 }
 
 /// `None` unless `bytes` are exactly one value.

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use super::client::{closed, while_open, Client, Site};
+use super::client::{closed, while_open, Client, Extract, Site};
 use super::command::unexpected_answer;
 use super::lock::{holder, Contender};
 use super::member::Member;
@@ -417,19 +417,20 @@ impl Store {
             if cancelled.iter().any(|latch| latch.is_set()) {
                 return Err(stopped());
             }
-            let waiting = while_open(&client, Box::pin(call(client.clone())));
+            let waiting = while_open(&client, call(client.clone()));
             unless(Latch::wait_for_any(&cancelled), waiting)
                 .await
                 .unwrap_or_else(|()| Err(stopped()))
         })
     }
 
-    fn transact<T: Send + 'static>(
-        &self,
-        txn: Txn,
-        extract: fn(TxnResult) -> Result<T>,
-    ) -> Pending<'static, T> {
-        self.run(move |client| async move { extract(client.txn(txn).await?) })
+    fn transact<T: Send + 'static>(&self, txn: Txn, extract: Extract<T>) -> Pending<'static, T> {
+        if txn.idempotency_key.is_some() || txn.is_read_only() {
+            return self.run(move |it| async move { extract(it.repeatable_txn(txn).await?) });
+        }
+        let client = self.owner.client(false);
+        let calling = client.clone();
+        client.scheduler.call(move |completer| calling.write_once(txn, extract, completer))
     }
 
     fn command(&self, command: Command) -> Pending<'static, ()> {

@@ -94,3 +94,13 @@ fn the_metrics_have_the_programs_values_while_its_handler_is_registered() {
     drop(registrations);
     assert!(!node.metrics().unwrap().contains("jobs"));
 }
+
+#[test]
+fn a_call_is_completed_from_any_thread_and_fails_if_its_completer_is_dropped() {
+    let folder = Folder::new();
+    let (_node, scheduler) = open(&folder);
+    let call = scheduler.call(|completer| drop(std::thread::spawn(|| completer.complete(Ok(7)))));
+    assert_eq!(call.wait().unwrap(), 7);
+    let dropped = scheduler.call::<()>(drop).wait().unwrap_err();
+    assert_eq!((dropped.code, dropped.outcome), (Code::Closed, Outcome::Unknown));
+}

@@ -1,15 +1,18 @@
 //! A store as one process sees it. Its requests go to the member, which runs in this process or in
 //! another, and are repeated where that is safe.
 
+mod direct;
 mod renewals;
 mod route;
 mod site;
 
+use std::future::Future;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use futures_channel::oneshot;
 
+pub(super) use self::direct::Extract;
 pub(super) use self::site::Site;
 
 use self::renewals::Renewals;
@@ -101,29 +104,23 @@ impl Client {
 
     /// `None` unless the member runs in this process.
     pub fn group(&self) -> Option<Group> {
-        match self.route.backend()? {
-            Backend::Local(member) => Some(member.group().clone()),
-            Backend::Remote(_) => None,
-        }
+        self.route.member().map(|member| member.group().clone())
     }
 
     pub fn deadline(&self) -> Deadline<'_> {
         Deadline::after(&self.scheduler, self.timeout)
     }
 
-    pub async fn txn(&self, txn: Txn) -> Result<TxnResult> {
-        let (deadline, is_keyed) = (self.deadline(), txn.idempotency_key.is_some());
-        let mut applied_index = 0;
-        if is_keyed {
+    /// For a transaction that has an idempotency key, or is read-only.
+    pub async fn repeatable_txn(&self, txn: Txn) -> Result<TxnResult> {
+        let (deadline, mut applied_index) = (self.deadline(), 0);
+        if txn.idempotency_key.is_some() {
             txn.check()?;
-            applied_index = self.status(Freshness::CaughtUp, deadline).await?.applied_index;
+            let status = Box::pin(self.status(Freshness::CaughtUp, deadline)).await?;
+            applied_index = status.applied_index;
         }
-        let is_repeatable = is_keyed || txn.is_read_only();
-        let kind = if is_repeatable { WriteKind::Repeatable } else { WriteKind::Once };
-        content!(
-            self.write(Command::Txn { txn, applied_index }, kind, deadline).await,
-            Response::Txn
-        )
+        let command = Command::Txn { txn, applied_index };
+        content!(self.write(command, WriteKind::Repeatable, deadline).await, Response::Txn)
     }
 
     pub async fn range(&self, query: Query) -> Result<Page> {
@@ -195,24 +192,29 @@ impl Client {
     ) -> Result<Response> {
         let request = Request::Write { command: command.encode()?, kind };
         drop(command);
-        let decode = |answer| Response::decode(&content!(Ok::<_, Error>(answer), Answer::Write)?);
-        self.repeat(&request, end, decode).await
+        self.repeat(&request, None, end, decode_write).await
     }
 
     pub async fn call(&self, request: &Request, deadline: Deadline<'_>) -> Result<Answer> {
-        self.repeat(request, deadline, Ok).await
+        self.repeat(request, None, deadline, Ok).await
     }
 
+    /// `failure` is that of an attempt which has already been made.
     async fn repeat<T>(
         &self,
         request: &Request,
+        mut failure: Option<Error>,
         mut deadline: Deadline<'_>,
         decode: impl Fn(Answer) -> Result<T>,
     ) -> Result<T> {
         let (mut pauses, mut may_have_effect) = (Pauses::new(&self.scheduler), false);
         let mut error = loop {
             let waits_remotely = !request.wait().is_zero() && self.route.is_remote();
-            let error = match self.route.send(&self.scheduler, request, deadline).await {
+            let answer = match failure.take() {
+                Some(error) => Err(error),
+                None => self.route.send(&self.scheduler, request, deadline).await,
+            };
+            let error = match answer {
                 Ok(answer) => match decode(answer) {
                     Ok(decoded) => return Ok(decoded),
                     Err(refusal) => break refusal,
@@ -255,6 +257,10 @@ impl Closer {
     }
 }
 
+fn decode_write(answer: Answer) -> Result<Response> {
+    Response::decode(&content!(Ok::<_, Error>(answer), Answer::Write)?)
+}
+
 /// Whether the error may be over after a change of leader, or of the process that runs the node.
 fn is_transient(error: &Error) -> bool {
     use Code::{NoLeader, NotLeader, OutcomeLost, Overwritten, Timeout, Unreachable};
@@ -291,9 +297,10 @@ pub(super) fn closed() -> Error {
 }
 
 /// Ends `work` when the client begins to close.
-pub(super) async fn while_open<T>(
-    client: &Client,
-    work: impl std::future::Future<Output = Result<T>>,
-) -> Result<T> {
-    unless(client.closing.wait(), work).await.unwrap_or_else(|()| Err(closed()))
+pub(super) fn while_open<'a, T: 'a>(
+    client: &'a Client,
+    work: impl Future<Output = Result<T>> + 'a,
+) -> impl Future<Output = Result<T>> + 'a {
+    let interruptible = unless(client.closing.wait(), work);
+    async { interruptible.await.unwrap_or_else(|()| Err(closed())) }
 }

@@ -33,6 +33,14 @@ impl Route {
         self.0.lock().as_ref().ok().cloned()
     }
 
+    /// `None` unless it runs in this process.
+    pub fn member(&self) -> Option<Arc<Member>> {
+        match &*self.0.lock() {
+            Ok(Backend::Local(member)) => Some(member.clone()),
+            _ => None,
+        }
+    }
+
     pub fn is_remote(&self) -> bool {
         matches!(*self.0.lock(), Ok(Backend::Remote(_)))
     }
@@ -65,7 +73,9 @@ impl Route {
         let backend = self.0.lock().clone()?;
         match backend {
             Backend::Local(member) => member.serve(request, deadline.left()).await,
-            Backend::Remote(control) => call(&control, scheduler, request, deadline.left()).await,
+            Backend::Remote(control) => {
+                Box::pin(call(&control, scheduler, request, deadline.left())).await
+            }
         }
     }
 }

@@ -66,9 +66,8 @@ impl Admission {
     pub async fn admit(self: &Arc<Admission>, bytes: u64) -> Result<Permit> {
         let admitted = {
             let mut state = self.state.lock();
-            if state.queue.is_empty() && state.in_flight.has_room(bytes, self.in_flight_max) {
-                state.in_flight.add(bytes);
-                return Ok(Permit { admission: Some(self.clone()), bytes });
+            if let Some(permit) = self.take_room(&mut state, bytes) {
+                return Ok(permit);
             }
             if !state.waiting.has_room(bytes, self.waiting_max) {
                 return Err(busy(state.waiting));
@@ -79,6 +78,18 @@ impl Admission {
             admitted
         };
         admitted.await.map_err(|_| busy(Load::default()))
+    }
+
+    /// `None` if the write would have to wait.
+    pub fn try_admit(self: &Arc<Admission>, bytes: u64) -> Option<Permit> {
+        self.take_room(&mut self.state.lock(), bytes)
+    }
+
+    fn take_room(self: &Arc<Admission>, state: &mut State, bytes: u64) -> Option<Permit> {
+        (state.queue.is_empty() && state.in_flight.has_room(bytes, self.in_flight_max)).then(|| {
+            state.in_flight.add(bytes);
+            Permit { admission: Some(self.clone()), bytes }
+        })
     }
 
     fn release(self: &Arc<Admission>, bytes: u64) {

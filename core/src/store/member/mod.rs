@@ -107,7 +107,35 @@ impl Member {
 
     /// Answers within `timeout`, plus the wait that the request asks for.
     pub async fn serve(&self, request: &Request, timeout: Duration) -> Result<Answer> {
-        self.serve_in_parts(request, timeout, usize::MAX).await
+        match request {
+            Request::Write { command, kind } => self.write(command, *kind, timeout).await,
+            // Boxed, so that the future of a write stays small.
+            _ => Box::pin(self.serve_in_parts(request, timeout, usize::MAX)).await,
+        }
+    }
+
+    /// Proposes a write that need not wait for anything, with the group's own timeout. Returns false
+    /// if it has not: then `on_completion` is never called.
+    pub fn propose_at_once(
+        &self,
+        command: &[u8],
+        on_completion: impl FnOnce(Result<Bytes>) + Send + 'static,
+    ) -> bool {
+        let admit = || self.admission.try_admit(command.len() as u64);
+        let Some(permit) = self.caught_up.is_set().then(admit).flatten() else { return false };
+        let proposed = self.group.propose(command).on_complete_quick(move |completion| {
+            drop(permit);
+            on_completion(completion.map(|completion| completion.result));
+        });
+        proposed.is_ok()
+    }
+
+    async fn write(&self, command: &[u8], kind: WriteKind, timeout: Duration) -> Result<Answer> {
+        let deadline = Deadline::after(&self.scheduler, timeout);
+        if !self.caught_up.is_set() {
+            Box::pin(self.catch_up(deadline)).await?;
+        }
+        self.propose(command, kind, deadline).await.map(Answer::Write)
     }
 
     async fn serve_in_parts(
@@ -118,10 +146,7 @@ impl Member {
     ) -> Result<Answer> {
         let deadline = Deadline::after(&self.scheduler, timeout);
         Ok(match request {
-            Request::Write { command, kind } => {
-                self.reach(Freshness::CaughtUp, deadline).await?;
-                Answer::Write(self.propose(command, *kind, deadline).await?)
-            }
+            Request::Write { command, kind } => self.write(command, *kind, timeout).await?,
             Request::Range(query) | Request::RestOfRange(query) => {
                 match query.local || is_on(Bug::ReadARangeWithoutAReadIndex) {
                     true => self.wait_replayed(deadline).await?,
