@@ -50,6 +50,7 @@ def test_a_range_is_a_key_a_prefix_or_two_bounds(store: Store) -> None:
     before = [store.put(key, "value") for key in "abcd"][1]
     assert keys(store.range("b")) == keys(store.range(prefix="b")) == "b"
     assert keys(store.range(start="b", end="d")) == "bc"
+    assert [item.key for item in store.range(start="c")] == [b"c", b"d"]
     assert keys(store.range(start="b", local=True)) == "bcd"
     assert keys(store.range(prefix="", revision=before)) == "ab"
     page = store.range(prefix="", limit=1, keys_only=True)

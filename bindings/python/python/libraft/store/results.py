@@ -1,6 +1,7 @@
 """What the calls of a store return."""
 
 import enum
+from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any, TypeAlias
 
@@ -38,7 +39,7 @@ class Item:
 
 @dataclass(frozen=True, slots=True)
 class Page:
-    """The result of reading a range."""
+    """The result of reading a range. Iterating over it yields its items."""
 
     items: list[Item]
     """In ascending order of their keys, compared as bytes."""
@@ -50,6 +51,9 @@ class Page:
     """The revision of the store when the read began. Unless the call named another, the items are
     those of this revision, and a watch after it misses no change.
     """
+
+    def __iter__(self) -> Iterator[Item]:
+        return iter(self.items)
 
 
 @dataclass(frozen=True, slots=True)
