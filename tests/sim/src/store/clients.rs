@@ -35,7 +35,7 @@ pub struct StoreClients {
 
 #[derive(Default)]
 pub(super) struct Table {
-    stores: BTreeMap<(RunId, GroupId), Store>,
+    pub stores: BTreeMap<(RunId, GroupId), Store>,
     next_call: CallId,
     pending: BTreeMap<CallId, RunId>,
     /// The range of each watcher, and the revision through which it has received the events.

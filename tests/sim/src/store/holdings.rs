@@ -8,7 +8,7 @@ use libraft::Store;
 
 use super::clients::{Member, StoreClients};
 use super::workload::lock_name;
-use super::{Held, Reply, Request, StoreObservation};
+use super::{Held, Reply, Request, StoreObservation, TTL_MAX_MS};
 use crate::event::{Time, MS};
 use crate::machine::lock;
 use crate::random::Random;
@@ -117,6 +117,15 @@ impl StoreClients {
     pub(super) fn abandon_all(&self) {
         let holdings = std::mem::take(&mut lock(&self.table).holdings);
         holdings.into_iter().for_each(|holding| self.end(holding, false));
+    }
+
+    /// Each member takes a lease with the longest TTL, and drops it.
+    pub(super) fn abandon_long_leases(&self) {
+        let stores: Vec<_> = lock(&self.table).stores.values().cloned().collect();
+        for store in stores {
+            let granted = store.lease(Duration::from_millis(TTL_MAX_MS), Renewal::Manual);
+            granted.on_complete_quick(drop).expect("the process has not forked");
+        }
     }
 
     /// Without a call, the handle is only dropped. That releases a lock, and lets a lease expire.

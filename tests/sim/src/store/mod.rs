@@ -93,6 +93,8 @@ impl World {
 
     /// Leases must also end if no node runs for as long as their TTL.
     fn expire_between_restarts(&mut self, clients: &StoreClients, judge: &mut dyn Judge) {
+        clients.abandon_long_leases();
+        self.run_for(self.election_timeout(), judge);
         let mut led = 0;
         while let Some(what) = self.not_expired(clients).filter(|_| !self.is_broken()) {
             if led > EXPIRES_WITHIN_TTLS * TTL_MAX_MS * MS {
