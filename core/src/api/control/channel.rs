@@ -383,3 +383,29 @@ fn too_large(what: &str, bytes: usize, bytes_max: usize) -> Error {
 fn unkept(error: io::Error) -> Error {
     Error::of_system("a connection could not be kept", &error)
 }
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::net::UnixStream;
+
+    use super::*;
+    use crate::os::fork::CloseOnFork;
+
+    #[test]
+    fn the_answers_for_a_process_that_reads_none_take_bounded_memory() {
+        let stream = CloseOnFork::create(|| Ok(UnixStream::pair()?.0)).unwrap();
+        let state = Mutex::new(Unsent { bytes: Vec::new(), stream: Some(Box::new(stream)) });
+        let outbox = Outbox { state, changed: Condvar::new() };
+        let large = Bytes::from(vec![7; UNSENT_BYTES_MAX / 2]);
+        (1..=3).for_each(|id| outbox.answer(id, Ok(large.clone())));
+        outbox.answer(4, Ok(Bytes::from("small")));
+
+        let mut sent = &outbox.take().unwrap()[..];
+        let lengths = [(); 4].map(|()| {
+            let (_, answer) = read_frame(&mut sent, usize::MAX).unwrap();
+            answer.map(|bytes| bytes.len()).map_err(|error| (error.code, error.outcome))
+        });
+        let discarded = Err((Code::Busy, Outcome::Unknown));
+        assert_eq!(lengths, [Ok(large.len()), Ok(large.len()), discarded, Ok(5)]);
+    }
+}
