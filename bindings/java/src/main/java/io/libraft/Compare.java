@@ -59,7 +59,7 @@ public final class Compare {
     }
 
     /**
-     * Compares the key's value.
+     * Compares the key's value, as bytes and not as a number: "9" is greater than "10".
      *
      * @param key the key
      * @param relation how the key's field must relate to the operand
@@ -71,7 +71,7 @@ public final class Compare {
     }
 
     /**
-     * Compares the key's value.
+     * Compares the key's value, as bytes and not as a number: "9" is greater than "10".
      *
      * @param key the key
      * @param relation how the key's field must relate to the operand
@@ -83,7 +83,7 @@ public final class Compare {
     }
 
     /**
-     * Compares the key's value.
+     * Compares the key's value, as bytes and not as a number: "9" is greater than "10".
      *
      * @param key the key
      * @param relation how the key's field must relate to the operand

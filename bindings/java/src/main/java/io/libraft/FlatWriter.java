@@ -64,6 +64,10 @@ final class FlatWriter {
         return writeLong(LibraftException.millis(value, name));
     }
 
+    FlatWriter writeTimeout(Duration timeout) {
+        return writeLong(LibraftException.timeoutMillis(timeout));
+    }
+
     /** Writes the bytes without their length. */
     FlatWriter writeRaw(byte[] value) {
         reserve(value.length);

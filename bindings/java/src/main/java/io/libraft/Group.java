@@ -84,7 +84,7 @@ public final class Group {
      * @throws LibraftException {@link ErrorCode#TIMEOUT}, or the error that stopped the group
      */
     public void waitReady(Duration timeout) {
-        long timeoutMs = LibraftException.millis(timeout, "timeout");
+        long timeoutMs = LibraftException.timeoutMillis(timeout);
         FlatReader.answer(handle.waitReady(timeoutMs), limit.machine());
     }
 
@@ -119,7 +119,7 @@ public final class Group {
     private CompletableFuture<Void> waiting(int count, Duration timeout, Waiting begin) {
         long timeoutMs;
         try {
-            timeoutMs = LibraftException.millis(timeout, "timeout");
+            timeoutMs = LibraftException.timeoutMillis(timeout);
         } catch (LibraftException error) {
             return CompletableFuture.failedFuture(error);
         }

@@ -140,6 +140,14 @@ public abstract class LibraftException extends RuntimeException {
         }
     }
 
+    /** For the timeout of a wait: one that is too long to count means no limit. */
+    static long timeoutMillis(Duration timeout) {
+        Duration longest = Duration.ofMillis(Long.MAX_VALUE);
+        return required(timeout, "timeout").compareTo(longest) > 0
+                ? Long.MAX_VALUE
+                : millis(timeout, "timeout");
+    }
+
     static long notNegative(long value, String name) {
         if (value < 0) {
             throw invalid("`" + name + "` is " + value + ", but must not be negative");

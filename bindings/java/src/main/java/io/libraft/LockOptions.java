@@ -47,11 +47,12 @@ public final class LockOptions {
      * How long {@code lock} waits before it fails with {@link ErrorCode#TIMEOUT}. {@code tryLock}
      * ignores it.
      *
-     * @param timeout By default there is no limit.
+     * @param timeout By default there is no limit. Zero takes a free lock, however long that needs,
+     *     and does not wait for another holder.
      * @return this
      */
     public LockOptions timeout(Duration timeout) {
-        timeoutMs = LibraftException.millis(timeout, "timeout");
+        timeoutMs = LibraftException.timeoutMillis(timeout);
         return this;
     }
 

@@ -43,7 +43,7 @@ final class NativeHolder {
     }
 
     boolean awaitLost(Duration timeout) throws InterruptedException {
-        long timeoutMs = LibraftException.millis(timeout, "timeout");
+        long timeoutMs = LibraftException.timeoutMillis(timeout);
         if (Thread.interrupted()) {
             throw new InterruptedException();
         }

@@ -9,7 +9,8 @@ import java.util.List;
  * @param count how many keys the range has, regardless of the limit
  * @param more whether the limit has cut off further items: see {@link KeyRange#after}
  * @param revision the revision of the store when the read began. Unless the read named another, the
- *     items are those of this revision, and a watch after it misses no change.
+ *     items are those of this revision, and a watch after it misses no change. To read further
+ *     pages, give each query the revision of the first page.
  */
 public record Page(List<Item> items, long count, boolean more, long revision) {
 

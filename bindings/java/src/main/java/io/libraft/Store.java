@@ -129,7 +129,7 @@ public final class Store extends StoreKeys implements AutoCloseable {
     public Pending<Void> waitReady(Duration timeout) {
         return calls.call(
                 Kind.WAIT_READY,
-                request -> request.writeDuration(timeout, "timeout"),
+                request -> request.writeTimeout(timeout),
                 none -> null);
     }
 
@@ -191,7 +191,7 @@ public final class Store extends StoreKeys implements AutoCloseable {
                 request ->
                         KeyRange.write(request, range)
                                 .writeUnsigned(after, "after")
-                                .writeDuration(timeout, "timeout"),
+                                .writeTimeout(timeout),
                 Changes::read,
                 late -> {});
     }
@@ -236,7 +236,8 @@ public final class Store extends StoreKeys implements AutoCloseable {
     }
 
     /**
-     * Renews a lease for a holder elsewhere, such as a client of this program.
+     * Renews a lease for a holder elsewhere, such as a client of this program. This does not extend
+     * {@link Lease#validFor}: only {@link Lease#renew} does.
      *
      * @param id the lease's id
      * @return its TTL; fails with {@link ErrorCode#LEASE_LOST}

@@ -59,7 +59,8 @@ public final class Watch implements Iterable<Event>, AutoCloseable {
 
     /**
      * The revision through which all events have been returned. A watch after it, on any member,
-     * continues without a gap. It repeats the events of a revision that was returned in part.
+     * continues without a gap. If only some events of a transaction have been returned, that watch
+     * repeats them.
      *
      * @return the revision
      */
@@ -114,7 +115,7 @@ public final class Watch implements Iterable<Event>, AutoCloseable {
      * @throws InterruptedException if the thread is interrupted first; no event is lost
      */
     public Optional<Event> poll(Duration timeout) throws InterruptedException {
-        LibraftException.millis(timeout, "timeout");
+        LibraftException.timeoutMillis(timeout);
         return fill(timeout) ? Optional.ofNullable(take()) : Optional.empty();
     }
 
@@ -125,7 +126,8 @@ public final class Watch implements Iterable<Event>, AutoCloseable {
      *
      * @param listener gets the events in order
      * @return completes when the watch is closed; fails with the error of the watch or of the
-     *     listener, and the watch can then be read again. Cancelling it closes the watch.
+     *     listener. The watch can then be read again, beginning with the event for which the
+     *     listener threw. Cancelling it closes the watch.
      */
     public Pending<Void> forEachAsync(Consumer<? super Event> listener) {
         return forEachAsync(listener, Runnable::run);
@@ -224,6 +226,12 @@ public final class Watch implements Iterable<Event>, AutoCloseable {
         }
     }
 
+    private Event peek() {
+        synchronized (state) {
+            return isClosed ? null : events.peek();
+        }
+    }
+
     private boolean isClosed() {
         synchronized (state) {
             return isClosed;
@@ -250,8 +258,11 @@ public final class Watch implements Iterable<Event>, AutoCloseable {
 
         @Override
         public void run() {
-            for (Event event = take(); event != null; event = take()) {
+            for (Event event = peek(); event != null; event = peek()) {
                 listener.accept(event);
+                synchronized (state) {
+                    events.poll();
+                }
             }
             Pending<Changes> call = request(FOREVER);
             if (call == null) {

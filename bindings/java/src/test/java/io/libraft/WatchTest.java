@@ -123,6 +123,7 @@ class WatchTest extends OneStore {
         store.put("a", "no number").await();
         store.put("b", "2").await();
         assertThrows(NumberFormatException.class, feed::await);
+        assertEquals("a", watch.poll(TIMEOUT).orElseThrow().keyText());
         assertEquals("b", watch.poll(TIMEOUT).orElseThrow().keyText());
     }
 
