@@ -81,7 +81,7 @@ export class ClusterNode {
     return group;
   }
 
-  /** Calls and awaits `cleanup` before the node is closed. The newest is called first. */
+  /** Awaits `cleanup` before this node, or one that stops with it, is closed. Newest first. */
   onStop(cleanup: () => Awaitable<unknown>): void {
     this.cleanups.push(cleanup);
   }
@@ -174,16 +174,19 @@ export class Cluster<T> implements AsyncDisposable {
    */
   async stop(nodeIds: Id | readonly Id[]): Promise<void> {
     const errors: unknown[] = [];
-    for (const id of this.#checked(nodeIds, true)) {
-      const { node, cleanups } = this.node(id);
+    const ids = this.#checked(nodeIds, true);
+    const nodes = ids.map((id) => this.node(id));
+    for (const id of ids) {
       this.#nodes.delete(id);
       this.#programs.delete(id);
-      for (const step of [() => node.close(), ...cleanups].reverse()) {
-        try {
-          await step();
-        } catch (error) {
-          errors.push(error);
-        }
+    }
+    // A cleanup may need a quorum, for example to release a lock.
+    const cleanups = nodes.flatMap(({ cleanups }) => [...cleanups].reverse());
+    for (const step of [...cleanups, ...nodes.map(({ node }) => node.close.bind(node))]) {
+      try {
+        await step();
+      } catch (error) {
+        errors.push(error);
       }
     }
     if (errors.length > 0) throw errors[0];

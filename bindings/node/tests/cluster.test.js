@@ -78,6 +78,16 @@ test("the program's files survive a restart, but not the emptying of the node", 
   assert.equal(cluster.get(1), '+');
 });
 
+test('every cleanup has a quorum when the cluster closes', async (t) => {
+  const counts = [];
+  const start = async (node) => {
+    const store = await node.startStore();
+    node.onStop(async () => counts.push(Number(await store.increment('stops'))));
+  };
+  await (await Cluster.open(start, { directory: folder(t) })).close();
+  assert.deepEqual(counts, [1, 2, 3]);
+});
+
 test('the port of a stopped node stays reserved, and close leaves no file', async (t) => {
   const directory = folder(t);
   const cluster = await Cluster.open(startRecorder, { directory, size: 1 });

@@ -105,6 +105,17 @@ def test_the_programs_files_survive_a_restart_but_not_the_emptying_of_the_node(
     assert cluster[1] == "+"
 
 
+def test_every_cleanup_has_a_quorum_when_the_cluster_closes(tmp_path: Path) -> None:
+    counts: list[int] = []
+
+    def start(node: ClusterNode) -> None:
+        store = node.start_store()
+        node.on_stop(lambda: counts.append(store.increment("stops")))
+
+    Cluster(start, directory=tmp_path).close()
+    assert counts == [1, 2, 3]
+
+
 def test_the_port_of_a_stopped_node_stays_reserved_and_close_leaves_no_file(tmp_path: Path) -> None:
     with Cluster(lambda node: node.initial_members[1], size=1, directory=tmp_path) as cluster:
         host, port = cluster[1].split(":")

@@ -42,6 +42,7 @@ class ClusterNode:
         self.groups: dict[int, Group] = {}
         """The groups that the cluster knows of, by their ids."""
         self._cleanups: list[Callable[[], object]] = []
+        self._stores: list[Store] = []
 
     def start_group(
         self, group_id: int, machine: StateMachine | ConcurrentStateMachine[Any], **options: Any
@@ -58,7 +59,7 @@ class ClusterNode:
         options.setdefault("initial_members", self.initial_members)
         store = self.node.start_store(group_id, **options)
         self.register(store.group)
-        self.on_stop(store.close)
+        self._stores.append(store)
         return store
 
     def register(self, group: Group) -> Group:
@@ -67,7 +68,7 @@ class ClusterNode:
         return group
 
     def on_stop(self, cleanup: Callable[[], object]) -> None:
-        """Calls `cleanup` before the node is closed. The newest is called first."""
+        """Calls `cleanup` before this node, or one that stops with it, is closed. Newest first."""
         self._cleanups.append(cleanup)
 
 
@@ -148,13 +149,16 @@ class Cluster(Generic[_T]):
         """
         for node_id in node_ids:
             self._check(node_id, is_running=True)
-        with contextlib.ExitStack() as stops:
+        # A cleanup may need a quorum, for example to release a lock.
+        with contextlib.ExitStack() as closes, contextlib.ExitStack() as cleanups:
             for node_id in set(node_ids):
                 node = self._nodes.pop(node_id)
                 self._programs.pop(node_id, None)
-                stops.callback(node.node.close)
+                closes.callback(node.node.close)
+                for store in node._stores:
+                    closes.callback(store.close)
                 for cleanup in node._cleanups:
-                    stops.callback(self._call, cleanup)
+                    cleanups.callback(self._call, cleanup)
 
     def empty(self, *node_ids: int) -> None:
         """Deletes all data of nodes, as if their disks were lost. Stops those that run."""

@@ -119,6 +119,20 @@ class TestingTest {
     }
 
     @Test
+    void everyCleanupHasAQuorumWhenTheClusterCloses() throws Exception {
+        List<Long> counts = new ArrayList<>();
+        Cluster.open(
+                        node -> {
+                            Store store = node.startStore();
+                            node.onStop(() -> counts.add(store.increment("stops").await()));
+                            return store;
+                        },
+                        options())
+                .close();
+        assertEquals(List.of(1L, 2L, 3L), counts);
+    }
+
+    @Test
     void thePortOfAStoppedNodeStaysReservedAndCloseLeavesNoFile() throws Exception {
         Path directory = OneNode.folder();
         ClusterOptions options = new ClusterOptions().directory(directory).size(1);

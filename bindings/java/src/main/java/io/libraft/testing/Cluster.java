@@ -159,12 +159,17 @@ public final class Cluster<T> implements AutoCloseable {
      */
     public void stop(long... nodeIds) {
         checkState(true, nodeIds);
+        // A cleanup may need a quorum, for example to release a lock.
+        List<AutoCloseable> cleanups = new ArrayList<>();
         List<AutoCloseable> resources = new ArrayList<>();
         for (long id : LongStream.of(nodeIds).distinct().toArray()) {
             programs.remove(id);
-            resources.addAll(nodes.remove(id).resources);
+            ClusterNode node = nodes.remove(id);
+            cleanups.addAll(node.cleanups);
+            resources.addAll(node.resources);
         }
-        closeAll(resources);
+        cleanups.addAll(resources);
+        closeAll(cleanups);
     }
 
     /**

@@ -20,6 +20,9 @@ public final class ClusterNode {
     /** In the order of closing: the node is last. */
     final Deque<AutoCloseable> resources = new ArrayDeque<>();
 
+    /** What the program closes before the resources are. */
+    final Deque<AutoCloseable> cleanups = new ArrayDeque<>();
+
     private final long nodeId;
     private final Node node;
     private final Path directory;
@@ -98,7 +101,7 @@ public final class ClusterNode {
      */
     public Store startStore(GroupOptions options) {
         Store store = node.startStore(withMembers(options));
-        onStop(store);
+        resources.push(store);
         register(store.group());
         return store;
     }
@@ -116,12 +119,13 @@ public final class ClusterNode {
     }
 
     /**
-     * Closes something before the node is closed. The newest is closed first.
+     * Closes something before the node is closed, and before any node that stops with it. The
+     * newest is closed first.
      *
      * @param cleanup a resource, or a lambda
      */
     public void onStop(AutoCloseable cleanup) {
-        resources.push(Objects.requireNonNull(cleanup, "cleanup"));
+        cleanups.push(Objects.requireNonNull(cleanup, "cleanup"));
     }
 
     private GroupOptions withMembers(GroupOptions options) {
