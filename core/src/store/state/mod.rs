@@ -151,12 +151,23 @@ impl State {
     }
 
     fn transact(&mut self, txn: &Txn) -> Result<Bytes> {
+        let before = self.keyspace.revision();
         let result = transaction::execute(txn, &mut self.keyspace, &self.leases)?;
-        let branch = if result.succeeded { &txn.then } else { &txn.otherwise };
-        if branch.iter().any(|operation| operation.put_key().is_some()) {
-            self.check_quota(0)?;
-        }
+        self.check_quota(0).or_else(|full| self.frees_space(before).then_some(()).ok_or(full))?;
         Ok(Response::encode(Ok(Response::Txn(result))))
+    }
+
+    /// Whether the changes after `revision` delete at least as much as they put. A full store
+    /// accepts those, so that a consumer can still delete an item and count it.
+    fn frees_space(&self, revision: Revision) -> bool {
+        let (mut put_bytes, mut deleted_bytes) = (0, 0);
+        for change in self.keyspace.changes_after(revision) {
+            match change.previous.as_ref().filter(|_| change.record.is_tombstone()) {
+                Some(deleted) => deleted_bytes += deleted.cost_bytes(),
+                None => put_bytes += change.record.cost_bytes(),
+            }
+        }
+        put_bytes <= deleted_bytes
     }
 
     fn transact_once(&mut self, txn: &Txn, key: &[u8], proposed_at: Index) -> Result<Bytes> {

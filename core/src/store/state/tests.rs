@@ -303,3 +303,16 @@ fn a_formation_with_a_predecessor_begins_once_even_if_the_clock_is_behind() {
     assert!(new > old && log.state.read().leases.get(new).is_some());
     assert_eq!(log.status().revision, formed.revision);
 }
+
+#[test]
+fn a_full_store_accepts_a_transaction_that_deletes_more_than_it_puts() {
+    let mut log = Log::default();
+    log.txn(Operation::put("mail", [0; 5000])).unwrap();
+    log.txn(Operation::put("note", "")).unwrap();
+    log.apply(Command::SetLimits(Limits { quota_bytes: 4096, ..Limits::default() })).unwrap();
+    let replace = |key, bytes| {
+        Txn::new().then([Operation::delete(key), Operation::put("sent", vec![0; bytes])])
+    };
+    assert_eq!(log.txn(replace("note", 1)).unwrap_err().code, Code::QuotaExceeded);
+    log.txn(replace("mail", 1)).unwrap();
+}

@@ -43,6 +43,10 @@ pub struct Draft {
     changes: Vec<Change>,
 }
 
+fn cost(item: &Item) -> u64 {
+    VERSION_BYTES + (2 * item.key.len() + item.value.len()) as u64
+}
+
 impl Default for Keys {
     fn default() -> Keys {
         Keys { revisions: BTreeMap::from([(1, Items::new())]), changes: Vec::new(), compacted: 0 }
@@ -97,7 +101,6 @@ impl Keys {
 
     /// What the keys and their history would count toward the quota after `draft`.
     pub fn used_bytes(&self, draft: &Draft) -> u64 {
-        let cost = |item: &Item| VERSION_BYTES + (2 * item.key.len() + item.value.len()) as u64;
         let all = self.changes.iter().chain(&draft.changes);
         let history = all.filter(|change| change.item.mod_revision > self.compacted);
         let kept =
@@ -148,8 +151,10 @@ impl Draft {
         self.next - u64::from(self.changes.is_empty())
     }
 
-    pub fn has_put(&self) -> bool {
-        self.changes.iter().any(|change| !change.is_delete)
+    pub fn puts_more_than_it_deletes(&self) -> bool {
+        let (deletes, puts): (Vec<_>, Vec<_>) = self.changes.iter().partition(|it| it.is_delete);
+        let deleted_bytes: u64 = deletes.iter().flat_map(|it| &it.previous).map(cost).sum();
+        puts.iter().map(|it| cost(&it.item)).sum::<u64>() > deleted_bytes
     }
 
     fn put(&mut self, key: &Bytes, value: Bytes, lease: LeaseId) {

@@ -182,7 +182,8 @@ impl Model {
         }
         let mut draft = self.keys.draft();
         let result = self.keys.execute(&txn, &mut draft, |id| self.leases.contains_key(&id))?;
-        if draft.has_put() && self.keys.used_bytes(&draft) + self.lease_bytes() > self.quota() {
+        let is_full = self.keys.used_bytes(&draft) + self.lease_bytes() > self.quota();
+        if is_full && draft.puts_more_than_it_deletes() {
             return Err(Code::QuotaExceeded);
         }
         if let Some(key) = txn.idempotency_key.clone() {
