@@ -198,7 +198,7 @@ impl fmt::Debug for Sleep {
     }
 }
 
-/// Completes one call: see [`Scheduler::call`]. Dropping it fails the call, with an unknown outcome.
+/// Completes one call: see [`Scheduler::call`]. Dropping it makes the outcome unknown.
 pub struct Completer<T: Send + 'static> {
     timers: Arc<Timers>,
     callback: Option<Callback<T>>,

@@ -73,8 +73,8 @@ impl Store {
         Store::of_site(Site::shared(node, group)?)
     }
 
-    /// Uses a store that another process of this host runs, and never runs its node. Blocks until
-    /// it is connected. If that process ends, calls wait for its successor.
+    /// Uses a store that another process of this host runs, and never runs its node. Waits for up
+    /// to two seconds for one to run it. If that process ends, calls wait for its successor.
     ///
     /// **Errors**: `Unreachable`, `GroupNotFound`, `PermissionDenied`.
     pub fn attach(directory: impl Into<PathBuf>, group_id: GroupId) -> Result<Store> {

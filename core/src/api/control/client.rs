@@ -3,7 +3,7 @@
 use std::io::{self, BufRead, BufReader, Write};
 use std::os::unix::net::UnixStream;
 use std::path::Path;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use super::encode;
 use crate::directory::{control_socket, lock};
@@ -12,16 +12,30 @@ use crate::types::error::{Code, Error, Result};
 
 /// A node sends a line every second. After this much silence it is considered hung.
 const SILENCE_MAX: Duration = Duration::from_secs(30);
+const TRANSITION_MAX: Duration = Duration::from_secs(2);
 
 /// The lines of an answer, without the empty ones. See [`super`] for their format.
 pub struct Answer {
     lines: BufReader<CloseOnFork<UnixStream>>,
 }
 
-/// Sends a request to the node that has this data directory open.
+/// Sends a request to the node that has this data directory open. If a process is opening or
+/// closing it, as when one takes over from another, this waits briefly.
 /// **Errors**: `NotFound` if no node has; `PermissionDenied`; `Timeout`; `Io`.
 pub fn ask(directory: &Path, words: &[&str]) -> Result<Answer> {
-    Ok(Answer { lines: BufReader::new(send_request(directory, words, SILENCE_MAX)?) })
+    let (start, mut is_in_transition) = (Instant::now(), false);
+    loop {
+        match send_request(directory, words, SILENCE_MAX) {
+            Err(error) if error.code == Code::NotFound => {
+                is_in_transition |= lock::holder(directory).is_some();
+                if !is_in_transition || start.elapsed() >= TRANSITION_MAX {
+                    return Err(error);
+                }
+                std::thread::sleep(TRANSITION_MAX / 100);
+            }
+            sent => return sent.map(|stream| Answer { lines: BufReader::new(stream) }),
+        }
+    }
 }
 
 /// Connects, and sends a request. `timeout` applies to each step, and to later reads.

@@ -96,6 +96,7 @@ pub(super) async fn call(
             // That process is closing the store, and another will take over.
             if let Code::Closed | Code::Stopped = error.code {
                 error.code = Code::Unreachable;
+                error.message = "the process that ran the node has closed the store".into();
             }
             Err(error)
         }

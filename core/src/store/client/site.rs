@@ -18,6 +18,8 @@ use crate::{
 };
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+/// How long a process that attaches waits for another to run the node.
+const TAKEOVER_MAX: Duration = Duration::from_secs(2);
 /// The pause after another process has won the directory, and does not serve yet.
 const RACE_PAUSE: Duration = Duration::from_millis(20);
 /// The pause after the node has failed to open, which may have been expensive.
@@ -91,8 +93,10 @@ impl Site {
 
     async fn reach_first(self: &Arc<Site>, client: &Client) -> Result<Backend> {
         let (deadline, mut pauses) = (client.deadline(), Pauses::new(&client.scheduler));
+        let takeover = deadline.at_most(TAKEOVER_MAX);
         loop {
             match self.reach(&client.scheduler).await {
+                Err(error) if self.may_be_takeover(&error) && pauses.next(takeover).await => {}
                 Err(error) if self.is_race(&error) && pauses.next(deadline).await => {}
                 reached => return reached,
             }
@@ -145,6 +149,11 @@ impl Site {
         use Code::{DirectoryInUse, Forked, Timeout, Unreachable};
         self.options.is_some()
             && matches!(error.code, DirectoryInUse | Forked | Timeout | Unreachable)
+    }
+
+    /// A process that only attaches cannot tell whether others are about to run the node.
+    fn may_be_takeover(&self, error: &Error) -> bool {
+        self.options.is_none() && error.code == Code::Unreachable
     }
 
     async fn reach(self: &Arc<Site>, scheduler: &Scheduler) -> Result<Backend> {
