@@ -1,9 +1,15 @@
-//! Copies the arguments of calls, and describes those that are invalid.
+//! Copies the arguments of calls, and builds their errors.
 
 use crate::{Bytes, Code, Error};
 
 pub(super) fn invalid(message: impl Into<String>) -> Error {
     Error::rejected(Code::InvalidArgument, message)
+}
+
+/// For the failure of a step that leaves no effect which the caller could see, such as the grant of
+/// a lease that no one holds.
+pub(super) fn without_effect(error: Error) -> Error {
+    Error::rejected(error.code, error.message)
 }
 
 pub(super) fn copied(bytes: impl AsRef<[u8]>) -> Bytes {

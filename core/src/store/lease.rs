@@ -13,7 +13,7 @@ use super::client::{Client, Pauses};
 use super::request::{content, WriteKind};
 use super::state::lease_ended;
 use super::waiting::{detach, unless, Deadline, Latch};
-use super::{Command, LeaseId, Response, Store};
+use super::{without_effect, Command, LeaseId, Response, Store};
 use crate::deliberate::{is_on, Bug};
 use crate::os::lock::Mutex;
 use crate::{Code, Error, Pending, Result};
@@ -214,7 +214,9 @@ impl Holder {
                 }
             }
         };
-        if unless(client.closing.wait(), keeping).await == Ok(true) {
+        // A manual lease may be meant to expire, or be renewed elsewhere.
+        let has_lapsed = unless(client.closing.wait(), keeping).await == Ok(true);
+        if has_lapsed && renewal == Renewal::Automatic {
             tracing::warn!(lease = self.id, ttl = ?self.ttl, "a lease was not renewed in time");
         }
         self.give_up();
@@ -252,9 +254,4 @@ impl Holder {
         );
         Error::rejected(Code::LeaseLost, message)
     }
-}
-
-/// For a call whose only possible effect is undone by the expiry of a lease that no one holds.
-pub(super) fn without_effect(error: Error) -> Error {
-    Error::rejected(error.code, error.message)
 }

@@ -9,18 +9,21 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::client::{closed, Client, Pauses};
-use super::lease::{without_effect, Holder, Lease, Renewal};
+use super::lease::{Holder, Lease, Renewal};
 use super::range::{check_length, KEY_BYTES_MAX};
 use super::request::{content, WriteKind};
 use super::txn::check_value;
 use super::waiting::{detach, unless, Deadline};
 use super::{copied, invalid, quoted, Command, Compare, EventKind, Item, KeyRange, LeaseId};
+use super::{without_effect, Target, Txn};
 use super::{Operation, OperationResult, Page, Query, Relation, Response, Revision, Store};
-use super::{Target, Txn};
 use crate::{Bytes, Code, Error, ErrorKind, Pending, Result};
 
 /// Leaves room in a key for a slash and a lease id.
 const NAME_BYTES_MAX: usize = KEY_BYTES_MAX - 17;
+// Why a call has timed out.
+const CONTENDED: &str = "it has another holder";
+const UNANSWERED: &str = "the group has not answered, and may have no quorum: check its health";
 
 /// How to take a lock.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -157,9 +160,12 @@ impl Contender {
     /// Waits through outages, and takes a new place in the queue if it loses its own.
     pub async fn lock(&self) -> Result<Lock> {
         self.check()?;
-        let mut obstacle = None;
+        let mut obstacle = UNANSWERED.to_string();
         let acquired = match self.options.timeout {
-            Duration::ZERO => Box::pin(self.try_lock()).await.transpose(),
+            Duration::ZERO => {
+                CONTENDED.clone_into(&mut obstacle);
+                Box::pin(self.try_lock()).await.transpose()
+            }
             timeout => {
                 let attempts = Box::pin(self.queue_until_acquired(&mut obstacle));
                 Deadline::after(&self.client.scheduler, timeout).limit(attempts).await?
@@ -167,8 +173,7 @@ impl Contender {
         };
         acquired.unwrap_or_else(|| {
             let (name, ms) = (quoted(&self.name), self.options.timeout.as_millis());
-            let cause = obstacle.map(|cause| format!(": {cause}")).unwrap_or_default();
-            let message = format!("the lock {name} was not acquired within {ms} ms{cause}");
+            let message = format!("the lock {name} was not acquired within {ms} ms: {obstacle}");
             Err(Error::rejected(Code::Timeout, message))
         })
     }
@@ -191,12 +196,12 @@ impl Contender {
         check_name(&self.name).and(check_value(&self.name, &self.options.value))
     }
 
-    /// Notes why the last attempt failed in `obstacle`.
-    async fn queue_until_acquired(&self, obstacle: &mut Option<String>) -> Result<Lock> {
+    /// Notes in `obstacle` what it waits for, or why the last attempt failed.
+    async fn queue_until_acquired(&self, obstacle: &mut String) -> Result<Lock> {
         let mut pauses = Pauses::new(&self.client.scheduler);
         loop {
-            match self.queue().await {
-                Err(error) if is_passing(&error) => *obstacle = Some(error.message),
+            match self.queue(obstacle).await {
+                Err(error) if is_passing(&error) => *obstacle = error.message,
                 queued => return queued,
             }
             if !pauses.next(Deadline::after(&self.client.scheduler, Duration::MAX)).await {
@@ -205,11 +210,12 @@ impl Contender {
         }
     }
 
-    async fn queue(&self) -> Result<Lock> {
+    async fn queue(&self, obstacle: &mut String) -> Result<Lock> {
         let lock = self.enqueue().await?;
         let holder = &lock.claim.lease.holder;
         let waiting = async {
             while let Some((key, revision)) = self.predecessor(&lock).await? {
+                CONTENDED.clone_into(obstacle);
                 wait_for_deletion(&self.client, key, revision).await?;
             }
             Ok(())

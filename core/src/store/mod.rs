@@ -63,4 +63,4 @@ pub use txn::{
 };
 pub use watch::Watch;
 
-use arguments::{copied, invalid, quoted};
+use arguments::{copied, invalid, quoted, without_effect};

@@ -3,6 +3,7 @@
 //! replicated clock.
 
 use std::future::Future;
+use std::sync::atomic::Ordering;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -114,6 +115,7 @@ impl Maintenance {
     fn round(&mut self) {
         let member = self.member.clone();
         let Ok(group) = member.group.status() else { return };
+        member.is_leaderless.store(group.leader.is_none(), Ordering::Relaxed);
         member.applied.sweep(SWEPT_PER_ROUND);
         let (summary, leases) = (member.applied.summary(), member.applied.take_lease_changes());
         // After those: every entry that they reflect was proposed before this time.

@@ -10,6 +10,7 @@ mod reads;
 mod watchers;
 
 use std::pin::pin;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
@@ -25,7 +26,7 @@ use super::command::{decode, encode, unexpected_answer};
 use super::request::{handler_name, Answer, Freshness, Identity, Request, WriteKind};
 use super::state::State;
 use super::waiting::{detach, unless, Deadline, Latch};
-use super::{Command, LeaseId, LeaseInfo, Response};
+use super::{without_effect, Command, LeaseId, LeaseInfo, Response};
 use crate::deliberate::{is_on, Bug};
 use crate::os::lock::Mutex;
 use crate::{
@@ -54,6 +55,8 @@ pub(super) struct Member {
     replayed: Latch,
     /// In addition, a linearizable read has succeeded. All other requests wait for this.
     caught_up: Latch,
+    /// The member knew no leader when its maintenance last looked.
+    is_leaderless: AtomicBool,
     /// Those of a shared node outlive its state machine, so that other processes learn why it has
     /// failed.
     handlers: Mutex<Vec<Registration>>,
@@ -82,6 +85,7 @@ impl Member {
             start_index: OnceLock::new(),
             replayed: Latch::default(),
             caught_up: Latch::default(),
+            is_leaderless: AtomicBool::new(false),
             handlers: Mutex::default(),
         });
         match member.add_handlers() {
@@ -114,15 +118,18 @@ impl Member {
         }
     }
 
-    /// Proposes a write that need not wait for anything, with the group's own timeout. Returns false
-    /// if it has not: then `on_completion` is never called.
+    /// Proposes a write that need not wait for anything, with the group's own timeout. Returns
+    /// false if it has not: then `on_completion` is never called.
     pub fn propose_at_once(
         &self,
         command: &[u8],
         on_completion: impl FnOnce(Result<Bytes>) + Send + 'static,
     ) -> bool {
         let admit = || self.admission.try_admit(command.len() as u64);
-        let Some(permit) = self.caught_up.is_set().then(admit).flatten() else { return false };
+        let Some(permit) = (self.caught_up.is_set() && self.has_leader()).then(admit).flatten()
+        else {
+            return false;
+        };
         let proposed = self.group.propose(command).on_complete_quick(move |completion| {
             drop(permit);
             on_completion(completion.map(|completion| completion.result));
@@ -134,6 +141,9 @@ impl Member {
         let deadline = Deadline::after(&self.scheduler, timeout);
         if !self.caught_up.is_set() {
             Box::pin(self.catch_up(deadline)).await?;
+        } else if !self.has_leader() && kind != WriteKind::Urgent {
+            // If the time runs out here, the write has certainly had no effect.
+            Box::pin(self.read_index(deadline)).await.map_err(without_effect)?;
         }
         self.propose(command, kind, deadline).await.map(Answer::Write)
     }
@@ -224,7 +234,10 @@ impl Member {
         let end = if kind == WriteKind::Once { end } else { end.at_most(self.attempt_timeout()) };
         match end.limit(completed).await {
             Ok(Some(Ok(completion))) => completion.map(|completion| completion.result),
-            Ok(_) => Err(self.timed_out(Outcome::Unknown, "the write was not applied in time")),
+            Ok(_) => Err(self.timed_out(
+                Outcome::Unknown,
+                "the write has not completed in time, but may still be applied",
+            )),
             Err(closed) => Err(Error::unknown(closed.code, closed.message)),
         }
     }
@@ -260,7 +273,7 @@ impl Member {
             };
             let result = self.propose(&form.encode()?, WriteKind::Urgent, deadline).await;
             // The request that waits for this has had no effect.
-            Response::decode(&result.map_err(|error| Error::rejected(error.code, error.message))?)?;
+            Response::decode(&result.map_err(without_effect)?)?;
             if group.has_predecessor {
                 tracing::warn!(
                     group = group.group_id,
@@ -308,6 +321,10 @@ impl Member {
             remaining: self.lease_deadlines.lock().remaining(id, grant),
             keys: state.keyspace.keys_of(id).map(Bytes::copy_from_slice).collect(),
         })
+    }
+
+    fn has_leader(&self) -> bool {
+        !self.is_leaderless.load(Ordering::Relaxed)
     }
 
     fn deadline(&self) -> Deadline<'_> {

@@ -188,3 +188,18 @@ fn after_a_restore_leases_have_ended_watches_fail_and_tokens_are_higher() {
     let new = restored.lock("job", LockOptions::default()).wait().unwrap();
     assert!(new.token() > old.token() && new.lease_id() > old.lease_id());
 }
+
+#[test]
+fn a_write_on_a_member_that_has_long_had_no_leader_certainly_has_no_effect() {
+    let folder = Folder::new();
+    folder.expect_elections();
+    let brief = GroupOptions { proposal_timeout_ms: 1_000, ..options(&folder, 2) };
+    let (store, other) =
+        (Store::open(node_options(&folder, 1), brief).unwrap(), open(&folder, 2, 2));
+    store.wait_ready(TIMEOUT).wait().unwrap();
+    other.close().wait().unwrap();
+    let keyed = || Txn::from(Operation::put("k", "v")).with_idempotency_key("once");
+    let outcome = |store: &Store| store.txn(keyed()).wait().unwrap_err().outcome;
+    eventually("a rejection", || (outcome(&store) == libraft::Outcome::Rejected).then_some(()));
+    assert_eq!(store.put("k", "v").wait().unwrap_err().outcome, libraft::Outcome::Rejected);
+}

@@ -58,7 +58,8 @@ fn a_call_that_times_out_or_is_cancelled_leaves_the_queue() {
     let store = alone(&folder);
     let at_once = || store.lock("job", options().with_timeout(Duration::ZERO)).wait();
     let _held = at_once().unwrap();
-    assert_eq!(at_once().unwrap_err().code, Code::Timeout);
+    let refusal = at_once().unwrap_err();
+    assert!(refusal.code == Code::Timeout && refusal.message.contains("another holder"));
     let (cancellable, canceller) = store.cancellable();
     let cancelled = cancellable.lock("job", options()).submit().unwrap();
     wait_for_keys(&store, 2);
@@ -148,4 +149,13 @@ fn calls_work_on_a_thread_with_a_small_stack() {
         text(&store, "k")
     };
     std::thread::Builder::new().stack_size(256 << 10).spawn(calls).unwrap().join().unwrap();
+}
+
+#[test]
+fn a_wait_that_times_out_without_a_quorum_does_not_blame_a_holder() {
+    let folder = Folder::new();
+    let store = open(&folder, 1, 3);
+    let brief = options().with_timeout(Duration::from_millis(50));
+    let error = store.lock("job", brief).wait().unwrap_err();
+    assert!(error.code == Code::Timeout && error.message.contains("quorum"), "{error}");
 }
