@@ -50,16 +50,24 @@ def test_an_elected_job_moves_on_when_its_holder_is_deposed_and_no_period_runs_t
     stores: list[Store],
 ) -> None:
     runs, slots = queue.Queue[int](), stores[0].watch("runs/report")
+    first_run, deposed = threading.Lock(), threading.Event()
+
+    def job(token: int) -> None:
+        hangs = first_run.acquire(blocking=False)
+        runs.put(token)
+        if hangs:
+            deposed.wait(TIMEOUT)
+
     for store in stores[1:]:
-        until_closed(recipe("elected_job", "run_elected"), store, "report", 0.05, runs.put)
-    first = runs.get(timeout=TIMEOUT)
+        until_closed(recipe("elected_job", "run_elected"), store, "report", 0.05, job)
+    tokens = [runs.get(timeout=TIMEOUT)]
     stores[0].revoke_lease(found(stores[0].holder("locks/report")).lease)
-    tokens = [first]
-    while tokens.count(tokens[-1]) < 3 or tokens[-1] == first:
-        tokens.append(runs.get(timeout=TIMEOUT))
+    tokens.append(runs.get(timeout=TIMEOUT))
+    deposed.set()
+    tokens += [runs.get(timeout=TIMEOUT) for _ in range(3)]
     periods = [int(found(slots.next(TIMEOUT)).text) for _ in tokens]
     assert periods == sorted(set(periods))
-    assert tokens[-1] > first
+    assert tokens == sorted(set(tokens))
 
 
 def test_flags_are_followed_across_a_compaction(stores: list[Store]) -> None:

@@ -12,7 +12,10 @@ def announce(store, service, address):
                 lease.lost.result()
         except libraft.ClosedError:
             return
-        except (libraft.UnavailableError, libraft.OutcomeUnknownError):
+        except libraft.Error as error:
+            is_unknown = isinstance(error, libraft.OutcomeUnknownError)
+            if not (error.retriable or is_unknown or error.code == libraft.Code.LEASE_LOST):
+                raise
             time.sleep(1)
 
 
