@@ -4,6 +4,7 @@ import asyncio
 import concurrent.futures
 import contextlib
 import errno
+import shutil
 import sqlite3
 import threading
 import time
@@ -262,3 +263,52 @@ def test_a_wrong_argument_gets_a_clear_error_and_changes_nothing(
     with fails(Code.INVALID_ARGUMENT, said):
         database.propose(command, **options)
     assert database.machine.applied_index == 0
+
+
+def test_a_proposal_from_a_callback_is_refused_and_has_no_effect(
+    libraft_cluster: ClusterFactory,
+) -> None:
+    class Proposing(Ledger):
+        def execute(self, connection: sqlite3.Connection, command: Any) -> Any:
+            return database.propose(7) if command == 0 else super().execute(connection, command)
+
+    database: Database = libraft_cluster(starter(Proposing), size=1)[1]
+    with pytest.raises(CommandError, match="would wait for the thread"):
+        database.propose(0)
+    assert database.propose(1) == 1
+
+
+def test_a_mark_right_after_a_start_is_current(libraft_cluster: ClusterFactory) -> None:
+    def start(node: ClusterNode) -> Database:
+        database = starter(window_ms=1)(node)
+        marks.append(database.mark())
+        return database
+
+    marks: list[str] = []
+    cluster = libraft_cluster(start, size=1)
+    cluster[1].propose(5, idempotency_key="expires")
+    wait_for(lambda: cluster[1].propose(1) and not rows(cluster[1], "libraft_keys"))
+    cluster.restart(1)
+    assert asyncio.run(cluster[1].amark()) == marks[-1]
+    assert cluster[1].propose(5, idempotency_key="k", since=marks[-1])
+
+
+def test_a_file_with_one_command_more_than_the_restored_backup_stops_its_member(
+    libraft_cluster: ClusterFactory, tmp_path: Path
+) -> None:
+    archive = libraft.DirectoryStorage(tmp_path / "archive")
+    old = libraft_cluster(starter(), size=1)
+    old[1].propose(1)
+    old[1].group.backup(archive).result()
+    old[1].propose(2)
+    old_path = old[1].machine.path
+    old.stop(1)
+
+    restored = libraft_cluster(starter(restore_from=archive))
+    path = restored[3].machine.path
+    restored.stop(3)
+    shutil.copy(old_path, path)
+    restored.start(3)
+    assert [restored[node_id].propose(3) for node_id in (1, 2)] == [2, 3]
+    with pytest.raises(libraft.StateMachineError, match="belongs to another history"):
+        rows(restored[3])

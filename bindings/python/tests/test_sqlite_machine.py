@@ -1,5 +1,6 @@
 """libraft.sqlite without a cluster: what `apply` does with each kind of command."""
 
+import concurrent.futures
 import contextlib
 import errno
 import os
@@ -8,13 +9,14 @@ import signal
 import sqlite3
 import subprocess
 import sys
+import threading
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
 import libraft
 import pytest
-from conftest import fails
+from conftest import TIMEOUT_S, fails
 from libraft import Code
 from libraft.sqlite import CommandError, SqliteStateMachine, decode_result, encode_command, file
 from libraft.sqlite.encoding import Position, Proposal, command_bytes
@@ -125,6 +127,7 @@ def go_on_after_a_rollback(connection: sqlite3.Connection) -> None:
     [
         (KeyError("x"), "KeyError: 'x'"),
         (PermissionError("not yours"), "PermissionError: not yours"),
+        (PermissionError("alice", "may not"), "PermissionError: .* may not"),
         (ValueError("\ud800" * 10_000), "ValueError"),
         ("INSERT INTO t(id) VALUES (1)", "IntegrityError: UNIQUE"),
         ("INSERT INTO child(t) VALUES (99)", "IntegrityError: FOREIGN KEY"),
@@ -264,43 +267,51 @@ def test_a_repetition_gets_the_first_result_or_error_and_another_command_an_erro
 
 def test_a_retry_after_its_key_has_expired_has_no_effect(machine: Machine) -> None:
     start = Position(OLD)
-    machine.propose(formation_start=start)
-    attempt = {"formation_start": start, "key": b"k", "since": Position(OLD, 1)}
+    machine.propose(formation_base=start)
+    attempt = {"formation_base": start, "key": b"k", "since": Position(OLD, 1)}
     assert machine.propose(**attempt) == [[2]]
     assert machine.propose(**attempt, expire_through=1) == [[2]]
     with fails(Code.OUTCOME_LOST, "may have been applied") as caught:
         machine.propose(**attempt, expire_through=2)
     assert (caught.value.outcome, machine.count()) == (libraft.Outcome.UNKNOWN, 2)
-    assert machine.propose(formation_start=start, key=b"later", since=Position(OLD, 2)) == [[3]]
+    assert machine.propose(formation_base=start, key=b"later", since=Position(OLD, 2)) == [[3]]
 
 
 @pytest.mark.parametrize("lost", [OLD, b"?" * 16])
 def test_a_mark_from_before_a_restore_does_not_hide_an_expiry(
     machine: Machine, lost: bytes
 ) -> None:
-    machine.propose(formation_start=Position(OLD))
-    attempt = {"formation_start": Position(NEW), "key": b"k", "since": Position(lost, 1000)}
+    machine.propose(formation_base=Position(OLD))
+    attempt = {"formation_base": Position(NEW, 1), "key": b"k", "since": Position(lost, 1000)}
     assert machine.propose(**attempt) == [[2]]
     with fails(Code.OUTCOME_LOST):
         machine.propose(**attempt, expire_through=2)
 
 
+@pytest.mark.parametrize("gap", [0, 5])
 def test_the_file_of_another_formation_stops_its_member_and_no_other(
-    open_machine: OpenMachine,
+    open_machine: OpenMachine, gap: int
 ) -> None:
+    """With a gap, the old file ends before the first command of the new formation."""
+
+    def send(proposer: Machine, formation: bytes, index: int, *members: Machine) -> None:
+        base = proposer.formation_base(formation)
+        data = Proposal(command_bytes(INSERT), 0, formation_base=base).encode()
+        for member in members:
+            member.apply(entries(data, first_index=index))
+
     old, restored = open_machine("old"), open_machine("restored")
-    for machine, second in ((old, OLD), (restored, NEW)):
-        machine.propose(formation_start=Position(OLD))
-        machine.propose(formation_start=Position(second))
-    for machine, log in ((old, Position(NEW, 2)), (restored, Position(OLD, 1))):
-        with pytest.raises(RuntimeError, match="belongs to another history"):
-            machine.propose(formation_start=log)
-    # The member with the wrong file proposes first, and takes that for the start of the formation.
-    for start in (Position(NEW), Position(NEW, 3)):
-        old.propose(formation_start=start)
-        restored.propose(formation_start=start)
+    send(old, OLD, 1, old, restored)
+    send(old, OLD, 2, old)
+    send(restored, NEW, 2 + gap, restored)
+    # The member with the wrong file proposes first, and nobody can tell.
+    for index in (10, 11):
+        send(old, NEW, index, old, restored)
+    old = open_machine("old")
     with pytest.raises(RuntimeError, match="belongs to another history"):
-        old.propose(formation_start=Position(NEW, 2))
+        send(restored, NEW, 12, old)
+    with pytest.raises(RuntimeError, match="belongs to another history"):
+        restored.propose(formation_base=Position(OLD, 100))
 
 
 def test_an_edited_schema_and_a_foreign_database_are_refused(
@@ -356,3 +367,77 @@ def test_a_read_that_outlasts_its_group_leaves_the_locks_of_the_next_start(
     program = "import sqlite3, sys; c = sqlite3.connect(sys.argv[1]); c.execute('SELECT * FROM t')"
     subprocess.run([sys.executable, "-c", f"{program}; c.close()", machine.path], check=True)
     assert os.path.exists(f"{machine.path}-wal")
+
+
+def test_the_end_of_a_read_interrupts_its_query_on_another_thread(
+    open_machine: OpenMachine,
+) -> None:
+    class Signalling(Machine):
+        def configure(self, connection: sqlite3.Connection) -> None:
+            connection.create_function("signal", 1, lambda i: running.set() if i == 9 else None)
+
+    numbers = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 1e8)"
+    sql = f"{numbers} SELECT i, (SELECT a FROM t) FROM n WHERE i = 1 OR (i < 10 AND signal(i))"
+    running, machine = threading.Event(), open_machine(kind=Signalling)
+    machine.run(INSERT)
+    with concurrent.futures.ThreadPoolExecutor() as threads:
+        with machine.read() as connection:
+            query = threads.submit(lambda: connection.execute(sql).fetchall())
+            assert running.wait(TIMEOUT_S)
+        machine.run(INSERT)
+        assert machine.count() == 2
+        with pytest.raises(sqlite3.OperationalError, match="interrupted"):
+            query.result()
+
+
+def test_the_connection_of_a_cancelled_read_is_not_lent_again(machine: Machine) -> None:
+    with contextlib.suppress(TimeoutError), machine.read() as cancelled:
+        raise TimeoutError
+    with machine.read(), pytest.raises(sqlite3.ProgrammingError, match="valid only during"):
+        cancelled.execute("SELECT 1")
+
+
+def test_a_database_leaves_its_neighbours_alone(open_machine: OpenMachine) -> None:
+    neighbour = open_machine("payments-received")
+    open_machine("payments")
+    assert neighbour.path.exists()
+
+
+@pytest.mark.parametrize(
+    "pragma", ["synchronous = OFF", "journal_mode = MEMORY", "wal_autocheckpoint = 10"]
+)
+def test_configure_must_not_weaken_durability(open_machine: OpenMachine, pragma: str) -> None:
+    class Hasty(Machine):
+        def configure(self, connection: sqlite3.Connection) -> None:
+            connection.execute(f"PRAGMA {pragma}").fetchall()
+
+    with pytest.raises(RuntimeError, match=f"PRAGMA {pragma.split()[0]} is .* `configure`"):
+        open_machine(kind=Hasty)
+
+
+def test_a_checkpoint_that_fails_stops_the_member(machine: Machine) -> None:
+    large = "INSERT INTO t(a) VALUES (zeroblob(5000000))"
+    machine.run(large)
+    # The WAL has room for the second row, but the file has not.
+    with files_limited_to(8 << 20), pytest.raises(sqlite3.OperationalError, match="disk"):
+        machine.run(large)
+
+
+def test_a_member_that_executed_a_skipped_command_does_not_stop_the_others(
+    open_machine: OpenMachine,
+) -> None:
+    executed, skipped = open_machine("executed"), open_machine("skipped")
+    for index, members in ((2, [executed]), (3, [executed, skipped]), (4, [executed, skipped])):
+        proposal = Proposal(command_bytes(INSERT), 0, formation_base=executed.formation_base(OLD))
+        for member in members:
+            member.apply(entries(proposal.encode(), first_index=index))
+    assert skipped.count() == 2
+
+
+@pytest.mark.parametrize("name", ["execute", "configure", "sync"])
+def test_a_callback_must_not_be_a_coroutine(tmp_path: Path, name: str) -> None:
+    async def callback(*_: object) -> None:
+        pass
+
+    with fails(Code.INVALID_ARGUMENT, f"{name} must not be an `async def`"):
+        type("Awaiting", (Machine,), {name: callback})(tmp_path / "one.db")

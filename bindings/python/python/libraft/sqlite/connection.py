@@ -1,98 +1,39 @@
 """The connection that a program gets: it stays in its transaction, and remembers disk errors."""
 
 import contextlib
-import functools
-import re
 import sqlite3
+import threading
+import types
 import weakref
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any, Literal, NoReturn
 
+from libraft.sqlite import rules
+from libraft.sqlite.cursor import Cursor
+
 BUSY_TIMEOUT_MS = 10_000
 
-# Every member gets these errors for the same statement. Any other may affect a single member.
-_DETERMINISTIC = {
-    sqlite3.SQLITE_ABORT,
-    sqlite3.SQLITE_AUTH,
-    sqlite3.SQLITE_CONSTRAINT,
-    sqlite3.SQLITE_ERROR,
-    sqlite3.SQLITE_LOCKED,
-    sqlite3.SQLITE_MISMATCH,
-    sqlite3.SQLITE_MISUSE,
-    sqlite3.SQLITE_RANGE,
-    sqlite3.SQLITE_TOOBIG,
-}
-_REFUSED_ACTIONS = {sqlite3.SQLITE_ATTACH, sqlite3.SQLITE_DETACH, sqlite3.SQLITE_TRANSACTION}
-# Full-text search needs the first two. The others concern only the content of the database.
-_ALLOWED_PRAGMAS = {
-    "data_version",
-    "page_size",
-    "foreign_key_list",
-    "index_info",
-    "index_list",
-    "table_info",
-    "table_xinfo",
-    "user_version",
-}
-# The authorizer does not see a statement that comes from the cache. This prefix keeps the library's
-# own, such as COMMIT, apart from those of commands, which must not contain it.
-_OWN_PREFIX = "/* libraft_internal */ "
-# The authorizer does not see every reference to a table either, such as a foreign key.
-_RESERVED = re.compile("libraft_(applied|formations|internal|keys|state)", re.IGNORECASE)
+_INTERRUPT_INTERVAL_S = 0.005
 
 
-def is_local(error: BaseException) -> bool:
-    """Whether an error may have happened on this member only, so that it must not be a result."""
-    if isinstance(error, sqlite3.Error):
-        code = getattr(error, "sqlite_errorcode", sqlite3.SQLITE_ERROR)
-        # CORRUPT_VTAB is the answer of a full-text index to its integrity check.
-        return code != sqlite3.SQLITE_CORRUPT_VTAB and code & 0xFF not in _DETERMINISTIC
-    # Without a number, it is the program's own exception: `raise PermissionError("not yours")`.
-    return isinstance(error, MemoryError) or isinstance(error, OSError) and error.errno is not None
+def _setting(name: str, callback: str | None = None, position: int = 0) -> Any:
+    """A method that changes the connection. `callback` is its parameter at `position`."""
 
-
-def _recording(method: Callable[..., Any]) -> Any:
-    """Records the errors of a cursor's method, because the program may catch them."""
-
-    @functools.wraps(method)
-    def call(cursor: Any, *arguments: Any, **options: Any) -> Any:
-        try:
-            return method(cursor, *arguments, **options)
-        except (sqlite3.Error, MemoryError) as error:
-            cursor.connection.record(error)
-            raise
+    def call(connection: "Connection", *arguments: Any, **options: Any) -> Any:
+        if not connection._is_configuring:
+            raise sqlite3.ProgrammingError(f"call {name} in `configure`: it outlasts a transaction")
+        values = list(arguments)
+        if callback is not None:
+            is_class = callback == "aggregate_class"
+            watch = connection._watch_aggregate if is_class else connection._watch
+            if callback in options:
+                options[callback] = watch(options[callback])
+            elif position < len(values):
+                values[position] = watch(values[position])
+        return getattr(sqlite3.Connection, name)(connection, *values, **options)
 
     return call
-
-
-def _checking(method: Callable[..., Any]) -> Any:
-    @functools.wraps(method)
-    def call(cursor: Any, sql: str, *arguments: Any) -> Any:
-        cursor.connection.check(sql)
-        return method(cursor, sql, *arguments)
-
-    return call
-
-
-class Cursor(sqlite3.Cursor):
-    execute = _checking(_recording(sqlite3.Cursor.execute))
-    executemany = _checking(_recording(sqlite3.Cursor.executemany))
-    fetchone = _recording(sqlite3.Cursor.fetchone)
-    fetchmany = _recording(sqlite3.Cursor.fetchmany)
-    fetchall = _recording(sqlite3.Cursor.fetchall)
-    __next__ = _recording(sqlite3.Cursor.__next__)
-
-    def executescript(self, sql_script: str, /) -> "Cursor":
-        """Unlike the method of `sqlite3`, this does not commit first."""
-        statement = ""
-        for piece in sql_script.split(";"):
-            statement += piece + ";"
-            if sqlite3.complete_statement(statement):
-                self.execute(statement).fetchall()
-                statement = ""
-        self.execute(statement).fetchall()
-        return self
 
 
 class Connection(sqlite3.Connection):
@@ -107,90 +48,200 @@ class Connection(sqlite3.Connection):
             check_same_thread=False,
         )
         self._is_writer = mode == "rw"
-        self._is_lent = self._is_configuring = False
+        self._is_lent = self._is_restricted = self._is_configuring = False
+        self._borrower = 0
         self._cursors: weakref.WeakSet[Cursor] = weakref.WeakSet()
         self._last_error: BaseException | None = None
+        self._refusal: str | None = None
+        self._uncached_statements = 0
+        self.lock = threading.RLock()
+        """Held during each call of the program. Without it, a thread that has the interpreter's
+        lock could wait for SQLite's mutex, whose owner needs the interpreter for a callback.
+        """
         self.local_error: BaseException | None = None
         """The first error of this transaction that other members may not have had."""
-        self.set_authorizer(self._authorize)
+        self.virtual_tables: set[str] = set()
+        """Their names, in lower case."""
+        self.is_reusable = True
+        """False once the next borrower might notice a difference from a new connection."""
+        super().set_authorizer(self._authorize)
 
     def own(self, sql: str, *parameters: object) -> list[Any]:
         """Runs a statement of the library, and returns its rows as tuples."""
-        return sqlite3.Cursor(self).execute(_OWN_PREFIX + sql, parameters).fetchall()
+        text_factory, self.text_factory = self.text_factory, _decode
+        try:
+            return sqlite3.Cursor(self).execute(rules.OWN_PREFIX + sql, parameters).fetchall()
+        finally:
+            self.text_factory = text_factory
 
     def dispose(self) -> None:
+        self._take_back()
         super().close()
 
     @contextlib.contextmanager
     def configuring(self) -> Iterator[None]:
         """Lets the program run any statement, such as a PRAGMA."""
-        self._is_configuring = True
+        self._is_configuring, self._borrower = True, threading.get_ident()
         try:
             yield
         finally:
             self._is_configuring = False
-            self._close_cursors()
+            self._take_back()
             # Expires the cached statements, so that the authorizer sees them before their next use.
-            self.set_authorizer(self._authorize)
+            super().set_authorizer(self._authorize)
 
     @contextlib.contextmanager
     def lent(self) -> Iterator[None]:
         """Lets the program use the open transaction. Nothing of that use outlasts the block."""
         factories = (self.row_factory, self.text_factory)
-        self._is_lent, self._last_error, self.local_error = True, None, None
+        self._borrower, self._last_error, self.local_error = threading.get_ident(), None, None
+        self._is_lent = self._is_restricted = True
         try:
             yield
+        except BaseException:
+            # A cancelled read may have passed the connection to a thread that has yet to use it.
+            self.is_reusable &= self._is_writer
+            raise
         finally:
-            self._is_lent = False
+            self._take_back()
             self.row_factory, self.text_factory = factories
-            self._close_cursors()
         if not self.in_transaction:
             # Only a conflict clause rolls back on every member. A disk error does so on one.
             self.local_error = self.local_error or (None if self._last_error else _lost())
             raise self._last_error or _lost()
 
-    def _close_cursors(self) -> None:
-        """An unfinished statement would fail the commit, or keep a reader at an old state."""
-        for cursor in list(self._cursors):
-            cursor.close()
-        self._cursors.clear()
+    def _take_back(self) -> None:
+        """Ends all calls and statements, which would fail a commit, or pin an old state."""
+        self._is_lent = False
+        # Repeated, because SQLite ignores an interrupt that comes before the statement begins.
+        while not self.lock.acquire(timeout=_INTERRUPT_INTERVAL_S):
+            self.is_reusable = False
+            self.interrupt()
+        try:
+            for cursor in list(self._cursors):
+                cursor.close()
+            self._cursors.clear()
+            self._is_restricted = False  # only now, because a call may have been preparing
+        except BaseException:
+            self.is_reusable = False
+            raise
+        finally:
+            self.lock.release()
 
-    def record(self, error: BaseException) -> None:
-        self._last_error = error
-        if self.local_error is None and self._is_writer and is_local(error):
-            self.local_error = error
+    def guard(self, call: Callable[..., Any], /, *arguments: Any, **options: Any) -> Any:
+        """Makes a call of the program. Records its error, because the program may catch it."""
+        with self.lock:
+            if threading.get_ident() != self._borrower and not self._is_writer:
+                self.is_reusable = False  # that thread may outlast the block
+            self._check_lent()
+            self._refusal = None
+            try:
+                return call(*arguments, **options)
+            except (sqlite3.Error, MemoryError) as error:
+                if self._refusal and ("authoriz" in str(error) or "prohibited" in str(error)):
+                    error.args = (f"not authorized: {self._refusal}",)
+                self._last_error = error
+                self._record(error)
+                self.note_rollback()
+                raise
 
-    def check(self, sql: str) -> None:
+    def admit(self, sql: str) -> tuple[str, str]:
+        """Checks a statement. Returns the text to run, and a command's text without literals."""
         if self._is_configuring:
-            return
-        if not self._is_lent:
-            raise sqlite3.ProgrammingError(
-                "the connection is valid only during `execute`, or in the `with` block of a read"
-            )
+            return sql, ""
         if not self.in_transaction:
             # The statement would be committed by itself.
             raise self._last_error or _lost()
-        if self._is_writer and (name := _RESERVED.search(sql)):
-            raise sqlite3.ProgrammingError(f"the name {name[0]} is reserved for libraft")
+        if not isinstance(sql, str):
+            raise TypeError(f"a statement must be a str, not {type(sql).__name__}")
+        if sql.startswith(rules.OWN_PREFIX):
+            raise sqlite3.ProgrammingError(f"{rules.OWN_PREFIX}is reserved for libraft")
+        if not self._is_writer:
+            return sql, ""
+        code = rules.without_literals(sql)
+        rules.check_command_text(code)
+        if self.virtual_tables and "rollback" in code.lower():
+            self.note_rollback()
+        if not self.is_reusable:
+            # A cached statement is of the old schema, and a restarted member does not have it.
+            self._uncached_statements += 1
+            sql = f"/* {self._uncached_statements} */ {sql}"
+        return sql, code
 
-    def _authorize(
-        self, action: int, subject: str | None, _: str | None, database: str | None, __: str | None
-    ) -> int:
-        is_refused = (
-            action in _REFUSED_ACTIONS
-            or (action == sqlite3.SQLITE_PRAGMA and str(subject).lower() not in _ALLOWED_PRAGMAS)
-            or (action == sqlite3.SQLITE_PRAGMA and database == "temp")
-            # Every way to create a temporary object inserts into the schema of `temp`.
-            or (action == sqlite3.SQLITE_INSERT and database == "temp")
-        )
-        return sqlite3.SQLITE_DENY if self._is_lent and is_refused else sqlite3.SQLITE_OK
+    def note_rollback(self) -> None:
+        """Virtual tables keep state in memory, and a rollback does not undo all of it."""
+        if self.virtual_tables:
+            self.is_reusable = False
+
+    def _check_lent(self) -> None:
+        if not self._is_lent and not self._is_configuring:
+            raise sqlite3.ProgrammingError(
+                "the connection is valid only during `execute`, or in the `with` block of a read"
+            )
+
+    def _record(self, error: BaseException) -> None:
+        if self._is_writer:
+            self.local_error = self.local_error or rules.local_cause(error)
+
+    def _watch(self, function: Any) -> Any:
+        """Records the errors of a callback, which `sqlite3` replaces with one of its own."""
+
+        def call(*arguments: object) -> Any:
+            try:
+                return function(*arguments)
+            except BaseException as error:
+                self._record(error)
+                raise
+
+        return call if callable(function) else function
+
+    def _watch_aggregate(self, aggregate_class: Any) -> Any:
+        def create() -> object:
+            aggregate = aggregate_class()
+            names = [n for n in ("step", "inverse", "value", "finalize") if hasattr(aggregate, n)]
+            return types.SimpleNamespace(**{n: self._watch(getattr(aggregate, n)) for n in names})
+
+        return self._watch(create) if callable(aggregate_class) else aggregate_class
+
+    def _authorize(self, action: int, *names: str | None) -> int:
+        if not self._is_restricted:
+            return sqlite3.SQLITE_OK
+        first, second, database = ((name or "").lower() for name in names[:3])
+        if refusal := rules.refusal(action, first, second, database, is_writer=self._is_writer):
+            self._refusal = self._refusal or refusal
+            return sqlite3.SQLITE_DENY
+        if self._is_writer and rules.changes_cached_state(action, first, self.virtual_tables):
+            self.is_reusable = False
+        return sqlite3.SQLITE_OK
+
+    create_function = _setting("create_function", "func", 2)
+    create_aggregate = _setting("create_aggregate", "aggregate_class", 2)
+    create_window_function = _setting("create_window_function", "aggregate_class", 2)
+    create_collation = _setting("create_collation", "callback", 1)
+    enable_load_extension = _setting("enable_load_extension")
+    load_extension = _setting("load_extension")
+    set_progress_handler = _setting("set_progress_handler")
+    set_trace_callback = _setting("set_trace_callback")
+    setconfig = _setting("setconfig")
+    setlimit = _setting("setlimit")
+
+    def set_authorizer(self, *_: Any, **__: Any) -> NoReturn:
+        raise sqlite3.NotSupportedError("libraft needs the authorizer of this connection")
+
+    def backup(self, *arguments: Any, **options: Any) -> None:
+        self.guard(super().backup, *arguments, **options)
+
+    def serialize(self, **options: Any) -> Any:
+        return self.guard(super().serialize, **options)
 
     def cursor(self, factory: Any = None) -> Any:
         if factory is not None:
             raise sqlite3.NotSupportedError("libraft must see all errors: use no cursor factory")
-        cursor = super().cursor(Cursor)
-        self._cursors.add(cursor)
-        return cursor
+        with self.lock:
+            self._check_lent()
+            cursor = super().cursor(Cursor)
+            self._cursors.add(cursor)
+            return cursor
 
     def execute(self, sql: str, parameters: Any = (), /) -> Any:
         return self.cursor().execute(sql, parameters)
@@ -223,6 +274,10 @@ class Connection(sqlite3.Connection):
 
     def blobopen(self, *_: Any, **__: Any) -> NoReturn:
         raise sqlite3.NotSupportedError("libraft must see all errors: use SQL to access a blob")
+
+
+def _decode(text: bytes) -> str:
+    return text.decode(errors="replace")
 
 
 def _lost() -> sqlite3.Error:

@@ -10,10 +10,10 @@ import uuid
 from collections.abc import AsyncIterator, Callable, Generator, Iterator
 from typing import Any, TypeVar
 
-from libraft._libraft import Group
+from libraft._libraft import Group, check_may_block
 from libraft.codes import Code, Outcome
 from libraft.errors import Error
-from libraft.exceptions import ArgumentTypeError, OutcomeUnknownError, UnavailableError
+from libraft.exceptions import ArgumentTypeError, OutcomeUnknownError, UnavailableError, UsageError
 from libraft.futures import Future
 from libraft.sqlite import encoding
 from libraft.sqlite.encoding import Position, Proposal
@@ -31,8 +31,9 @@ _SAMPLES_PER_WINDOW = 64
 class Database:
     """Proposes commands to a SqliteStateMachine and reads its database, on any member.
 
-    Every method may be called from any thread. `propose` and `read` block; a coroutine uses
-    `apropose` and `aread`. Create one object for each group, and keep it: it times the keys.
+    Every method may be called from any thread. `propose`, `mark` and `read` block, so they are
+    refused in `execute`; a coroutine uses `apropose`, `amark` and `aread`. Create one object for
+    each group, and keep it: it times the keys.
 
     Args:
         group: The group that runs `machine` on this node.
@@ -101,14 +102,18 @@ class Database:
         deadline = time.monotonic() + timeout
         return await _await(self._propose(command, idempotency_key, since, deadline))
 
-    def mark(self) -> str:
-        """Returns this member's position in the log, as a short text. Never blocks.
+    def mark(self, *, timeout: float = 30.0) -> str:
+        """Returns the group's present position in the log, as a short text.
 
         Take it before the first attempt of a command, store it with the idempotency key, and pass
-        it as `since` to every attempt, on any member.
+        it as `since` to every attempt, on any member. It waits and fails like a linearizable read,
+        because a command with the position of a member that lags might never be executed.
         """
-        formation = self._formation or uuid.UUID(self.group.status().formation).bytes
-        return str(Position(formation, self.machine.applied_index))
+        return str(_run(self._position(time.monotonic() + timeout)))
+
+    async def amark(self, *, timeout: float = 30.0) -> str:
+        """Like `mark`, but awaitable."""
+        return str(await _await(self._position(time.monotonic() + timeout)))
 
     @contextlib.contextmanager
     def read(self, *, local: bool = False, timeout: float = 30.0) -> Iterator[sqlite3.Connection]:
@@ -131,7 +136,10 @@ class Database:
     async def aread(
         self, *, local: bool = False, timeout: float = 30.0
     ) -> AsyncIterator[sqlite3.Connection]:
-        """Like `read`, for `async with`. Queries block: run long ones with `asyncio.to_thread`."""
+        """Like `read`, for `async with`. Queries block: run long ones with `asyncio.to_thread`.
+
+        The end of the block, also by cancellation, interrupts a query that still runs.
+        """
         if not local:
             await _await(self._catch_up(time.monotonic() + timeout))
         with self.machine.read() as connection:
@@ -144,25 +152,26 @@ class Database:
         if since is not None and key is None:
             raise encoding.invalid("`since` needs an `idempotency_key`")
         given = None if since is None else Position.parse(since)
-        if self._formation is None:
-            # Also brings the applied index up to date, which an expired key is compared with.
-            yield from self._catch_up(deadline)
-            self._formation = uuid.UUID(self.group.status().formation).bytes
-        applied_index, start = self.machine.applied_index, self.machine.formation_start
+        # The first call also brings the applied index up to date, which the entry names.
+        formation = self._formation or (yield from self._position(deadline)).formation
+        applied_index = self.machine.applied_index
         entry = Proposal(
             command=data,
             time_ms=time.time_ns() // 1_000_000,
             key=key_bytes,
-            since=given or Position(self._formation, applied_index),
-            formation_start=start
-            if start.formation == self._formation
-            else Position(self._formation),
+            since=given or Position(formation, applied_index),
+            formation_base=self.machine.formation_base(formation),
             expire_through=self._window.expired_through(applied_index),
         ).encode()
         done = yield from _retry(
             lambda: self.group.propose(entry), deadline, has_effect=True, is_idempotent=bool(key)
         )
         return encoding.decode_result(done.result)
+
+    def _position(self, deadline: float) -> _Steps[Position]:
+        yield from self._catch_up(deadline)
+        self._formation = self._formation or uuid.UUID(self.group.status().formation).bytes
+        return Position(self._formation, self.machine.applied_index)
 
     def _catch_up(self, deadline: float) -> _Steps[int]:
         return _retry(self.group.read_index, deadline, has_effect=False, is_idempotent=True)
@@ -227,6 +236,14 @@ def _unknown(message: str, code: Code) -> Error:
 
 
 def _run(steps: _Steps[_T]) -> _T:
+    try:
+        check_may_block()  # before the first step, so that a refusal has no effect
+    except UsageError as error:
+        message = (
+            "a blocking call of a Database would wait for the thread that it is called on: in "
+            "`execute`, use the connection; in another callback, leave the call to your own thread"
+        )
+        raise UsageError(message, code=error.code) from None
     while True:
         try:
             future, wait_s = next(steps)

@@ -68,13 +68,13 @@ class Proposal(NamedTuple):
     key: bytes = b""
     since: Position = Position()
     """No earlier attempt with this key has an index at or below this."""
-    formation_start: Position = Position()
-    """The group's formation, and its first command in the proposer's database, or 0."""
+    formation_base: Position = Position()
+    """The group's formation, and the proposer's applied index before its first command."""
     expire_through: int = 0
     """The keys that were recorded at or below this index are older than the window."""
 
     def encode(self) -> bytes:
-        fields = (self.time_ms, *self.formation_start, self.expire_through, *self.since)
+        fields = (self.time_ms, *self.formation_base, self.expire_through, *self.since)
         return _HEADER.pack(_MAGIC, _VERSION, *fields, len(self.key)) + self.key + self.command
 
     @classmethod

@@ -13,10 +13,13 @@ from libraft.codes import Code
 from libraft.exceptions import ClosedError
 from libraft.snapshot import SnapshotReader, SnapshotWriter
 from libraft.sqlite.connection import BUSY_TIMEOUT_MS, Connection
+from libraft.sqlite.functions import Functions
 
 # Above this size, `apply` briefly waits for readers, so that the WAL can be truncated.
 WAL_BYTES_MAX = 64 << 20
 
+# Above this size, the WAL is checkpointed. SQLite truncates it to this size when it restarts it.
+_CHECKPOINT_BYTES = 4 << 20
 _CHECKPOINT_WAIT_MS = 100
 _COPY_BYTES = 1 << 20
 _IDLE_READERS_MAX = 8
@@ -25,6 +28,18 @@ _WAL_HEADER_BYTES = 32
 _FRAME_HEADER_BYTES = 24
 _SNAPSHOT_MAGIC = b"LRSQSNP1"
 _SNAPSHOT_HEADER = struct.Struct("<8sQQ")
+# The pragmas of the writer that durability and snapshots rely on, with their allowed values. The
+# first value is set.
+_PRAGMAS: dict[str, tuple[int | str, ...]] = {
+    "page_size": (_PAGE_BYTES,),
+    "locking_mode": ("normal",),
+    "journal_mode": ("wal",),
+    "journal_size_limit": (_CHECKPOINT_BYTES,),
+    "synchronous": (1, 2, 3),
+    "wal_autocheckpoint": (0,),
+    "query_only": (0,),
+    "writable_schema": (0,),
+}
 
 
 class View(NamedTuple):
@@ -42,11 +57,14 @@ class View(NamedTuple):
 class DatabaseFile:
     """An open database. Readers may be used on any thread, the rest by one thread at a time."""
 
-    def __init__(self, path: Path, configure: Callable[[sqlite3.Connection], None]) -> None:
+    def __init__(
+        self, path: Path, configure: Callable[[sqlite3.Connection], None], functions: Functions
+    ) -> None:
         self._path = path
         self._wal = Path(f"{path}-wal")
-        self._received = path.with_stem(f"{path.stem}-received")
+        self._received = Path(f"{path}-libraft-received")
         self._configure = configure
+        self._functions = functions
         self._checkpoint_at_bytes = WAL_BYTES_MAX
         self._lock = threading.Lock()
         self._idle_readers: list[Connection] = []
@@ -76,8 +94,25 @@ class DatabaseFile:
         _sync(self._wal)
         _sync(self._path.parent)
 
+    def renew_writer(self) -> None:
+        """Replaces a writer that may remember what a restarted member would not.
+
+        The new one is opened first, because the last connection to close deletes the WAL.
+        """
+        if not self.writer.is_reusable:
+            old, self.writer = self.writer, self._connect(is_writer=True)
+            self._disconnect(old)
+
+    def checkpoint(self) -> None:
+        """Replaces SQLite's automatic checkpoint, which ignores errors.
+
+        The kernel reports a failed sync once, so `sync` would later succeed without the data.
+        """
+        if self._wal.stat().st_size > _CHECKPOINT_BYTES:
+            self.writer.own("PRAGMA wal_checkpoint(PASSIVE)")
+
     def limit_wal(self) -> None:
-        """SQLite's automatic checkpoints never restart the WAL while reads keep overlapping."""
+        """Passive checkpoints never restart the WAL while reads keep overlapping."""
         wal_bytes = self._wal.stat().st_size
         if wal_bytes <= WAL_BYTES_MAX:
             self._checkpoint_at_bytes = WAL_BYTES_MAX
@@ -109,10 +144,11 @@ class DatabaseFile:
             self._descriptor.release()
 
     def return_reader(self, reader: Connection) -> None:
-        with contextlib.suppress(sqlite3.Error):  # SQLite may have ended the transaction
-            reader.own("ROLLBACK")
+        if reader.is_reusable:
+            with contextlib.suppress(sqlite3.Error):  # SQLite may have ended the transaction
+                reader.own("ROLLBACK")
         with self._lock:
-            is_usable = not self._is_closed and not reader.in_transaction
+            is_usable = not self._is_closed and reader.is_reusable and not reader.in_transaction
             if is_usable and len(self._idle_readers) < _IDLE_READERS_MAX:
                 return self._idle_readers.append(reader)
         self._disconnect(reader)
@@ -156,12 +192,14 @@ class DatabaseFile:
                 copy.execute("PRAGMA synchronous = OFF")  # a crash discards it
                 yield copy
                 copy.backup(self.writer)
+            self.writer.is_reusable = False
             self.sync()
+            self.checkpoint()
         finally:
             self._remove_received()
 
     def _remove_received(self) -> None:
-        for suffix in ("-shm", "-wal", ""):
+        for suffix in ("-journal", "-shm", "-wal", ""):
             Path(f"{self._received}{suffix}").unlink(missing_ok=True)
 
     def _connect(self, *, is_writer: bool) -> Connection:
@@ -172,18 +210,25 @@ class DatabaseFile:
                 self._set_up_writer(connection)
             with connection.configuring():
                 self._configure(connection)
+                if is_writer:
+                    self._functions.install(connection)
+            if connection.in_transaction:
+                raise RuntimeError("`configure` must not leave a transaction open")
+            if is_writer:
+                _check_pragmas(connection)
         except BaseException:
             self._disconnect(connection)
             raise
         return connection
 
     def _set_up_writer(self, writer: Connection) -> None:
-        writer.own(f"PRAGMA page_size = {_PAGE_BYTES}")
-        if writer.own("PRAGMA journal_mode = WAL") != [("wal",)]:
+        for name, values in _PRAGMAS.items():
+            writer.own(f"PRAGMA {name} = {values[0]}")
+        if writer.own("PRAGMA journal_mode") != [("wal",)]:
             raise RuntimeError(f"SQLite cannot use a WAL for {self._path}: use a local disk")
-        writer.own(f"PRAGMA journal_size_limit = {WAL_BYTES_MAX}")
-        writer.own("PRAGMA synchronous = NORMAL")
         writer.own("PRAGMA foreign_keys = ON")
+        rows = writer.own("SELECT name FROM sqlite_master WHERE type = 'table' AND rootpage = 0")
+        writer.virtual_tables = {name.lower() for (name,) in rows}
 
     def _disconnect(self, connection: Connection) -> None:
         connection.dispose()
@@ -224,6 +269,16 @@ class _Descriptor:
             if self._references == 0:
                 del self._by_inode[self._inode]
                 os.close(self.number)
+
+
+def _check_pragmas(writer: Connection) -> None:
+    for name, values in _PRAGMAS.items():
+        [(value,)] = writer.own(f"PRAGMA {name}")
+        if value not in values:
+            raise RuntimeError(
+                f"PRAGMA {name} is {value}, but libraft relies on {values[0]}: do not set it in "
+                "`configure`"
+            )
 
 
 def _inode(status: os.stat_result) -> tuple[int, int]:

@@ -27,15 +27,17 @@ _REFUSED = (
 class Functions:
     """Gives the functions of a connection their time and random numbers from the current entry."""
 
-    def __init__(self, connection: sqlite3.Connection) -> None:
+    def __init__(self) -> None:
         self.random = random.Random(0)
-        self._time_ms = 0
-        self._connection = connection
+        self._time_ms = self._blob_bytes_max = 0
         self._original = sqlite3.connect(":memory:", check_same_thread=False)
+
+    def install(self, connection: sqlite3.Connection) -> None:
+        self._blob_bytes_max = connection.getlimit(sqlite3.SQLITE_LIMIT_LENGTH)
         for name in _TIME_FUNCTIONS:
-            # Indexes and generated columns accept only deterministic functions.
-            call = functools.partial(self._call_with_time, name)
-            connection.create_function(name, -1, call, deterministic=True)
+            # Not `deterministic`, so that SQLite refuses them in indexes and generated columns. A
+            # function cannot tell that it is called for one, where `now` would corrupt the file.
+            connection.create_function(name, -1, functools.partial(self._call_with_time, name))
         for keyword, name in _KEYWORDS.items():
             connection.create_function(keyword, 0, functools.partial(self._call_with_time, name))
         connection.create_function("random", 0, lambda: self.random.getrandbits(64) - (1 << 63))
@@ -67,7 +69,7 @@ class Functions:
         return result
 
     def _randomblob(self, length: int) -> bytes:
-        if length > self._connection.getlimit(sqlite3.SQLITE_LIMIT_LENGTH):
+        if length > self._blob_bytes_max:
             raise OverflowError("the blob is too big")
         return self.random.randbytes(max(length, 1))
 

@@ -19,11 +19,12 @@ from libraft.exceptions import UnavailableError
 from libraft.machine import OnDiskStateMachine
 from libraft.snapshot import SnapshotReader, SnapshotWriter
 from libraft.sqlite import encoding
-from libraft.sqlite.connection import Connection, is_local
+from libraft.sqlite.connection import Connection
 from libraft.sqlite.encoding import Position, Proposal
 from libraft.sqlite.file import DatabaseFile, View
 from libraft.sqlite.functions import Functions
-from libraft.sqlite.tables import Tables, check_state
+from libraft.sqlite.rules import local_cause
+from libraft.sqlite.tables import Applied, Tables, check_state
 
 _log = logging.getLogger("libraft.sqlite")
 
@@ -49,8 +50,8 @@ class SqliteStateMachine(OnDiskStateMachine[View]):
     """A state machine whose state is the SQLite database at `path`. Implement `execute`.
 
     Pass an instance to `Node.start_group`, and then both to `Database`. The file and its folder are
-    created if they are missing. The file belongs to the node's data directory: keep, empty and
-    restore them together. Other programs may read it, but must never write to it.
+    created if they are missing. The file and its `-wal` file belong to the node's data directory:
+    keep, empty and restore them together. Other programs may read them, but must never write.
     """
 
     schema: ClassVar[str] = ""
@@ -62,15 +63,25 @@ class SqliteStateMachine(OnDiskStateMachine[View]):
     """The index, time and random numbers of the command. Valid during `execute`."""
 
     def __init__(self, path: str | os.PathLike[str]) -> None:
-        if inspect.iscoroutinefunction(self.execute):
-            raise encoding.invalid(f"{type(self).__name__}.execute must not be an `async def`")
+        # With a callback on an event loop, a blocking `propose` there would be refused too late.
+        for name in ("execute", "configure", *OnDiskStateMachine.__abstractmethods__):
+            if inspect.iscoroutinefunction(getattr(self, name)):
+                raise encoding.invalid(f"{type(self).__name__}.{name} must not be an `async def`")
         self.path = Path(path).absolute()
         """The database file."""
-        self.applied_index = 0
-        """The index of the last entry in the database."""
-        self.formation_start = Position()
-        """The formation of the last command in the database, and the index of its first one."""
+        self.__applied = Applied()
         self.__file: DatabaseFile | None = None
+
+    @property
+    def applied_index(self) -> int:
+        """The index of the last entry in the database."""
+        return self.__applied.entry
+
+    def formation_base(self, formation: bytes) -> Position:
+        """The applied index before the first command of a formation, which `Database` proposes."""
+        applied = self.__applied
+        has_begun = applied.formation == formation
+        return Position(formation, applied.base_entry if has_begun else applied.entry)
 
     @abc.abstractmethod
     def execute(self, connection: sqlite3.Connection, command: Any) -> Any:
@@ -88,7 +99,8 @@ class SqliteStateMachine(OnDiskStateMachine[View]):
     def configure(self, connection: sqlite3.Connection) -> None:
         """Called for each new connection, also of a reader, on any thread.
 
-        Override it to set a `row_factory`, limits, functions or collations. Write nothing here.
+        Override it to set a `row_factory`, limits, functions or collations. Write nothing here,
+        and leave the pragmas of the journal, such as `synchronous`, as they are.
         """
 
     @contextlib.contextmanager
@@ -111,25 +123,29 @@ class SqliteStateMachine(OnDiskStateMachine[View]):
 
     def open(self) -> int:
         """Opens or creates the database, and returns its applied index."""
-        file = DatabaseFile(self.path, self.configure)
         with contextlib.ExitStack() as on_failure:
-            on_failure.callback(file.close)
-            self.__functions = Functions(file.writer)
+            self.__functions = Functions()
             on_failure.callback(self.__functions.close)
-            self.__tables = Tables(file.writer, self.path)
+            file = DatabaseFile(self.path, self.configure, self.__functions)
+            on_failure.callback(file.close)
+            self.__tables = Tables(file, self.path)
             with _transaction(file.writer):
                 self.__tables.create(self.schema)
             # After a crash of the process alone, the database has more than what is durable.
             file.sync()
-            self.__load()
+            self.__applied = self.__tables.applied()
             on_failure.pop_all()
         self.__file = file
         return self.applied_index
 
     def apply(self, entries: list[Entry]) -> list[bytes]:
         """Executes the commands. `decode_result` reads what this returns."""
-        results = [self.__apply_entry(entry) for entry in entries]
-        self.__opened().limit_wal()
+        file, results = self.__opened(), []
+        for entry in entries:
+            file.renew_writer()
+            results.append(self.__apply_entry(entry))
+            file.checkpoint()
+        file.limit_wal()
         return results
 
     def __apply_entry(self, entry: Entry) -> bytes:
@@ -140,11 +156,12 @@ class SqliteStateMachine(OnDiskStateMachine[View]):
         writer, tables = self.__opened().writer, self.__tables
         proposal = Proposal.decode(entry.data)
         if proposal is None:
-            tables.set_applied_index(entry.index)
-            self.applied_index = entry.index
+            applied = self.__applied._replace(entry=entry.index)
+            tables.set_applied(applied)
+            self.__applied = applied
             return encoding.NO_COMMAND
         with _transaction(writer):
-            start = self.__begin(entry, proposal)
+            applied = self.__begin(entry, proposal)
             result = tables.earlier_result(proposal)
             if result is None:
                 result = self.__execute_and_commit(entry, proposal)
@@ -152,16 +169,13 @@ class SqliteStateMachine(OnDiskStateMachine[View]):
                     writer.own("BEGIN IMMEDIATE")
                     self.__begin(entry, proposal)
                     tables.record_result(proposal, entry.index, result)
-        self.formation_start, self.applied_index = start, entry.index
+        self.__applied = applied
         return result
 
-    def __begin(self, entry: Entry, proposal: Proposal) -> Position:
+    def __begin(self, entry: Entry, proposal: Proposal) -> Applied:
         """Writes what an entry changes whether or not its command succeeds."""
-        tables = self.__tables
-        start = tables.enter_formation(self.formation_start, proposal.formation_start, entry.index)
-        tables.expire_keys(proposal.expire_through)
-        tables.set_applied_index(entry.index)
-        return start
+        self.__tables.expire_keys(proposal.expire_through)
+        return self.__tables.advance(self.__applied, proposal.formation_base, entry.index)
 
     def __execute_and_commit(self, entry: Entry, proposal: Proposal) -> bytes:
         """Ends the transaction. Rolls it back if the result is an exception."""
@@ -175,14 +189,17 @@ class SqliteStateMachine(OnDiskStateMachine[View]):
                 command = encoding.decode_value(proposal.command)
                 result = encoding.encode_value(self.execute(writer, command))
             if writer.local_error is None:
+                if not writer.is_reusable:
+                    self.__tables.check_schema()
                 self.__tables.record_result(proposal, entry.index, result)
                 writer.own("COMMIT")
                 return result
         except Exception as error:
-            writer.local_error = writer.local_error or _local_cause(error)
+            writer.local_error = writer.local_error or local_cause(error)
             if writer.local_error is None:
                 _log.debug("the command of entry %d failed", entry.index, exc_info=True)
                 _roll_back(writer)
+                writer.note_rollback()
                 return encoding.encode_exception(error)
         # The other members have probably executed the command. This one does so after a restart.
         raise writer.local_error
@@ -212,17 +229,13 @@ class SqliteStateMachine(OnDiskStateMachine[View]):
             row = received.execute("SELECT version, schema_hash FROM libraft_state").fetchone()
             check_state("the database of the snapshot", row, self.schema)
             received.execute("UPDATE libraft_applied SET entry = ?", [reader.info.index])
-        self.__load()
+        self.__applied = self.__tables.applied()
 
     def destroy(self) -> None:
         """Closes the database."""
         if self.__file is not None:
             self.__file.close()
             self.__functions.close()
-
-    def __load(self) -> None:
-        self.formation_start = self.__tables.formation_start()
-        self.applied_index = self.__tables.applied_index()
 
     def __opened(self) -> DatabaseFile:
         if self.__file is None:
@@ -249,17 +262,6 @@ def _roll_back(writer: Connection) -> None:
         writer.own("ROLLBACK")
 
 
-def _local_cause(error: BaseException | None) -> BaseException | None:
-    """Also looks at the exceptions that the program has wrapped in this one."""
-    seen = set()
-    while error is not None and id(error) not in seen:
-        if is_local(error):
-            return error
-        seen.add(id(error))
-        error = error.__cause__ or error.__context__
-    return None
-
-
 def _write_rows(reader: Connection, writer: SnapshotWriter) -> None:
     """Equal databases have different files, depending on their checkpoints and restores."""
     text_factory = reader.text_factory
@@ -267,17 +269,27 @@ def _write_rows(reader: Connection, writer: SnapshotWriter) -> None:
         "SELECT type = 'table' AND rootpage > 0, CAST(name AS BLOB), CAST(sql AS BLOB) "
         "FROM sqlite_master ORDER BY name"
     )
+    user_version = reader.own("PRAGMA user_version")
     reader.text_factory = lambda text: ("text", text)  # it need not be valid UTF-8
     try:
         with io.BufferedWriter(writer) as buffered:
-            buffered.write(repr(schema).encode())
+            buffered.write(repr((schema, user_version)).encode())
             for has_rows, name, _ in schema:
                 # After a restore, the applied index may be that of an entry without a command.
                 if has_rows and name != b"libraft_applied":
-                    quoted = name.decode().replace('"', '""')
                     buffered.write(name)
-                    rows = sqlite3.Cursor(reader).execute(f'SELECT * FROM "{quoted}" NOT INDEXED')
-                    with contextlib.closing(rows):
+                    with contextlib.closing(_select_rows(reader, name.decode())) as rows:
                         buffered.writelines(ascii(row).encode() for row in rows)
     finally:
         reader.text_factory = text_factory
+
+
+def _select_rows(reader: Connection, table: str) -> sqlite3.Cursor:
+    """Includes the rowid, under all of its names because columns may hide some of them."""
+    source = 'FROM "{}" NOT INDEXED'.format(table.replace('"', '""'))
+    try:
+        return sqlite3.Cursor(reader).execute(f"SELECT rowid, _rowid_, oid, * {source}")
+    except sqlite3.OperationalError as error:
+        if "no such column" not in str(error):
+            raise
+    return sqlite3.Cursor(reader).execute(f"SELECT * {source}")  # it is WITHOUT ROWID

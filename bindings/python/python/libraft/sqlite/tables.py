@@ -1,30 +1,59 @@
 """The library's tables in the database: the applied index, formations and idempotency keys."""
 
 import hashlib
+import re
+import sqlite3
 import uuid
 from pathlib import Path
+from typing import NamedTuple
 
 from libraft.sqlite.connection import Connection
 from libraft.sqlite.encoding import KEY_EXPIRED, KEY_REUSED, NO_FORMATION, Position, Proposal
+from libraft.sqlite.file import DatabaseFile
+from libraft.sqlite.rules import RESERVED
 
 # Bounds the work of one entry. Each entry adds at most one key, so expiry keeps up.
 _EXPIRED_KEYS_MAX = 256
 _VERSION = 1
 _TABLES = (
-    "libraft_applied(entry INTEGER NOT NULL)",
+    "libraft_applied(entry INTEGER NOT NULL, formation BLOB NOT NULL, "
+    "last_command INTEGER NOT NULL, base_entry INTEGER NOT NULL, base_command INTEGER NOT NULL)",
     "libraft_state(version INTEGER NOT NULL, schema_hash BLOB NOT NULL, expired INTEGER NOT NULL)",
     "libraft_formations(first_entry INTEGER PRIMARY KEY, formation BLOB NOT NULL)",
     "libraft_keys(entry INTEGER PRIMARY KEY, key BLOB NOT NULL UNIQUE, "
     "command_hash BLOB NOT NULL, result BLOB NOT NULL)",
 )
+_SET_APPLIED = (
+    "REPLACE INTO libraft_applied(rowid, entry, formation, last_command, base_entry, base_command) "
+    "VALUES (1, ?, ?, ?, ?, ?)"
+)
+
+
+class Applied(NamedTuple):
+    """The row of `libraft_applied`."""
+
+    entry: int = 0
+    """The applied index. After a snapshot, it may be that of an entry without a command."""
+    formation: bytes = NO_FORMATION
+    """The formation of the last command."""
+    last_command: int = 0
+    """The index of that command."""
+    base_entry: int = 0
+    """The value of `entry` before the first command of the formation."""
+    base_command: int = 0
+    """The value of `last_command` at that time."""
 
 
 class Tables:
     """Each method works within the writer's open transaction."""
 
-    def __init__(self, writer: Connection, path: Path) -> None:
-        self._writer = writer
+    def __init__(self, file: DatabaseFile, path: Path) -> None:
+        self._file = file
         self._path = path
+
+    @property
+    def _writer(self) -> Connection:
+        return self._file.writer
 
     def create(self, schema: str) -> None:
         """Creates all tables of a new database. Checks that an existing one has this schema."""
@@ -39,45 +68,68 @@ class Tables:
         for table in _TABLES:
             self._writer.own(f"CREATE TABLE {table}")
         self._writer.own("INSERT INTO libraft_state VALUES (?, ?, 0)", _VERSION, _hash_text(schema))
-        self.set_applied_index(0)
+        self.set_applied(Applied())
         with self._writer.lent():
             self._writer.executescript(schema)
+        if self._writer.local_error is not None:
+            raise self._writer.local_error
+        self.check_schema()
 
-    def applied_index(self) -> int:
-        return int(self._writer.own("SELECT entry FROM libraft_applied")[0][0])
+    def check_schema(self) -> None:
+        """Raises for what neither the text of a statement nor the authorizer reveals."""
+        sql = "SELECT name FROM sqlite_master WHERE type = 'table' AND rootpage > 0 ORDER BY name"
+        for (table,) in self._writer.own(sql):
+            for (parent,) in self._writer.own(
+                'SELECT "table" FROM pragma_foreign_key_list(?)', table
+            ):
+                if RESERVED.fullmatch(parent):
+                    raise sqlite3.ProgrammingError(f"the name {parent} is reserved for libraft")
+            # SQLite renames duplicates of `a` to `a:1` up to `a:4`, and then uses random numbers.
+            rows = self._writer.own("SELECT lower(name) FROM pragma_table_info(?)", table)
+            columns = [name for (name,) in rows]
+            for match in filter(None, (re.fullmatch(r"(?s)(.*):([0-9]+)", c) for c in columns)):
+                if int(match[2]) > 4 and f"{match[1]}:4" in columns:
+                    raise sqlite3.ProgrammingError(
+                        f"SQLite gives random names to the duplicates of the column {match[1]} in "
+                        f"{table}: name them with AS"
+                    )
 
-    def set_applied_index(self, index: int) -> None:
+    def applied(self) -> Applied:
+        return Applied(*self._writer.own("SELECT * FROM libraft_applied")[0])
+
+    def set_applied(self, applied: Applied) -> None:
         """This also resets changes() and last_insert_rowid(), which a restart would change."""
-        self._writer.own("REPLACE INTO libraft_applied(rowid, entry) VALUES (1, ?)", index)
+        self._writer.own(_SET_APPLIED, *applied)
 
-    def formation_start(self) -> Position:
-        """The formation of the newest command, and the index of its first one."""
-        rows = self._writer.own(
-            "SELECT formation, first_entry FROM libraft_formations ORDER BY 2 DESC LIMIT 1"
-        )
-        return Position(*rows[0]) if rows else Position()
-
-    def enter_formation(self, current: Position, named: Position, index: int) -> Position:
-        """Records the formation that an entry names, and returns its start.
+    def advance(self, applied: Applied, named: Position, index: int) -> Applied:
+        """Records a command's index and the formation that it names, and returns the new row.
 
         Raises if the database is not the result of this log. The library knows an on-disk state
         only by its index, so it cannot tell the file of another formation from the right one.
         """
-        if named.formation == NO_FORMATION:
-            return current
-        is_new = named.formation != current.formation
-        start = Position(named.formation, index) if is_new else current
-        # A proposer that names a later start has the wrong file itself, and must not stop others.
-        has_missed_commands = 0 < named.log_index < start.log_index
-        if has_missed_commands or (is_new and self._first_entry(named.formation)):
-            raise RuntimeError(
-                f"{self._path} belongs to another history of the group than entry {index}, whose "
-                f"formation is {uuid.UUID(bytes=named.formation)}. Put back the file that belongs "
-                "to this node's data directory, or move both away to get the state from the group"
-            )
-        if is_new:
-            self._writer.own("INSERT INTO libraft_formations VALUES (?, ?)", index, start.formation)
-        return start
+        if named.formation != NO_FORMATION:
+            is_new = named.formation != applied.formation
+            if is_new:
+                applied = Applied(
+                    index, named.formation, index, applied.entry, applied.last_command
+                )
+            # No proposer, not even one with a wrong file, names an index below the state that the
+            # formation began with. So a right file passes, whichever entries were skipped since.
+            has_foreign_commands = applied.base_command > named.log_index
+            if has_foreign_commands or (is_new and self._first_entry(named.formation)):
+                raise RuntimeError(
+                    f"{self._path} belongs to another history of the group than entry {index}, "
+                    f"whose formation is {uuid.UUID(bytes=named.formation)}. Put back the file and "
+                    "the -wal file that belong to this node's data directory. Or, if a majority "
+                    "runs without this node, move all three away to get the state from the group"
+                )
+            if is_new:
+                sql = "INSERT INTO libraft_formations VALUES (?, ?)"
+                self._writer.own(sql, index, named.formation)
+            applied = applied._replace(last_command=index)
+        applied = applied._replace(entry=index)
+        self.set_applied(applied)
+        return applied
 
     def earlier_result(self, proposal: Proposal) -> bytes | None:
         """The result of a proposal that must not be executed, because of its idempotency key."""

@@ -1,0 +1,85 @@
+"""The cursor that a program gets: its connection sees every statement, call and error."""
+
+import collections
+import functools
+import re
+import sqlite3
+from collections.abc import Callable
+from typing import Any
+
+_RETURNING = re.compile(r"\breturning\b", re.IGNORECASE)
+
+
+def _guarded(method: Callable[..., Any]) -> Any:
+    @functools.wraps(method)
+    def call(cursor: Any, *arguments: Any, **options: Any) -> Any:
+        return cursor.connection.guard(method, cursor, *arguments, **options)
+
+    return call
+
+
+class Cursor(sqlite3.Cursor):
+    connection: Any
+    _rows: collections.deque[Any] | None = None
+    """The rows of a RETURNING clause that the program has not fetched yet."""
+
+    @_guarded
+    def execute(self, sql: str, parameters: Any = (), /) -> "Cursor":
+        self._rows = None
+        text, code = self.connection.admit(sql)
+        super().execute(text, parameters)
+        if self.description and _RETURNING.search(code):
+            # No savepoint can begin or end while a write is unfinished. SQLite has all of these
+            # rows in memory already.
+            factory, self.row_factory = self.row_factory, None
+            try:
+                self._rows = collections.deque(super().fetchall())
+            finally:
+                self.row_factory = factory
+        return self
+
+    @_guarded
+    def executemany(self, sql: str, parameters: Any, /) -> "Cursor":
+        self._rows = None
+        return super().executemany(self.connection.admit(sql)[0], parameters)
+
+    def executescript(self, sql_script: str, /) -> "Cursor":
+        """Unlike the method of `sqlite3`, this does not commit first."""
+        statement = ""
+        for piece in sql_script.split(";"):
+            statement += piece + ";"
+            if sqlite3.complete_statement(statement):
+                self.execute(statement).fetchall()
+                statement = ""
+        self.execute(statement).fetchall()
+        return self
+
+    @_guarded
+    def fetchone(self) -> Any:
+        if self._rows is None:
+            return super().fetchone()
+        return next(iter(self._take(1)), None)
+
+    @_guarded
+    def fetchmany(self, size: int | None = None) -> list[Any]:
+        size = self.arraysize if size is None else size
+        return super().fetchmany(size) if self._rows is None else self._take(size)
+
+    @_guarded
+    def fetchall(self) -> list[Any]:
+        return super().fetchall() if self._rows is None else self._take(len(self._rows))
+
+    @_guarded
+    def __next__(self) -> Any:
+        return super().__next__() if self._rows is None else next(iter(self._take(1)))
+
+    def close(self) -> None:
+        with self.connection.lock:
+            self._rows = None
+            super().close()
+
+    def _take(self, count: int) -> list[Any]:
+        left = self._rows or collections.deque()
+        rows = [left.popleft() for _ in range(min(count, len(left)))]
+        factory: Any = self.row_factory
+        return rows if factory is None else [factory(self, row) for row in rows]
