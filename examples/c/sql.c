@@ -38,10 +38,11 @@
  *
  * WHAT KEEPS THE DATABASES EQUAL. All processes run the same statements, so these must do the same
  * everywhere. `now` is the time at which the client sent the request, in UTC; random() depends only
- * on the entry. What would depend on the process is refused: temporary tables, PRAGMA, changes().
- * Three things are up to you: use one version of SQLite; give no row the rowid 2^63-1, because
- * SQLite then chooses others at random; and let only those connect who may do anything, because a
- * statement that never ends stops the group.
+ * on the entry. What would depend on the process is refused: temporary tables, PRAGMA, ANALYZE,
+ * changes(). The rest is up to you: use one version of SQLite; give no row the rowid 2^63-1 and no
+ * six columns one name, because SQLite then chooses others at random; set an option of a full-text
+ * index in a request of its own, because a rollback does not undo it; and let only those connect
+ * who may do anything, because a statement that never ends stops the group.
  */
 #define _GNU_SOURCE
 #include <ctype.h>
@@ -110,6 +111,15 @@ static void print_value(sqlite3_stmt *statement, int column, FILE *answer)
     }
 }
 
+/* Only these are tried on this process's own database, which may be stale. A change that has
+ * nothing to do there, such as DROP TABLE IF EXISTS, would succeed without reaching the others. */
+static int is_query(const char *sql)
+{
+    sql += strspn(sql, " \t\r\n");
+    return sqlite3_strnicmp(sql, "EXPLAIN", 7) == 0 || sqlite3_strnicmp(sql, "SELECT", 6) == 0 ||
+           sqlite3_strnicmp(sql, "VALUES", 6) == 0 || sqlite3_strnicmp(sql, "WITH", 4) == 0;
+}
+
 /* Runs one statement. `parameters` yields a row for each; NULL if there are none. */
 static int run_statement(sqlite3 *db, const char *sql, sqlite3_stmt *parameters, FILE *answer)
 {
@@ -118,6 +128,8 @@ static int run_statement(sqlite3 *db, const char *sql, sqlite3_stmt *parameters,
     /* The authorizer does not see all that can refer to a table, such as foreign keys. */
     if (!sqlite3_db_readonly(db, "main") && sqlite3_strlike("%libraft#_applied%", sql, '#') == 0)
         return fail(answer, SQLITE_AUTH, "libraft_applied belongs to this program");
+    if (sql && sqlite3_db_readonly(db, "main") && !is_query(sql))
+        return fail(answer, SQLITE_READONLY, "this is no query");
     int code = sqlite3_prepare_v2(db, sql, -1, &statement, &rest);
     if (code != SQLITE_OK)
         return fail(answer, code, sqlite3_errmsg(db));
@@ -231,13 +243,14 @@ static int authorize(void *context, int action, const char *one, const char *two
     if (context && *(int *)context)
         return SQLITE_OK;
     switch (action) {
-    case SQLITE_ANALYZE:
-    case SQLITE_READ:
+    case SQLITE_READ: /* this table describes the connection */
+        return sqlite3_stricmp(one, "sqlite_stmt") == 0 ? SQLITE_DENY : SQLITE_OK;
     case SQLITE_SELECT:
         return SQLITE_OK;
     case SQLITE_PRAGMA: /* these are used by full-text search */
         return strcmp(one, "data_version") == 0 || strcmp(one, "page_size") == 0 ? SQLITE_OK
                                                                                 : SQLITE_DENY;
+    case SQLITE_ANALYZE: /* the connection would keep its statistics after a rollback */
     case SQLITE_TRANSACTION:
     case SQLITE_SAVEPOINT:
     case SQLITE_ATTACH:
@@ -386,6 +399,8 @@ static int32_t open_machine(void *context, libraft_request *request)
                      {"randomblob", 1, sql_randomblob},
                      {"changes", 0, sql_refused},
                      {"total_changes", 0, sql_refused},
+                     {"fts3_tokenizer", 1, sql_refused},
+                     {"fts3_tokenizer", 2, sql_refused},
                      {"sqlite_version", 0, sql_refused},
                      {"sqlite_source_id", 0, sql_refused}};
     static sqlite3_vfs vfs;

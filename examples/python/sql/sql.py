@@ -27,6 +27,7 @@ import argparse
 import json
 import logging
 import os
+import re
 import signal
 import socketserver
 import sqlite3
@@ -43,6 +44,9 @@ LINE_BYTES_MAX = 4 << 20
 VALUE_BYTES_MAX = 16 << 20
 RESULT_BYTES_MAX = 1 << 20  # of a change, such as INSERT ... RETURNING
 ROWS_BYTES_MAX = 64 << 20  # of a SELECT
+# Only these are tried on this process's own database, which may be stale. A change that has nothing
+# to do there, such as DROP TABLE IF EXISTS, would succeed without reaching the other processes.
+QUERY = re.compile(r"\s*(EXPLAIN|SELECT|VALUES|WITH)", re.IGNORECASE)
 
 to_json = json.JSONEncoder(ensure_ascii=False, separators=(",", ":"), default=bytes.hex).encode
 
@@ -52,18 +56,20 @@ class Sql(SqliteStateMachine):
 
     def execute(self, connection: sqlite3.Connection, command: str) -> bytes:
         before = connection.total_changes
-        rows = run(connection, command, RESULT_BYTES_MAX)
+        rows = run(connection, command, is_query=False)
         return f"{rows}ok {self.context.index} {connection.total_changes - before}\n".encode()
 
     def configure(self, connection: sqlite3.Connection) -> None:
         connection.setlimit(sqlite3.SQLITE_LIMIT_LENGTH, VALUE_BYTES_MAX)
 
 
-def run(connection: sqlite3.Connection, request: str, bytes_max: int) -> str:
+def run(connection: sqlite3.Connection, request: str, *, is_query: bool) -> str:
     """Runs SQL, [SQL, PARAMETER ...], or a list of these. Returns a line for each row."""
     parsed: list[Any] = json.loads(request) if request.startswith("[") else [request]
-    lines, length = [], 0
+    lines, length, bytes_max = [], 0, ROWS_BYTES_MAX if is_query else RESULT_BYTES_MAX
     for sql, *parameters in parsed if isinstance(parsed[0], list) else [parsed]:
+        if is_query and not QUERY.match(sql):
+            raise sqlite3.OperationalError("this is no query")
         for row in connection.execute(sql, parameters):
             lines.append(to_json(row) + "\n")
             length += len(lines[-1])
@@ -116,7 +122,7 @@ class Client(socketserver.StreamRequestHandler):
     def run(self, request: str, *, local: bool) -> bytes:
         with self.server.database.read(local=local) as connection:
             try:
-                return f"{run(connection, request, ROWS_BYTES_MAX)}ok\n".encode()
+                return f"{run(connection, request, is_query=True)}ok\n".encode()
             except sqlite3.Error:
                 pass  # it is a change, or names a table that this process does not have yet
             except (ArithmeticError, LookupError, RecursionError, TypeError, ValueError) as error:
