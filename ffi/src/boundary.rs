@@ -30,9 +30,22 @@ pub unsafe fn call(error: *mut *mut libraft_error, body: impl FnOnce() -> Result
 pub unsafe fn run(error: *mut *mut libraft_error, body: impl FnOnce() -> Result<()>) -> i32 {
     let failed = match catch_unwind(AssertUnwindSafe(body)) {
         Ok(Ok(())) => return LIBRAFT_OK,
-        Ok(Err(failed)) => failed,
-        Err(payload) => panicked(payload.as_ref()),
+        Ok(Err(failed)) => Ok(failed),
+        Err(payload) => Err(payload),
     };
+    // SAFETY: the caller guarantees it.
+    unsafe { report(error, failed) }
+}
+
+/// Not inlined, like the other helpers that every exported function uses: the library has a limit
+/// on its size.
+///
+/// # Safety
+/// As for [`run`].
+#[cold]
+#[inline(never)]
+unsafe fn report(error: *mut *mut libraft_error, failed: std::thread::Result<Error>) -> i32 {
+    let failed = failed.unwrap_or_else(|payload| panicked(payload.as_ref()));
     let code = failed.code.number();
     if !error.is_null() && error.is_aligned() {
         // If no handle is free, the caller gets only the code.
@@ -50,6 +63,8 @@ pub fn value<T>(fallback: T, body: impl FnOnce() -> T) -> T {
 }
 
 /// The error that a caller gets for a panic.
+#[cold]
+#[inline(never)]
 pub fn panicked(payload: &(dyn std::any::Any + Send)) -> Error {
     let what = payload
         .downcast_ref::<&str>()
@@ -62,6 +77,8 @@ pub fn panicked(payload: &(dyn std::any::Any + Send)) -> Error {
     )
 }
 
+#[cold]
+#[inline(never)]
 pub fn invalid(message: impl Into<String>) -> Error {
     Error::rejected(Code::InvalidArgument, message)
 }
@@ -139,6 +156,7 @@ pub unsafe fn array<'a, T>(data: *const T, count: usize, name: &str) -> Result<&
 ///
 /// # Safety
 /// `text` is NULL or ends with a NUL.
+#[inline(never)]
 pub unsafe fn text(text: *const c_char, name: &str) -> Result<String> {
     if text.is_null() {
         return Err(invalid(format!("{name} is NULL")));
@@ -239,6 +257,7 @@ const SIZE_LIMIT: usize = 4096;
 ///
 /// # Safety
 /// `pointer` is NULL or valid for reads of as many bytes as its first field says.
+#[inline(never)]
 pub unsafe fn read_sized<T: SizeFirst>(pointer: *const T) -> Result<T> {
     // SAFETY: the caller guarantees it.
     match unsafe { read_sized_leniently(pointer) }? {
@@ -279,6 +298,7 @@ pub unsafe fn read_sized_leniently<T: SizeFirst>(pointer: *const T) -> Result<(T
 ///
 /// # Safety
 /// `pointer` is NULL or valid for reads and writes of as many bytes as its first field says.
+#[inline(never)]
 pub unsafe fn write_sized<T: SizeFirst>(pointer: *mut T, value: &T) -> Result<()> {
     let size = sized_header(pointer)?;
     // SAFETY: the caller guarantees `size` bytes.

@@ -37,6 +37,7 @@ pub fn is_running() -> bool {
 
 /// Returns an error inside a callback: a call that blocks could wait for the thread that it runs
 /// on.
+#[inline(never)]
 pub fn refuse_to_block(what: &str) -> Result<()> {
     if is_running() {
         return Err(Error::rejected(

@@ -62,6 +62,7 @@ pub struct Tables {
 /// Registers an object. It lives until [`take`], and as long as a call that has looked it up runs.
 ///
 /// **Errors**: `Busy` when a million handles of this kind are open.
+#[inline(never)]
 pub fn insert<H: Handle>(object: impl Into<Arc<H::Object>>) -> Result<*mut H> {
     let epoch = fork::epoch();
     let key = H::table(fork::tables()).insert(object.into()).ok_or_else(|| too_many(H::NOUN))?;
@@ -77,12 +78,14 @@ pub fn encode<T>(kind: u8, number: u64) -> *mut T {
 ///
 /// **Errors**: `InvalidArgument` for NULL; `InvalidHandle` if it is stale, forged or of another
 /// kind; `Forked`.
+#[inline(never)]
 pub fn get<H: Handle>(handle: *const H) -> Result<Arc<H::Object>> {
     let key = decode::<H>(handle)?;
     H::table(fork::tables()).with(key, Arc::clone).ok_or_else(|| stale(H::NOUN))
 }
 
 /// Invalidates a handle, and returns its object. From now on the handle is stale.
+#[inline(never)]
 pub fn take<H: Handle>(handle: *const H) -> Result<Arc<H::Object>> {
     let key = decode::<H>(handle)?;
     H::table(fork::tables()).take(key).ok_or_else(|| stale(H::NOUN))
@@ -119,10 +122,14 @@ fn decode<H: Handle>(handle: *const H) -> Result<u64> {
     Ok(bits & ((1 << KEY_BITS) - 1))
 }
 
+#[cold]
+#[inline(never)]
 pub fn too_many(noun: &str) -> Error {
     Error::rejected(Code::Busy, format!("{SLOTS_MAX} handles of kind '{noun}' are open; free some"))
 }
 
+#[cold]
+#[inline(never)]
 pub fn stale(noun: &str) -> Error {
     Error::rejected(
         Code::InvalidHandle,

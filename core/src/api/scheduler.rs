@@ -91,13 +91,11 @@ impl Scheduler {
         future: impl Future<Output = Result<T>> + Send + 'static,
     ) -> Pending<'static, T> {
         // Otherwise the future would be copied into the closure, and twice into the task.
-        let future = Box::pin(future);
-        self.call(move |completer| {
-            let task = async move { completer.complete(future.await) };
-            let (runnable, handle) = async_task::spawn(task, run);
-            handle.detach();
-            run(runnable);
-        })
+        self.spawn_boxed(Box::pin(future))
+    }
+
+    fn spawn_boxed<T: Send + 'static>(&self, future: Boxed<Result<T>>) -> Pending<'static, T> {
+        self.call(|completer| start(Box::pin(async { completer.complete(future.await) })))
     }
 
     /// A call that needs no task, because a callback completes it. `start` runs on the thread that
@@ -233,6 +231,15 @@ impl<T: Send + 'static> Drop for Completer<T> {
             self.deliver(Err(error));
         }
     }
+}
+
+/// Hides the type of a future, so that the code which runs it exists only once.
+type Boxed<T> = Pin<Box<dyn Future<Output = T> + Send>>;
+
+fn start(task: Boxed<()>) {
+    let (runnable, handle) = async_task::spawn(task, run);
+    handle.detach();
+    run(runnable);
 }
 
 thread_local! {

@@ -272,6 +272,8 @@ impl Error {
     }
 
     /// An error of a call that had no effect.
+    #[cold]
+    #[inline(never)]
     pub fn rejected(code: Code, message: impl Into<String>) -> Error {
         Error { code, outcome: Outcome::Rejected, message: message.into(), leader: None }
     }
@@ -282,6 +284,8 @@ impl Error {
     }
 
     /// An error of a call that may still take effect.
+    #[cold]
+    #[inline(never)]
     pub fn unknown(code: Code, message: impl Into<String>) -> Error {
         Error { code, outcome: Outcome::Unknown, message: message.into(), leader: None }
     }
@@ -289,6 +293,8 @@ impl Error {
     /// An error of the operating system: `action` failed on `place`, as in "cannot `action`
     /// `place`". `place` is a path that an operator can locate. A full disk, missing permissions
     /// and a shortage of descriptors or memory have codes of their own.
+    #[cold]
+    #[inline(never)]
     pub fn from_io(action: &str, place: impl fmt::Display, error: &io::Error) -> Error {
         let what = format!("cannot {action} {place}");
         let (code, advice) = match error.kind() {
