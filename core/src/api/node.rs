@@ -160,7 +160,7 @@ impl Node {
     pub fn scheduler(&self) -> Result<Scheduler> {
         let handle = &self.inner.handle;
         handle.check_process()?;
-        handle.timers.start().map(|()| Scheduler(handle.timers.clone()))
+        handle.timers.start().map(|()| Scheduler::of(handle.timers.clone()))
     }
 
     /// Answers the requests that other processes of this host send to `name` with a

@@ -7,6 +7,7 @@ use std::future::Future;
 use std::mem::ManuallyDrop;
 use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::pin::Pin;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
@@ -14,6 +15,7 @@ use std::time::{Duration, Instant};
 use async_task::Runnable;
 
 use super::pending::{Blocking, Pending};
+use crate::os::lock::Mutex;
 use crate::runtime::{Callback, TimerId, Timers};
 use crate::types::error::{Code, Error, Result};
 
@@ -36,7 +38,32 @@ const SLEEP_MAX: Duration = Duration::from_secs(100 * 365 * 86_400);
 /// **Threads**: every method may be called from any thread, and none blocks. All clones refer to
 /// the same scheduler.
 #[derive(Clone)]
-pub struct Scheduler(pub(super) Arc<Timers>);
+pub struct Scheduler(pub(super) Arc<Timers>, Arc<Calls>);
+
+/// The calls that were made through a scheduler or its clones, and have not completed.
+struct Calls {
+    timers: Arc<Timers>,
+    count: AtomicUsize,
+    /// The completions of [`Scheduler::close_after`], which wait for all other calls.
+    last: Mutex<Vec<Box<dyn FnOnce() + Send>>>,
+}
+
+impl Calls {
+    fn begin<T: Send + 'static>(self: Arc<Calls>, callback: Callback<T>) -> Completer<T> {
+        self.count.fetch_add(1, Ordering::Relaxed);
+        Completer { calls: self, callback: Some(callback) }
+    }
+
+    /// The call's callback has run, or is queued.
+    fn end(&self) {
+        if self.count.fetch_sub(1, Ordering::AcqRel) == 1 {
+            let last = std::mem::take(&mut *self.last.lock());
+            if !last.is_empty() {
+                self.timers.complete_last(last);
+            }
+        }
+    }
+}
 
 impl Scheduler {
     /// A scheduler for a process without a node. Its two threads run until
@@ -44,7 +71,12 @@ impl Scheduler {
     ///
     /// **Errors**: `ResourceExhausted`.
     pub fn new() -> Result<Scheduler> {
-        Timers::standalone().map(Scheduler)
+        Timers::standalone().map(Scheduler::of)
+    }
+
+    pub(super) fn of(timers: Arc<Timers>) -> Scheduler {
+        let (count, last) = Default::default();
+        Scheduler(timers.clone(), Arc::new(Calls { timers, count, last }))
     }
 
     /// The monotonic time that timers use. It may stand still while the host is suspended.
@@ -106,10 +138,10 @@ impl Scheduler {
         &self,
         start: impl FnOnce(Completer<T>) + Send + 'static,
     ) -> Pending<'static, T> {
-        let timers = self.0.clone();
+        let calls = self.1.clone();
         Pending::new(move |callback| {
-            timers.check_process()?;
-            start(Completer { timers, callback: Some(callback) });
+            calls.timers.check_process()?;
+            start(calls.begin(callback));
             Ok(())
         })
     }
@@ -121,36 +153,44 @@ impl Scheduler {
         &self,
         work: impl FnOnce() -> Result<T> + Send + 'static,
     ) -> Pending<'static, T> {
-        let timers = self.0.clone();
+        let calls = self.1.clone();
         Pending::new(move |callback| {
-            timers.check_process()?;
+            calls.timers.check_process()?;
             // If no thread starts, the callback must be dropped without being called.
-            let system = timers.system.clone();
+            let system = calls.timers.system.clone();
             let body = move || {
-                let completer = Completer { timers, callback: Some(callback) };
+                let completer = calls.begin(callback);
                 let _ = catch_unwind(AssertUnwindSafe(move || completer.complete(work())));
             };
             system.spawn("libraft-task", Box::new(body))
         })
     }
 
-    /// Like [`spawn`](Scheduler::spawn), and then closes a scheduler from [`Scheduler::new`]: its
-    /// timers fail, and its threads exit. `wait` also joins them, so first drop the scheduler's
+    /// Like [`spawn`](Scheduler::spawn), but completes last: after every other call that was made
+    /// through this scheduler or a clone, and after their callbacks. So those must end.
+    ///
+    /// Once `future` is done, a scheduler from [`Scheduler::new`] closes: its timers fail, and its
+    /// threads exit. `wait` also joins them, so first drop the scheduler's
     /// [`ControlClient`](crate::ControlClient)s. That of a node closes only with the node.
     pub fn close_after<T: Send + 'static>(
         &self,
         future: impl Future<Output = Result<T>> + Send + 'static,
     ) -> Pending<'_, T> {
-        if !self.0.is_standalone {
-            return self.spawn(future).blocking(Blocking::Stop);
-        }
-        let timers = self.0.clone();
-        let closing = self.spawn(async move {
-            let result = future.await;
-            timers.close();
-            result
+        let (task, calls) = (self.spawn(future), self.1.clone());
+        let closing = Pending::new(move |callback| {
+            // The task still counts as a call while this runs.
+            task.on_complete_quick(move |result| {
+                calls.last.lock().push(Box::new(move || (callback.deliver)(result)));
+                if calls.timers.is_standalone {
+                    calls.timers.close();
+                }
+            })
         });
-        closing.blocking(Blocking::Join(&self.0))
+        closing.blocking(if self.0.is_standalone {
+            Blocking::Join(&self.0)
+        } else {
+            Blocking::Stop
+        })
     }
 }
 
@@ -198,7 +238,7 @@ impl fmt::Debug for Sleep {
 
 /// Completes one call: see [`Scheduler::call`]. Dropping it makes the outcome unknown.
 pub struct Completer<T: Send + 'static> {
-    timers: Arc<Timers>,
+    calls: Arc<Calls>,
     callback: Option<Callback<T>>,
 }
 
@@ -210,7 +250,8 @@ impl<T: Send + 'static> Completer<T> {
 
     fn deliver(&mut self, result: Result<T>) {
         if let Some(callback) = self.callback.take() {
-            self.timers.complete(callback, result);
+            self.calls.timers.complete(callback, result);
+            self.calls.end();
         }
     }
 }

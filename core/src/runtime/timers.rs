@@ -61,13 +61,14 @@ impl Timers {
         }
     }
 
-    /// Timers without a node. Their threads run until [`Timers::close`].
+    /// Timers without a node. Their threads run until [`Timers::close`] and
+    /// [`Timers::complete_last`].
     pub(crate) fn standalone() -> Result<Arc<Timers>> {
         let timers = Timers::of_node(Arc::new(OperatingSystem::default()), Arc::default());
         let timers = Arc::new(Timers { is_standalone: true, ..timers });
         let completions = timers.completions.clone();
         timers.system.spawn("libraft-notify", Box::new(move || completions.run()))?;
-        timers.start().inspect_err(|_| timers.close())?;
+        timers.start().inspect_err(|_| timers.completions.stop())?;
         Ok(timers)
     }
 
@@ -169,7 +170,15 @@ impl Timers {
         }
     }
 
-    /// Fails all timers, now and later, and lets the threads exit.
+    /// Runs `bodies` behind all queued completions. Without a node, their thread then exits.
+    pub(crate) fn complete_last(&self, bodies: Vec<Box<dyn FnOnce() + Send>>) {
+        bodies.into_iter().for_each(|body| self.completions.run_soon(body));
+        if self.is_standalone {
+            self.completions.stop();
+        }
+    }
+
+    /// Fails all timers, now and later, and lets their thread exit.
     pub(crate) fn close(&self) {
         let mut state = self.state.lock();
         state.is_closed = true;
@@ -177,9 +186,6 @@ impl Timers {
         drop(state);
         self.changed.notify_one();
         wakers.into_values().for_each(Waker::wake);
-        if self.is_standalone {
-            self.completions.stop();
-        }
     }
 
     fn run(&self) {

@@ -78,7 +78,13 @@ impl ControlClient {
         let place = directory.display();
         let silent =
             |error| format!("the node in {place} has not accepted the connection: {error}");
-        accepted.map_err(|error| Error::rejected(Code::Unreachable, silent(error)))?.1?;
+        match accepted.map_err(|error| Error::rejected(Code::Unreachable, silent(error)))?.1 {
+            Err(error) if error.code == Code::Closed => {
+                let message = format!("the node in {place} is closing");
+                return Err(Error::rejected(Code::Unreachable, message));
+            }
+            accepted => accepted?,
+        };
 
         let outbox = Outbox::start(&*stream, &*timers.system)?;
         let calls = Calls { waiting_for_end: Some(Vec::new()), ..Calls::default() };
