@@ -112,7 +112,8 @@ impl Store {
 
     /// Closes the store in this process: stops its group, or closes the node that `open` has
     /// opened. Waits end with `Closed`. Leases and locks that are still held count as lost, and
-    /// expire: they are not revoked, since another thread may still rely on them.
+    /// expire: they are not revoked, since another thread may still rely on them. It completes
+    /// after all other calls of the store, and their callbacks.
     ///
     /// **Errors**: those of [`Node::close`].
     pub fn close(&self) -> Pending<'_, ()> {
@@ -264,9 +265,9 @@ impl Store {
     ///
     /// **Errors**: `LeaseLost`.
     pub fn renew_lease(&self, id: LeaseId) -> Pending<'static, Duration> {
-        self.run(
-            move |client| async move { client.renew(id).await?.ok_or_else(|| lease_ended(id)) },
-        )
+        self.run(move |client| async move {
+            client.renew(id, client.deadline()).await?.ok_or_else(|| lease_ended(id))
+        })
     }
 
     /// Ends any lease, and deletes its keys. Returns the revision afterwards. Its holder may count
@@ -338,9 +339,10 @@ impl Store {
         client.group().ok_or_else(|| Error::rejected(Code::NotFound, message))
     }
 
-    /// The status of the store, as this member has applied it.
+    /// The status of the store, as this member has applied it. It needs no quorum, except that it
+    /// waits for a process that has taken over, if it would otherwise go back in time.
     pub fn status(&self) -> Pending<'static, StoreStatus> {
-        self.ask(Request::Status(Freshness::Any), |answer| content!(answer, Answer::Status))
+        self.run(|client| async move { client.status(Freshness::Any, client.deadline()).await })
     }
 
     /// Replaces the limits on all members. Keys, leases and locks that exceed them stay.

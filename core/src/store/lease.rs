@@ -80,7 +80,8 @@ impl Lease {
             if holder.valid_for().is_zero() {
                 return Err(holder.lost_error());
             }
-            match unless(holder.lost.wait(), holder.client.renew(holder.id)).await {
+            let renewal = holder.client.renew(holder.id, holder.client.deadline());
+            match unless(holder.lost.wait(), renewal).await {
                 Ok(renewed) => holder.on_renewal(sent_at, renewed?.is_some()),
                 Err(()) => Err(holder.lost_error()),
             }
@@ -210,7 +211,7 @@ impl Holder {
                 }
                 // An earlier attempt may be lost with a leader, so this one does not wait for it.
                 if renewal == Renewal::Automatic && left <= self.ttl * 13 / 20 {
-                    detach(scheduler, self.clone().renew_once());
+                    detach(scheduler, self.clone().renew_within(interval));
                 }
             }
         };
@@ -222,9 +223,11 @@ impl Holder {
         self.give_up();
     }
 
-    async fn renew_once(self: Arc<Holder>) {
-        let sent_at = self.client.scheduler.uptime();
-        if let Ok(renewed) = self.client.renew_once(self.id).await {
+    /// Repeats an attempt that fails early, as all do during a takeover.
+    async fn renew_within(self: Arc<Holder>, interval: Duration) {
+        let scheduler = &self.client.scheduler;
+        let (sent_at, deadline) = (scheduler.uptime(), Deadline::after(scheduler, interval));
+        if let Ok(renewed) = self.client.renew(self.id, deadline).await {
             // The keeper reports a loss.
             let _ = self.on_renewal(sent_at, renewed.is_some());
         }

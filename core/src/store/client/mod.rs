@@ -7,6 +7,7 @@ mod route;
 mod site;
 
 use std::future::Future;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -42,6 +43,8 @@ pub(super) struct Client {
     pub closing: Latch,
     route: Route,
     renewals: Renewals,
+    /// The highest of any status so far.
+    applied_index: AtomicU64,
     unfinished: Weak<Unfinished>,
     closed: Latch,
     close_error: Mutex<Option<Error>>,
@@ -79,6 +82,7 @@ impl Client {
             closing: Latch::default(),
             route: Route::default(),
             renewals: Renewals::default(),
+            applied_index: AtomicU64::new(0),
             unfinished: Arc::downgrade(&unfinished),
             closed: Latch::default(),
             close_error: Mutex::default(),
@@ -172,16 +176,36 @@ impl Client {
         let end = Deadline::after(&self.scheduler, wait);
         loop {
             let wait = end.left().min(WAIT_MAX);
-            let request = Request::Changes { range: range.clone(), after, wait };
-            let changes = content!(self.call(&request, self.deadline()).await, Answer::Changes)?;
+            let request = |wait| Request::Changes { range: range.clone(), after, wait };
+            // A member reports progress when a wait ends. If it goes away first, its successor is
+            // asked for that at once, or frequent restarts would leave the cursor to be compacted.
+            let answer =
+                match self.route.send(&self.scheduler, &request(wait), self.deadline()).await {
+                    Err(error) => {
+                        self.repeat(&request(Duration::ZERO), Some(error), self.deadline(), Ok)
+                            .await
+                    }
+                    answer => answer,
+                };
+            let changes = content!(answer, Answer::Changes)?;
             if changes.revision > after || end.has_passed() {
                 return Ok(changes);
             }
         }
     }
 
+    /// It is never older than an earlier one. A process that has just taken over has applied
+    /// nothing, and would show an empty store with the default limits.
     pub async fn status(&self, freshness: Freshness, end: Deadline<'_>) -> Result<StoreStatus> {
-        content!(self.call(&Request::Status(freshness), end).await, Answer::Status)
+        let seen = self.applied_index.load(Ordering::Relaxed);
+        let mut status =
+            content!(self.call(&Request::Status(freshness), end).await, Answer::Status)?;
+        if status.applied_index < seen {
+            let again = self.call(&Request::Status(Freshness::CaughtUp), end).await;
+            status = content!(again, Answer::Status)?;
+        }
+        self.applied_index.fetch_max(status.applied_index, Ordering::Relaxed);
+        Ok(status)
     }
 
     pub async fn write(
@@ -204,12 +228,11 @@ impl Client {
         &self,
         request: &Request,
         mut failure: Option<Error>,
-        mut deadline: Deadline<'_>,
+        deadline: Deadline<'_>,
         decode: impl Fn(Answer) -> Result<T>,
     ) -> Result<T> {
         let (mut pauses, mut may_have_effect) = (Pauses::new(&self.scheduler), false);
         let mut error = loop {
-            let waits_remotely = !request.wait().is_zero() && self.route.is_remote();
             let answer = match failure.take() {
                 Some(error) => Err(error),
                 None => self.route.send(&self.scheduler, request, deadline).await,
@@ -222,10 +245,6 @@ impl Client {
                 Err(error) => error,
             };
             may_have_effect |= error.outcome == Outcome::Unknown && request.is_write();
-            if waits_remotely && error.code == Code::Unreachable {
-                // The connection broke during the wait, which does not count toward the timeout.
-                deadline = self.deadline();
-            }
             let is_safe =
                 !may_have_effect || request.is_repeatable() || is_on(Bug::RepeatAWriteWithoutAKey);
             // A watcher is told that its member is cut off, so that it can move to another.

@@ -8,7 +8,7 @@ use futures_channel::oneshot;
 use super::{closed, is_transient, Client, Pauses};
 use crate::os::lock::Mutex;
 use crate::store::request::{content, Answer, Request, WriteKind};
-use crate::store::waiting::detach;
+use crate::store::waiting::{detach, Deadline};
 use crate::store::{Command, LeaseId, Response};
 use crate::Result;
 
@@ -21,9 +21,9 @@ type Renewed = Result<Option<Duration>>;
 pub(super) struct Renewals(Mutex<Vec<(LeaseId, oneshot::Sender<Renewed>)>>);
 
 impl Client {
-    /// Makes attempts until one is answered, or the call's timeout has passed.
-    pub async fn renew(self: &Arc<Client>, id: LeaseId) -> Renewed {
-        let (deadline, mut pauses) = (self.deadline(), Pauses::new(&self.scheduler));
+    /// Makes attempts until one is answered, or `deadline` has passed.
+    pub async fn renew(self: &Arc<Client>, id: LeaseId, deadline: Deadline<'_>) -> Renewed {
+        let mut pauses = Pauses::new(&self.scheduler);
         loop {
             match self.renew_once(id).await {
                 Err(error) if is_transient(&error) && pauses.next(deadline).await => {}
@@ -32,7 +32,7 @@ impl Client {
         }
     }
 
-    pub async fn renew_once(self: &Arc<Client>, id: LeaseId) -> Renewed {
+    async fn renew_once(self: &Arc<Client>, id: LeaseId) -> Renewed {
         let (sender, renewed) = oneshot::channel();
         let is_first = {
             let mut queue = self.renewals.0.lock();

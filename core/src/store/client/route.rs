@@ -41,10 +41,6 @@ impl Route {
         }
     }
 
-    pub fn is_remote(&self) -> bool {
-        matches!(*self.0.lock(), Ok(Backend::Remote(_)))
-    }
-
     pub fn set(&self, backend: Backend) {
         self.replace(Ok(backend));
     }

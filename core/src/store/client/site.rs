@@ -153,7 +153,7 @@ impl Site {
 
     /// A process that only attaches cannot tell whether others are about to run the node.
     fn may_be_takeover(&self, error: &Error) -> bool {
-        self.options.is_none() && error.code == Code::Unreachable
+        self.options.is_none() && matches!(error.code, Code::Unreachable | Code::GroupNotFound)
     }
 
     async fn reach(self: &Arc<Site>, scheduler: &Scheduler) -> Result<Backend> {

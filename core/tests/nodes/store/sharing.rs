@@ -1,6 +1,8 @@
 //! Several handles on one directory. The lock and the socket work within a process as they do
 //! between processes; the bindings' tests kill real ones.
 
+use std::sync::mpsc;
+
 use libraft::store::*;
 use libraft::{Code, Node, NodeOptions};
 
@@ -84,4 +86,57 @@ fn a_store_whose_group_was_stopped_starts_again() {
     old.group().unwrap().stop().wait().unwrap();
     let _new = Store::start(&node, options(&folder, 1)).unwrap();
     assert_eq!(text(&Store::attach(folder.node(1), 1).unwrap(), "k").unwrap(), "v");
+}
+
+#[test]
+fn the_status_does_not_go_back_while_another_process_takes_over() {
+    let folder = Folder::new();
+    let mut owner = alone(&folder);
+    limit(&owner, |limits| limits.history_ms = 7_000_000);
+    let attached = Store::attach(folder.node(1), 1).unwrap();
+    attached.revision().wait().unwrap();
+    for _ in 0..10 {
+        owner.close().wait().unwrap();
+        let calls: Vec<_> = (0..20).map(|_| attached.status().submit().unwrap()).collect();
+        owner = alone(&folder);
+        let mut statuses = calls.into_iter().map(|call| call.wait().unwrap());
+        assert!(statuses.all(|it| it.limits.history_ms == 7_000_000));
+    }
+}
+
+#[test]
+fn an_idle_watcher_learns_of_progress_when_another_process_takes_over() {
+    let folder = Folder::new();
+    let owner = alone(&folder);
+    let attached = Store::attach(folder.node(1), 1).unwrap();
+    let mut changes = attached.changes(KeyRange::key("idle"), 1, Duration::MAX).submit().unwrap();
+    let mut owner = Some(owner);
+    // No process runs the node for as long as a wait lasts.
+    let progress = eventually("progress", || {
+        let store = owner.take().unwrap_or_else(|| alone(&folder));
+        put(&store, "other", "");
+        let changes = changes.wait_timeout(Duration::from_millis(200));
+        store.close().wait().unwrap();
+        changes
+    });
+    assert!(progress.is_ok_and(|changes| changes.events.is_empty() && changes.revision > 1));
+}
+
+#[test]
+fn a_close_completes_after_the_callbacks_of_all_calls() {
+    let folder = Folder::new();
+    let node = Node::open(node_options(&folder, 2)).unwrap();
+    let started = Store::start(&node, options(&folder, 3)).unwrap();
+    let (owner, attached) = (open(&folder, 1, 3), Store::attach(folder.node(1), 1).unwrap());
+    // Without a quorum, the calls wait in all the ways that there are.
+    for store in [attached, owner, started] {
+        let (sender, completed) = mpsc::channel();
+        for _ in 0..50 {
+            let (read, written) = (sender.clone(), sender.clone());
+            store.revision().on_complete(move |_| read.send("call").unwrap()).unwrap();
+            store.put("k", "v").on_complete(move |_| written.send("call").unwrap()).unwrap();
+        }
+        store.close().on_complete_quick(move |_| sender.send("close").unwrap()).unwrap();
+        assert_eq!(completed.iter().position(|what| what == "close"), Some(100));
+    }
 }
