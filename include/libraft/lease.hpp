@@ -47,7 +47,7 @@ class Lease {
   libraft_lease *handle() const noexcept { return handle_.get(); }
 
   std::uint64_t id() const noexcept { return id_; }
-  operator LeaseId() const noexcept { return id_; }
+  operator LeaseId() const noexcept { return LeaseId::held(id_); }
   /// The TTL that was granted.
   std::chrono::milliseconds ttl() const noexcept {
     return detail::from_milliseconds(libraft_lease_ttl_ms(handle()));
@@ -178,7 +178,7 @@ class Lock {
   const std::string &key() const noexcept { return key_; }
   /// The lock's lease. Keys that are put with it are deleted when the lock is released or lost.
   std::uint64_t lease_id() const noexcept { return lease_id_; }
-  operator LeaseId() const noexcept { return lease_id_; }
+  operator LeaseId() const noexcept { return LeaseId::held(lease_id_); }
   /// A comparison that holds as long as the store counts this holder as the current one.
   Compare guard() const { return Compare::create_revision(key_, token_); }
   /// How much longer no one else can acquire the lock, unless its lease is revoked or its key

@@ -19,6 +19,10 @@ using IdempotencyKey = std::optional<bytes_view>;
 /// The lease of a put: a Lease, a Lock, or an id. 0 means none.
 struct LeaseId {
   constexpr LeaseId(std::uint64_t number = 0) noexcept : id(number) {}
+  /// That of a Lease or a Lock. An empty one counts as ended, or its keys would be permanent.
+  static constexpr LeaseId held(std::uint64_t number) noexcept {
+    return number != 0 ? number : UINT64_MAX;
+  }
   std::uint64_t id;
 };
 

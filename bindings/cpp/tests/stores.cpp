@@ -189,6 +189,7 @@ TEST_CASE("a lease is revoked when its scope ends, unless it is abandoned") {
     libraft::Lease lease = done(store.lease(1h, libraft::Renewal::manual));
     libraft::Lease other = done(store.lease(2h));
     done(store.put("a", "x", lease));
+    CHECK(code_of(store.put("a", "y", libraft::Lease())) == Code::lease_lost);
     done(lease.renew());
     CHECK((lease.ttl() == 1h && lease.valid_for() > 30min));
     const libraft::LeaseInfo info = done(store.lease_info(lease)).value_or(libraft::LeaseInfo());
