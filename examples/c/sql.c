@@ -42,7 +42,9 @@
  * changes(). The rest is up to you: use one version of SQLite; give no row the rowid 2^63-1 and no
  * six columns one name, because SQLite then chooses others at random; set an option of a full-text
  * index in a request of its own, because a rollback does not undo it; and let only those connect
- * who may do anything, because a statement that never ends stops the group.
+ * who may do anything, because a statement that never ends stops the group. A process stops if it
+ * finds its file damaged, but cannot tell damage in an external-content or contentless full-text
+ * index from misuse of it, which is an error of the request.
  */
 #define _GNU_SOURCE
 #include <ctype.h>
@@ -120,6 +122,9 @@ static int is_query(const char *sql)
            sqlite3_strnicmp(sql, "VALUES", 6) == 0 || sqlite3_strnicmp(sql, "WITH", 4) == 0;
 }
 
+/* What the writer's authorizer has seen of this statement, and of this entry. */
+static int is_altering, has_created_virtual_table;
+
 /* Runs one statement. `parameters` yields a row for each; NULL if there are none. */
 static int run_statement(sqlite3 *db, const char *sql, sqlite3_stmt *parameters, FILE *answer)
 {
@@ -130,6 +135,8 @@ static int run_statement(sqlite3 *db, const char *sql, sqlite3_stmt *parameters,
         return fail(answer, SQLITE_AUTH, "libraft_applied belongs to this program");
     if (sql && sqlite3_db_readonly(db, "main") && !is_query(sql))
         return fail(answer, SQLITE_READONLY, "this is no query");
+    if (!sqlite3_db_readonly(db, "main"))
+        is_altering = 0;
     int code = sqlite3_prepare_v2(db, sql, -1, &statement, &rest);
     if (code != SQLITE_OK)
         return fail(answer, code, sqlite3_errmsg(db));
@@ -236,15 +243,37 @@ static void sql_refused(sqlite3_context *context, int count, sqlite3_value **val
     sqlite3_result_error(context, "this function could differ between the replicas", -1);
 }
 
+/* These tables describe the connection or the layout of the file. */
+static int is_local_table(const char *name)
+{
+    static const char *const names[] = {"dbstat", "pragma_data_version", "sqlite_dbpage",
+                                        "sqlite_memstat", "sqlite_stmt"};
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+        if (sqlite3_stricmp(name, names[i]) == 0)
+            return 1;
+    return 0;
+}
+
+/* `context` is NULL for a reader. */
 static int authorize(void *context, int action, const char *one, const char *two, const char *db,
                      const char *trigger)
 {
-    (void)db, (void)trigger;
+    (void)trigger;
     if (context && *(int *)context)
         return SQLITE_OK;
+    /* Every way to create a temporary object inserts into the schema of `temp`. */
+    if ((action == SQLITE_INSERT || action == SQLITE_PRAGMA) && sqlite3_stricmp(db, "temp") == 0)
+        return SQLITE_DENY;
+    if (context) {
+        if (is_local_table(action == SQLITE_CREATE_VTABLE ? two : one))
+            return SQLITE_DENY;
+        if (is_altering && action == SQLITE_PRAGMA && strcmp(one, "quick_check") == 0)
+            return SQLITE_OK; /* ADD COLUMN checks its constraints with it */
+        is_altering |= action == SQLITE_ALTER_TABLE;
+        has_created_virtual_table |= action == SQLITE_CREATE_VTABLE;
+    }
     switch (action) {
-    case SQLITE_READ: /* this table describes the connection */
-        return sqlite3_stricmp(one, "sqlite_stmt") == 0 ? SQLITE_DENY : SQLITE_OK;
+    case SQLITE_READ:
     case SQLITE_SELECT:
         return SQLITE_OK;
     case SQLITE_PRAGMA: /* these are used by full-text search */
@@ -281,7 +310,7 @@ static int run_own(const char *sql)
  * process. */
 static int is_failure(int code)
 {
-    if (code == SQLITE_CORRUPT_VTAB) /* the answer of a full-text index to its integrity check */
+    if (code == SQLITE_CORRUPT_VTAB) /* see is_misuse */
         return 0;
     switch (code & 0xff) {
     case SQLITE_BUSY:
@@ -299,12 +328,43 @@ static int is_failure(int code)
     return 0;
 }
 
+/* Whether every process got the SQLITE_CORRUPT_VTAB of an entry, which has been rolled back. An
+ * external-content or contentless full-text index reports a client's mistakes with that code. So
+ * it is taken for one if there is such an index, and no other virtual table is damaged. */
+static int is_misuse(void)
+{
+    static const char sql[] =
+        "WITH stored(name) AS (SELECT name FROM main.sqlite_master WHERE type = 'table') "
+        "SELECT CASE WHEN sql LIKE '%rtree%' AND name || '_node' IN stored"
+        "  THEN rtreecheck(name) = 'ok' ELSE 1 END,"
+        " sql LIKE '%fts%' AND (name || '_idx' IN stored OR name || '_segdir' IN stored),"
+        " replace(sql, ' ', '') LIKE '%content=%',"
+        " printf('INSERT INTO \"%w\"(\"%w\") VALUES (''integrity-check'')', name, name) "
+        "FROM main.sqlite_master WHERE type = 'table' AND rootpage = 0";
+    sqlite3_stmt *tables = NULL;
+    int has_external = has_created_virtual_table;
+    is_own = 1;
+    int code = sqlite3_prepare_v2(writer, sql, -1, &tables, NULL);
+    while (code == SQLITE_OK && (code = sqlite3_step(tables)) == SQLITE_ROW) {
+        int is_text = sqlite3_column_int(tables, 1), is_external = sqlite3_column_int(tables, 2);
+        const char *check_index = (const char *)sqlite3_column_text(tables, 3);
+        has_external |= is_text && is_external;
+        code = sqlite3_column_int(tables, 0) && check_index ? SQLITE_OK : SQLITE_CORRUPT_VTAB;
+        if (code == SQLITE_OK && is_text && !is_external)
+            code = sqlite3_exec(writer, check_index, NULL, NULL, NULL);
+    }
+    sqlite3_finalize(tables);
+    is_own = 0;
+    return code == SQLITE_DONE && has_external;
+}
+
 /* An entry is the time in milliseconds, a space, and the request. */
 static int apply_entry(const libraft_entry *entry, FILE *answer)
 {
     char *request = NULL, *text = allocated(strndup((const char *)entry->data, entry->data_len));
     entry_ms = strtoll(text, &request, 10);
     entry_random = entry->index;
+    has_created_virtual_table = 0;
     sqlite3_set_last_insert_rowid(writer, 0);
     int before = sqlite3_total_changes(writer), changes, unresolved = 0, unused;
     int code = run_own("SAVEPOINT entry");
@@ -321,6 +381,8 @@ static int apply_entry(const libraft_entry *entry, FILE *answer)
         fprintf(answer, "ok %" PRIu64 " %d\n", entry->index, changes);
     else if (!sqlite3_get_autocommit(writer))
         run_own("ROLLBACK TO entry");
+    if (code == SQLITE_CORRUPT_VTAB && !is_misuse())
+        return code;
     return sqlite3_get_autocommit(writer) ? SQLITE_OK : run_own("RELEASE entry");
 }
 
@@ -360,7 +422,9 @@ static int32_t apply_entries(void *context, libraft_request *request, const libr
     }
     if (code == SQLITE_OK)
         return LIBRAFT_OK;
-    libraft_request_set_message(request, sqlite3_errmsg(writer), NULL);
+    const char *message =
+        code == SQLITE_CORRUPT_VTAB ? "a virtual table is damaged" : sqlite3_errmsg(writer);
+    libraft_request_set_message(request, message, NULL);
     if (!sqlite3_get_autocommit(writer))
         run_own("ROLLBACK");
     return LIBRAFT_ERR_APPLY_FAILED;

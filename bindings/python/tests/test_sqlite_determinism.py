@@ -4,6 +4,7 @@ import contextlib
 import errno
 import io
 import sqlite3
+import struct
 from collections.abc import Callable
 from typing import Any
 
@@ -69,6 +70,10 @@ def test_a_savepoint_within_a_write_fails_the_command_alone(open_machine: OpenMa
         ("PRAGMA main.data_version", "could differ"),
         ("SELECT * FROM pragma_data_version", "could differ"),
         ("/**/ EXPLAIN SELECT 1", "could differ"),
+        ("\ufeffEXPLAIN SELECT 1", "could differ"),
+        ("PRAGMA /* ( */ 'data_version'", "could differ"),
+        ("PRAGMA quick_check", "not authorized"),
+        ("CREATE TABLE u(a CHECK (total_changes(a)))", "could not load"),
         ("CREATE TABLE u AS SELECT a, a, a, a, a, a FROM t", "random names"),
         ("PRAGMA cache_size = 1", "PRAGMA cache_size .* `configure`"),
         ("DELETE FROM 'libraft_keys'", "reserved"),
@@ -179,24 +184,125 @@ def test_a_shortage_in_a_function_of_the_program_is_no_result(
     assert machine.applied_index == 0
 
 
+class Comparison(io.BytesIO):
+    is_comparison = True
+
+    def close(self) -> None:
+        pass
+
+
+def compared(machine: Machine) -> bytes:
+    view, writer = machine.prepare_snapshot(), Comparison()
+    try:
+        machine.save_snapshot(view, writer)  # type: ignore[arg-type]
+    finally:
+        machine.release_snapshot(view)
+    return writer.getvalue()
+
+
 @pytest.mark.parametrize("change", ["PRAGMA user_version = 1", "UPDATE child SET rowid = 7"])
 def test_the_comparison_sees_rowids_and_the_user_version(machine: Machine, change: str) -> None:
-    class Comparison(io.BytesIO):
-        is_comparison = True
-
-        def close(self) -> None:
-            pass
-
-    def compared() -> bytes:
-        view, writer = machine.prepare_snapshot(), Comparison()
-        machine.save_snapshot(view, writer)  # type: ignore[arg-type]
-        machine.release_snapshot(view)
-        return writer.getvalue()
-
     machine.run("CREATE TABLE u(a PRIMARY KEY) WITHOUT ROWID")
     machine.run("INSERT INTO child(t) VALUES (NULL)")
-    before = compared()
+    before = compared(machine)
     machine.run("SELECT 1")
-    assert compared() == before
+    assert compared(machine) == before
     machine.run(change)
-    assert compared() != before
+    assert compared(machine) != before
+
+
+def test_the_comparison_does_not_depend_on_a_query_plan(open_machine: OpenMachine) -> None:
+    machine = open_machine()
+    machine.run("CREATE TABLE j(a, b, PRIMARY KEY(a, b)) WITHOUT ROWID")
+    machine.run(script("INSERT INTO j VALUES (1, 2), (2, 1)", "ANALYZE", "CREATE INDEX i ON j(b)"))
+    compared(machine)  # its connection keeps these statistics
+    machine.run("ANALYZE")
+    assert compared(machine) == compared(open_machine())
+
+
+@pytest.mark.parametrize("change", ["c0 = 'y'", "c1998 = 1", "rowid = 7"])
+def test_the_comparison_reads_the_widest_table_and_no_virtual_column(
+    machine: Machine, change: str
+) -> None:
+    columns = ", ".join(f"c{number}" for number in range(1999))
+    machine.run(script(f"CREATE TABLE w({columns}, last)", "INSERT INTO w(c0) VALUES ('x')"))
+    machine.run("INSERT INTO t(a) VALUES ('no JSON')")
+    machine.run("ALTER TABLE t ADD COLUMN b AS (json_extract(a, '$.x'))")
+    before = compared(machine)
+    machine.run(f"UPDATE w SET {change}")
+    assert compared(machine) != before
+
+
+@pytest.mark.parametrize("call", ["lower(a, 'tr')", "rank(a, 1)"])
+def test_a_schema_that_a_new_connection_cannot_load_is_refused(
+    open_machine: OpenMachine, call: str
+) -> None:
+    class Overloading(Machine):
+        def configure(self, connection: sqlite3.Connection) -> None:
+            for name in ("lower", "rank", "mine"):
+                connection.create_function(name, 2, lambda a, _: a, deterministic=True)
+
+    machine = open_machine(kind=Overloading)
+    with pytest.raises(CommandError, match="could not load .* another name"):
+        machine.run(f"CREATE INDEX i ON t({call})")
+    machine.run("CREATE INDEX i ON t(mine(a, 1))")
+    machine = open_machine(kind=Overloading)
+    assert (machine.run(INSERT), machine.count()) == ([[1]], 1)
+
+
+@pytest.mark.parametrize("column", ["DEFAULT {} CHECK (b IS 1)", "AS (a + {}) NOT NULL"])
+def test_an_added_column_has_its_constraint_checked(machine: Machine, column: str) -> None:
+    machine.run(INSERT)
+    with pytest.raises(CommandError, match="constraint failed"):
+        machine.run(f"ALTER TABLE t ADD COLUMN b {column.format('NULL')}")
+    add = f"ALTER TABLE t ADD COLUMN b {column.format(1)}"
+    with pytest.raises(CommandError, match="not authorized"):
+        machine.run(script(add, "PRAGMA quick_check"))
+    machine.run(add)
+
+
+EXTERNAL = script(
+    "CREATE VIRTUAL TABLE e USING fts5(a, content = t)", "INSERT INTO t(a) VALUES ('not indexed')"
+)
+RTREE = script(
+    "CREATE VIRTUAL TABLE r USING rtree(id, a, b)", "INSERT INTO r VALUES (1, 12345, 12346)"
+)
+
+
+@pytest.mark.parametrize("has_external", [False, True])
+@pytest.mark.parametrize("is_caught", [False, True])
+@pytest.mark.parametrize("sql", ["INSERT INTO r VALUES (2, 1, 2)", "DELETE FROM f"])
+def test_damage_in_a_virtual_table_is_no_result(
+    open_machine: OpenMachine, has_external: bool, is_caught: bool, sql: str
+) -> None:
+    def body(connection: sqlite3.Connection) -> None:
+        with contextlib.suppress(*[sqlite3.Error] * is_caught):
+            connection.execute(sql)
+
+    machine = open_machine()
+    for setup in [RTREE, FULL_TEXT] + [EXTERNAL] * has_external:
+        machine.run(setup)
+    with contextlib.closing(sqlite3.connect(machine.path, isolation_level=None)) as disk:
+        if sql == "DELETE FROM f":
+            disk.execute("UPDATE f_data SET block = x'0000' WHERE id = 1")  # the totals
+        else:
+            [node] = disk.execute("SELECT data FROM r_node").fetchone()
+            disk.execute("UPDATE r_node SET data = ?", [struct.pack(">HH", 0, 0x4001) + node[4:]])
+    machine = open_machine()
+    index = machine.applied_index
+    with pytest.raises(sqlite3.DatabaseError, match="malformed"):
+        machine.run(body)
+    assert open_machine().applied_index == index
+
+
+def test_misuse_of_an_external_content_index_fails_the_command_alone(machine: Machine) -> None:
+    misuse = script("DELETE FROM e")
+    machine.run(RTREE)
+    machine.run(FULL_TEXT)
+    with pytest.raises(CommandError, match="malformed"):
+        machine.run(lambda connection: [EXTERNAL(connection), misuse(connection)])
+    machine.run(EXTERNAL)
+    with pytest.raises(CommandError, match="malformed"):
+        machine.run(misuse)
+    machine.run("INSERT INTO e(e) VALUES ('rebuild')")
+    machine.run(misuse)

@@ -441,3 +441,53 @@ def test_a_callback_must_not_be_a_coroutine(tmp_path: Path, name: str) -> None:
 
     with fails(Code.INVALID_ARGUMENT, f"{name} must not be an `async def`"):
         type("Awaiting", (Machine,), {name: callback})(tmp_path / "one.db")
+
+
+def test_only_a_read_may_copy_the_database(machine: Machine) -> None:
+    def give_up(status: int, *_: int) -> None:
+        assert status == sqlite3.SQLITE_DONE, "the backup waits"
+
+    with contextlib.closing(sqlite3.connect(":memory:")) as target:
+        bodies: list[Body] = [
+            lambda connection: connection.backup(target, progress=give_up),
+            lambda connection: connection.serialize(),
+            lambda connection: connection.deserialize(b""),
+        ]
+        for body in bodies:
+            with pytest.raises(CommandError, match="NotSupportedError"):
+                machine.run(body)
+        machine.run(INSERT)
+        with machine.read() as connection:
+            connection.backup(target)
+        assert target.execute("SELECT count(*) FROM t").fetchone() == (1,)
+
+
+def test_a_command_cannot_begin_a_read(machine: Machine) -> None:
+    with pytest.raises(CommandError, match="use its connection"):
+        machine.run(lambda _: machine.count())
+
+
+def test_limits_bind_the_program_and_not_the_library(open_machine: OpenMachine) -> None:
+    class Limited(Machine):
+        def configure(self, connection: sqlite3.Connection) -> None:
+            connection.setlimit(sqlite3.SQLITE_LIMIT_LENGTH, 1000)
+            connection.setlimit(sqlite3.SQLITE_LIMIT_VARIABLE_NUMBER, 2)
+
+    machine = open_machine(kind=Limited)
+    for _ in range(2):
+        with pytest.raises(CommandError, match="x{2000}"):
+            machine.run(insert_and(ValueError("x" * 2000)), idempotency_key="k")
+    with pytest.raises(CommandError, match="too big"):
+        machine.run("SELECT zeroblob(1001)")
+    with machine.read() as connection, pytest.raises(sqlite3.DataError, match="too big"):
+        connection.execute("SELECT zeroblob(1001)")
+
+
+def test_an_isolation_level_leaves_no_transaction_open(open_machine: OpenMachine) -> None:
+    class Immediate(Machine):
+        def configure(self, connection: sqlite3.Connection) -> None:
+            connection.isolation_level = "IMMEDIATE"
+
+    machine = open_machine(kind=Immediate)
+    machine.apply(entries(b"no command"))
+    assert machine.run(INSERT) == [[1]]

@@ -82,15 +82,17 @@ class Member(rig.Member):
         return sqlite3.connect(f"file:{self.directory}/sql.db?mode=ro", uri=True, timeout=TIMEOUT_S)
 
     def content(self) -> tuple[int, str]:
-        """The index of the last entry, and a hash of all tables."""
+        """The index of the last entry, and a hash of all tables but the one that has that index.
+        Its other indexes depend on which snapshots the member has restored."""
         database = self.database()
         database.execute("BEGIN")
         [[applied]] = database.execute("SELECT entry FROM libraft_applied")
         schema = database.execute("SELECT type, name, sql FROM sqlite_schema ORDER BY name").fetchall()
         digest = hashlib.sha256(repr(schema).encode())
         for kind, name, _ in schema:
-            for row in database.execute(f'SELECT * FROM "{name}"') if kind == "table" else ():
-                digest.update(repr(row).encode())
+            if kind == "table" and name != "libraft_applied":
+                for row in database.execute(f'SELECT * FROM "{name}"'):
+                    digest.update(repr(row).encode())
         database.close()
         return applied, digest.hexdigest()
 

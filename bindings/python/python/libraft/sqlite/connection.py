@@ -15,6 +15,7 @@ from libraft.sqlite.cursor import Cursor
 BUSY_TIMEOUT_MS = 10_000
 
 _INTERRUPT_INTERVAL_S = 0.005
+_LIMITS = [value for name, value in vars(sqlite3).items() if name.startswith("SQLITE_LIMIT_")]
 
 
 def _setting(name: str, callback: str | None = None, position: int = 0) -> Any:
@@ -54,12 +55,20 @@ class Connection(sqlite3.Connection):
         self._last_error: BaseException | None = None
         self._refusal: str | None = None
         self._uncached_statements = 0
+        self._is_altering = False
+        # The limits that `configure` has changed, with their values before and after.
+        self._own_limits: dict[int, int] = {}
+        self._program_limits: dict[int, int] = {}
         self.lock = threading.RLock()
         """Held during each call of the program. Without it, a thread that has the interpreter's
         lock could wait for SQLite's mutex, whose owner needs the interpreter for a callback.
         """
         self.local_error: BaseException | None = None
         """The first error of this transaction that other members may not have had."""
+        self.virtual_table_error: BaseException | None = None
+        """The first SQLITE_CORRUPT_VTAB of this transaction."""
+        self.has_created_virtual_table = False
+        """Whether this transaction has tried to."""
         self.virtual_tables: set[str] = set()
         """Their names, in lower case."""
         self.is_reusable = True
@@ -74,6 +83,9 @@ class Connection(sqlite3.Connection):
         finally:
             self.text_factory = text_factory
 
+    def is_lent_to_this_thread(self) -> bool:
+        return self._is_lent and self._borrower == threading.get_ident()
+
     def dispose(self) -> None:
         self._take_back()
         super().close()
@@ -82,8 +94,13 @@ class Connection(sqlite3.Connection):
     def configuring(self) -> Iterator[None]:
         """Lets the program run any statement, such as a PRAGMA."""
         self._is_configuring, self._borrower = True, threading.get_ident()
+        before = {limit: self.getlimit(limit) for limit in _LIMITS}
         try:
             yield
+            for limit, value in before.items():
+                if self.getlimit(limit) != value:
+                    self._own_limits[limit] = value
+                    self._program_limits[limit] = self.getlimit(limit)
         finally:
             self._is_configuring = False
             self._take_back()
@@ -95,6 +112,8 @@ class Connection(sqlite3.Connection):
         """Lets the program use the open transaction. Nothing of that use outlasts the block."""
         factories = (self.row_factory, self.text_factory)
         self._borrower, self._last_error, self.local_error = threading.get_ident(), None, None
+        self.virtual_table_error, self.has_created_virtual_table = None, False
+        self._set_limits(self._program_limits)
         self._is_lent = self._is_restricted = True
         try:
             yield
@@ -110,6 +129,10 @@ class Connection(sqlite3.Connection):
             self.local_error = self.local_error or (None if self._last_error else _lost())
             raise self._last_error or _lost()
 
+    def _set_limits(self, limits: dict[int, int]) -> None:
+        for limit, value in limits.items():
+            super().setlimit(limit, value)
+
     def _take_back(self) -> None:
         """Ends all calls and statements, which would fail a commit, or pin an old state."""
         self._is_lent = False
@@ -122,6 +145,7 @@ class Connection(sqlite3.Connection):
                 cursor.close()
             self._cursors.clear()
             self._is_restricted = False  # only now, because a call may have been preparing
+            self._set_limits(self._own_limits)  # the library's statements must not fail on them
         except BaseException:
             self.is_reusable = False
             raise
@@ -134,14 +158,14 @@ class Connection(sqlite3.Connection):
             if threading.get_ident() != self._borrower and not self._is_writer:
                 self.is_reusable = False  # that thread may outlast the block
             self._check_lent()
-            self._refusal = None
+            self._refusal, self._is_altering = None, False
             try:
                 return call(*arguments, **options)
             except (sqlite3.Error, MemoryError) as error:
                 if self._refusal and ("authoriz" in str(error) or "prohibited" in str(error)):
                     error.args = (f"not authorized: {self._refusal}",)
                 self._last_error = error
-                self._record(error)
+                self.record(error)
                 self.note_rollback()
                 raise
 
@@ -159,7 +183,7 @@ class Connection(sqlite3.Connection):
         if not self._is_writer:
             return sql, ""
         code = rules.without_literals(sql)
-        rules.check_command_text(code)
+        rules.check_command_text(sql, code)
         if self.virtual_tables and "rollback" in code.lower():
             self.note_rollback()
         if not self.is_reusable:
@@ -179,9 +203,11 @@ class Connection(sqlite3.Connection):
                 "the connection is valid only during `execute`, or in the `with` block of a read"
             )
 
-    def _record(self, error: BaseException) -> None:
+    def record(self, error: BaseException) -> None:
         if self._is_writer:
             self.local_error = self.local_error or rules.local_cause(error)
+            if rules.is_corrupt_virtual_table(error):
+                self.virtual_table_error = self.virtual_table_error or error
 
     def _watch(self, function: Any) -> Any:
         """Records the errors of a callback, which `sqlite3` replaces with one of its own."""
@@ -190,7 +216,7 @@ class Connection(sqlite3.Connection):
             try:
                 return function(*arguments)
             except BaseException as error:
-                self._record(error)
+                self.record(error)
                 raise
 
         return call if callable(function) else function
@@ -207,6 +233,10 @@ class Connection(sqlite3.Connection):
         if not self._is_restricted:
             return sqlite3.SQLITE_OK
         first, second, database = ((name or "").lower() for name in names[:3])
+        if self._is_altering and (action, first) == (sqlite3.SQLITE_PRAGMA, "quick_check"):
+            return sqlite3.SQLITE_OK  # ADD COLUMN checks its constraints with it
+        self._is_altering |= action == sqlite3.SQLITE_ALTER_TABLE
+        self.has_created_virtual_table |= action == sqlite3.SQLITE_CREATE_VTABLE
         if refusal := rules.refusal(action, first, second, database, is_writer=self._is_writer):
             self._refusal = self._refusal or refusal
             return sqlite3.SQLITE_DENY
@@ -229,10 +259,20 @@ class Connection(sqlite3.Connection):
         raise sqlite3.NotSupportedError("libraft needs the authorizer of this connection")
 
     def backup(self, *arguments: Any, **options: Any) -> None:
+        self._check_reader("backup")
         self.guard(super().backup, *arguments, **options)
 
     def serialize(self, **options: Any) -> Any:
+        self._check_reader("serialize")
         return self.guard(super().serialize, **options)
+
+    def deserialize(self, *_: Any, **__: Any) -> NoReturn:
+        raise sqlite3.NotSupportedError("the connection must keep its file: load data with SQL")
+
+    def _check_reader(self, name: str) -> None:
+        """The members' files differ, and a backup would wait for the command's own transaction."""
+        if self._is_writer:
+            raise sqlite3.NotSupportedError(f"call {name} on the connection of a read")
 
     def cursor(self, factory: Any = None) -> Any:
         if factory is not None:
@@ -274,6 +314,10 @@ class Connection(sqlite3.Connection):
 
     def blobopen(self, *_: Any, **__: Any) -> NoReturn:
         raise sqlite3.NotSupportedError("libraft must see all errors: use SQL to access a blob")
+
+
+def quoted(name: str) -> str:
+    return '"{}"'.format(name.replace('"', '""'))
 
 
 def _decode(text: bytes) -> str:

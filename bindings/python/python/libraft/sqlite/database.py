@@ -125,6 +125,7 @@ class Database:
 
         Raises:
             UnavailableError: The group did not answer within `timeout` seconds.
+            UsageError: It is called in `execute`, even with `local`.
             Error: The group has stopped or failed on this node.
         """
         if not local:

@@ -3,7 +3,6 @@
 import abc
 import contextlib
 import inspect
-import io
 import logging
 import os
 import random
@@ -18,12 +17,11 @@ from libraft.codes import Code
 from libraft.exceptions import UnavailableError
 from libraft.machine import OnDiskStateMachine
 from libraft.snapshot import SnapshotReader, SnapshotWriter
-from libraft.sqlite import encoding
+from libraft.sqlite import comparison, encoding, integrity
 from libraft.sqlite.connection import Connection
 from libraft.sqlite.encoding import Position, Proposal
 from libraft.sqlite.file import DatabaseFile, View
 from libraft.sqlite.functions import Functions
-from libraft.sqlite.rules import local_cause
 from libraft.sqlite.tables import Applied, Tables, check_state
 
 _log = logging.getLogger("libraft.sqlite")
@@ -112,8 +110,11 @@ class SqliteStateMachine(OnDiskStateMachine[View]):
         Raises:
             UnavailableError: The database is not open yet.
             ClosedError: The group has stopped.
+            UsageError: It is called in `execute`.
         """
         file = self.__opened()
+        if file.writer.is_lent_to_this_thread():
+            raise encoding.invalid("a read would miss the command's changes: use its connection")
         reader = file.take_reader()
         try:
             with reader.lent():
@@ -157,7 +158,8 @@ class SqliteStateMachine(OnDiskStateMachine[View]):
         proposal = Proposal.decode(entry.data)
         if proposal is None:
             applied = self.__applied._replace(entry=entry.index)
-            tables.set_applied(applied)
+            with _transaction(writer):
+                tables.set_applied(applied)
             self.__applied = applied
             return encoding.NO_COMMAND
         with _transaction(writer):
@@ -188,6 +190,8 @@ class SqliteStateMachine(OnDiskStateMachine[View]):
             with writer.lent():
                 command = encoding.decode_value(proposal.command)
                 result = encoding.encode_value(self.execute(writer, command))
+            if writer.virtual_table_error is not None:
+                raise writer.virtual_table_error  # only a rollback lets us find its cause
             if writer.local_error is None:
                 if not writer.is_reusable:
                     self.__tables.check_schema()
@@ -195,12 +199,14 @@ class SqliteStateMachine(OnDiskStateMachine[View]):
                 writer.own("COMMIT")
                 return result
         except Exception as error:
-            writer.local_error = writer.local_error or local_cause(error)
+            writer.record(error)
             if writer.local_error is None:
                 _log.debug("the command of entry %d failed", entry.index, exc_info=True)
                 _roll_back(writer)
                 writer.note_rollback()
-                return encoding.encode_exception(error)
+                if writer.virtual_table_error is None or integrity.is_misuse(writer):
+                    return encoding.encode_exception(error)
+                writer.local_error = writer.virtual_table_error
         # The other members have probably executed the command. This one does so after a restart.
         raise writer.local_error
 
@@ -215,7 +221,7 @@ class SqliteStateMachine(OnDiskStateMachine[View]):
     def save_snapshot(self, prepared: View, writer: SnapshotWriter) -> None:
         """Writes the files of the database, or its rows for a comparison of states."""
         if writer.is_comparison:
-            _write_rows(prepared.connection, writer)
+            comparison.write_rows(prepared.connection, writer)
         else:
             self.__opened().save(prepared, writer)
 
@@ -260,36 +266,3 @@ def _transaction(writer: Connection) -> Iterator[None]:
 def _roll_back(writer: Connection) -> None:
     if writer.in_transaction:
         writer.own("ROLLBACK")
-
-
-def _write_rows(reader: Connection, writer: SnapshotWriter) -> None:
-    """Equal databases have different files, depending on their checkpoints and restores."""
-    text_factory = reader.text_factory
-    schema = reader.own(
-        "SELECT type = 'table' AND rootpage > 0, CAST(name AS BLOB), CAST(sql AS BLOB) "
-        "FROM sqlite_master ORDER BY name"
-    )
-    user_version = reader.own("PRAGMA user_version")
-    reader.text_factory = lambda text: ("text", text)  # it need not be valid UTF-8
-    try:
-        with io.BufferedWriter(writer) as buffered:
-            buffered.write(repr((schema, user_version)).encode())
-            for has_rows, name, _ in schema:
-                # After a restore, the applied index may be that of an entry without a command.
-                if has_rows and name != b"libraft_applied":
-                    buffered.write(name)
-                    with contextlib.closing(_select_rows(reader, name.decode())) as rows:
-                        buffered.writelines(ascii(row).encode() for row in rows)
-    finally:
-        reader.text_factory = text_factory
-
-
-def _select_rows(reader: Connection, table: str) -> sqlite3.Cursor:
-    """Includes the rowid, under all of its names because columns may hide some of them."""
-    source = 'FROM "{}" NOT INDEXED'.format(table.replace('"', '""'))
-    try:
-        return sqlite3.Cursor(reader).execute(f"SELECT rowid, _rowid_, oid, * {source}")
-    except sqlite3.OperationalError as error:
-        if "no such column" not in str(error):
-            raise
-    return sqlite3.Cursor(reader).execute(f"SELECT * {source}")  # it is WITHOUT ROWID

@@ -52,7 +52,10 @@ _TABLE_IS_SECOND = {
 _QUOTED_OR_COMMENT = re.compile(
     r"""("[^"]*"|`[^`]*`|\[[^\]]*\])|'[^']*'|--[^\n]*|/\*.*?(?:\*/|\Z)""", re.DOTALL
 )
-_LOCAL_STATEMENT = re.compile(r"[\s;]*(?:(explain)\b|pragma\b[^(=]*(data_version))", re.IGNORECASE)
+# SQLite takes a byte order mark for white space.
+_LOCAL_STATEMENT = re.compile(
+    r"[\s;\ufeff]*(?:(explain)\b|pragma\b[^(=]*(data_version))", re.IGNORECASE
+)
 
 
 def local_cause(error: BaseException | None) -> BaseException | None:
@@ -69,14 +72,18 @@ def local_cause(error: BaseException | None) -> BaseException | None:
     return None
 
 
+def is_corrupt_virtual_table(error: BaseException) -> bool:
+    """Either damage or misuse: `integrity.is_misuse` decides."""
+    return getattr(error, "sqlite_errorcode", None) == sqlite3.SQLITE_CORRUPT_VTAB
+
+
 def _is_local(error: BaseException) -> bool:
     if isinstance(error, sqlite3.Error):
         code = getattr(error, "sqlite_errorcode", sqlite3.SQLITE_ERROR)
         if code == sqlite3.SQLITE_BUSY:
             # SQLite has one code for another connection's lock and for a misplaced savepoint.
             return "SQL statements in progress" not in str(error)
-        # CORRUPT_VTAB is the answer of a full-text index to its integrity check.
-        return code != sqlite3.SQLITE_CORRUPT_VTAB and code & 0xFF not in _DETERMINISTIC
+        return not is_corrupt_virtual_table(error) and code & 0xFF not in _DETERMINISTIC
     if isinstance(error, OSError):
         # Without a number, it is the program's own: `raise PermissionError("alice", "may not")`.
         return isinstance(error.errno, int)
@@ -88,11 +95,13 @@ def without_literals(sql: str) -> str:
     return _QUOTED_OR_COMMENT.sub(lambda match: match[1] or " ", sql)
 
 
-def check_command_text(code: str) -> None:
-    """Refuses what the authorizer does not see. `code` is a result of `without_literals`."""
+def check_command_text(sql: str, code: str) -> None:
+    """Refuses what the authorizer does not see. `code` is `sql` without literals."""
     if name := RESERVED.search(code):
         raise sqlite3.ProgrammingError(f"the name {name[0]} is reserved for libraft")
-    if word := _LOCAL_STATEMENT.match(code):
+    # The name of a pragma may be a literal.
+    text = _QUOTED_OR_COMMENT.sub(lambda match: " " if match[0][0] in "-/" else match[0], sql)
+    if word := _LOCAL_STATEMENT.match(text):
         raise sqlite3.ProgrammingError(_differs(word[1] or word[2]))
 
 

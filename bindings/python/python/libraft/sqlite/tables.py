@@ -10,6 +10,7 @@ from typing import NamedTuple
 from libraft.sqlite.connection import Connection
 from libraft.sqlite.encoding import KEY_EXPIRED, KEY_REUSED, NO_FORMATION, Position, Proposal
 from libraft.sqlite.file import DatabaseFile
+from libraft.sqlite.integrity import check_loadable
 from libraft.sqlite.rules import RESERVED
 
 # Bounds the work of one entry. Each entry adds at most one key, so expiry keeps up.
@@ -39,7 +40,7 @@ class Applied(NamedTuple):
     last_command: int = 0
     """The index of that command."""
     base_entry: int = 0
-    """The value of `entry` before the first command of the formation."""
+    """The value of `entry` before the first command of the formation. Members may differ in it."""
     base_command: int = 0
     """The value of `last_command` at that time."""
 
@@ -77,6 +78,7 @@ class Tables:
 
     def check_schema(self) -> None:
         """Raises for what neither the text of a statement nor the authorizer reveals."""
+        check_loadable(self._writer)
         sql = "SELECT name FROM sqlite_master WHERE type = 'table' AND rootpage > 0 ORDER BY name"
         for (table,) in self._writer.own(sql):
             for (parent,) in self._writer.own(

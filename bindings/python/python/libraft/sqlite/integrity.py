@@ -1,0 +1,74 @@
+"""Checks that keep a command from stopping all members, and damage from becoming a result."""
+
+import contextlib
+import sqlite3
+
+from libraft.sqlite.connection import Connection, quoted
+
+_PAGE_BYTES = 512
+# The name of each virtual table, whether it is an R-tree, whether it is a full-text index, and
+# whether the program must keep that index consistent with its content.
+_VIRTUAL_TABLES = """
+    WITH stored(name) AS (SELECT name FROM main.sqlite_master WHERE type = 'table')
+    SELECT name, sql LIKE '%rtree%' AND name || '_node' IN stored,
+        sql LIKE '%fts%' AND (name || '_idx' IN stored OR name || '_segdir' IN stored),
+        replace(sql, ' ', '') LIKE '%content=%'
+    FROM main.sqlite_master WHERE type = 'table' AND rootpage = 0
+"""
+
+
+def check_loadable(writer: Connection) -> None:
+    """Raises unless a connection without the program's functions can load the writer's schema.
+
+    Every connection begins as such, and those of other programs remain so. No other connection
+    sees the open transaction, so the schema is copied to a database in memory.
+    """
+    rows = writer.own(
+        "SELECT type, name, tbl_name, rootpage, sql FROM sqlite_master "
+        "WHERE name NOT GLOB 'sqlite_stat*' ORDER BY rowid"
+    )
+    with contextlib.closing(sqlite3.connect(":memory:", isolation_level=None)) as plain:
+        # SQLite requires root pages to exist and to be distinct, but does not read them.
+        plain.execute(f"PRAGMA page_size = {_PAGE_BYTES}")
+        plain.execute("CREATE TABLE pages AS SELECT zeroblob(?)", [(len(rows) + 2) * _PAGE_BYTES])
+        plain.execute("PRAGMA writable_schema = ON")
+        plain.execute("DELETE FROM sqlite_master")
+        for page, (*names, root_page, sql) in enumerate(rows, 2):
+            row = (*names, page if root_page else 0, sql)
+            plain.execute("INSERT INTO sqlite_master VALUES (?, ?, ?, ?, ?)", row)
+        [version] = plain.execute("PRAGMA schema_version").fetchone()
+        plain.execute(f"PRAGMA schema_version = {version + 1}")
+        plain.execute("PRAGMA writable_schema = OFF")
+        try:
+            plain.execute("SELECT count(*) FROM sqlite_master").fetchall()
+            return
+        except sqlite3.DatabaseError as error:
+            reason = str(error)
+    # Outside of the handler, because SQLITE_CORRUPT as its context would stop the member.
+    raise sqlite3.ProgrammingError(
+        f"a new connection could not load this schema: {reason}. A function with the name of a "
+        "built-in one must be used like that one: give yours another name"
+    )
+
+
+def is_misuse(writer: Connection) -> bool:
+    """Whether all members got the SQLITE_CORRUPT_VTAB of a command, which has been rolled back.
+
+    An external-content or contentless full-text index reports the program's mistakes with that
+    code. So it is taken for one if there is such an index, and no other virtual table is damaged.
+    """
+    tables = writer.own(_VIRTUAL_TABLES)
+    has_external = any(is_text and is_external for _, _, is_text, is_external in tables)
+    if not has_external and not writer.has_created_virtual_table:
+        return False
+    writer.own("BEGIN IMMEDIATE")
+    try:
+        for name, is_rtree, is_text, is_external in tables:
+            if is_rtree and writer.own("SELECT rtreecheck(?)", name) != [("ok",)]:
+                return False
+            if is_text and not is_external:
+                writer.own(f"INSERT INTO {quoted(name)}({quoted(name)}) VALUES ('integrity-check')")
+        return True
+    finally:
+        if writer.in_transaction:
+            writer.own("ROLLBACK")
