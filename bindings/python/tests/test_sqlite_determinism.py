@@ -295,6 +295,17 @@ def test_damage_in_a_virtual_table_is_no_result(
     assert open_machine().applied_index == index
 
 
+def test_deleting_rows_of_an_open_search_fails_only_the_command(machine: Machine) -> None:
+    def delete_while_searching(connection: sqlite3.Connection) -> None:
+        for _ in connection.execute("SELECT a FROM p WHERE p MATCH 'spam' ORDER BY rank"):
+            connection.execute("DELETE FROM p")
+
+    machine.run("CREATE VIRTUAL TABLE p USING FTS5(a)")
+    machine.run("INSERT INTO p VALUES ('spam'), ('spam too'), ('more more spam')")
+    with pytest.raises(CommandError, match="malformed"):
+        machine.run(delete_while_searching)
+
+
 def test_misuse_of_an_external_content_index_fails_the_command_alone(machine: Machine) -> None:
     misuse = script("DELETE FROM e")
     machine.run(RTREE)

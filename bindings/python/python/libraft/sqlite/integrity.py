@@ -6,15 +6,6 @@ import sqlite3
 from libraft.sqlite.connection import Connection, quoted
 
 _PAGE_BYTES = 512
-# The name of each virtual table, whether it is an R-tree, whether it is a full-text index, and
-# whether the program must keep that index consistent with its content.
-_VIRTUAL_TABLES = """
-    WITH stored(name) AS (SELECT name FROM main.sqlite_master WHERE type = 'table')
-    SELECT name, sql LIKE '%rtree%' AND name || '_node' IN stored,
-        sql LIKE '%fts%' AND (name || '_idx' IN stored OR name || '_segdir' IN stored),
-        replace(sql, ' ', '') LIKE '%content=%'
-    FROM main.sqlite_master WHERE type = 'table' AND rootpage = 0
-"""
 
 
 def check_loadable(writer: Connection) -> None:
@@ -54,12 +45,12 @@ def check_loadable(writer: Connection) -> None:
 def is_misuse(writer: Connection) -> bool:
     """Whether all members got the SQLITE_CORRUPT_VTAB of a command, which has been rolled back.
 
-    An external-content or contentless full-text index reports the program's mistakes with that
-    code. So it is taken for one if there is such an index, and no other virtual table is damaged.
+    A full-text index reports the program's mistakes with that code, such as the deletion of a row
+    that an open search has yet to return. So it is taken for one if there is such an index, and no
+    virtual table is found to be damaged.
     """
-    tables = writer.own(_VIRTUAL_TABLES)
-    has_external = any(is_text and is_external for _, _, is_text, is_external in tables)
-    if not has_external and not writer.has_created_virtual_table:
+    tables = _virtual_tables(writer)
+    if not any(is_text for _, _, is_text, _ in tables) and not writer.has_created_virtual_table:
         return False
     writer.own("BEGIN IMMEDIATE")
     try:
@@ -72,3 +63,22 @@ def is_misuse(writer: Connection) -> bool:
     finally:
         if writer.in_transaction:
             writer.own("ROLLBACK")
+
+
+def _virtual_tables(writer: Connection) -> list[tuple[str, bool, bool, bool]]:
+    """The name of each, whether it is an R-tree, whether it is a full-text index, and whether the
+    program must keep that index consistent with its content.
+    """
+    # Not with LIKE, whose meaning `configure` can change.
+    rows = writer.own("SELECT name, rootpage, sql FROM main.sqlite_master WHERE type = 'table'")
+    stored = {name for name, _, _ in rows}
+    virtual = ((name, "".join(sql.lower().split())) for name, page, sql in rows if page == 0)
+    return [
+        (
+            name,
+            "rtree" in sql and f"{name}_node" in stored,
+            "fts" in sql and not stored.isdisjoint([f"{name}_idx", f"{name}_segdir"]),
+            "content=" in sql,
+        )
+        for name, sql in virtual
+    ]
