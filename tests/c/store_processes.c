@@ -87,7 +87,12 @@ static void count_and_take_over(libraft_store *store, pid_t runner) {
   CHECK(has(store, "n", "64"));
   OK(libraft_store_group(store, &group, &failure));
   put(store, "last", "x");
-  CHECK_EQ(((const libraft_changes *)completed(&watching, LIBRAFT_OK))->events_count, 1);
+  const libraft_changes *changes = completed(&watching, LIBRAFT_OK);
+  if (changes->events_count == 0) { /* the takeover has reported progress */
+    OK(libraft_store_changes(store, &last, changes->revision, LIBRAFT_WAIT_FOREVER, &watching, NULL, &failure));
+    changes = completed(&watching, LIBRAFT_OK);
+  }
+  CHECK_EQ(changes->events_count, 1);
   libraft_lock_free(lock);
   close_store(store);
 }
