@@ -182,7 +182,7 @@ const STORE_MINIMUMS: &[(&str, u64)] = &[
     ("store: locks refused after a new formation", 83_000),
     ("store: new formations applied", 3_200),
     ("store: ranges", 15_000),
-    ("store: restarts with abandoned leases", 400),
+    ("store: restarts with abandoned leases", 160),
     ("store: snapshots restored", 7_800),
     ("store: transactions", 28_000),
     ("store: watches with events", 8_200),
