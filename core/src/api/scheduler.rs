@@ -7,7 +7,7 @@ use std::future::Future;
 use std::mem::ManuallyDrop;
 use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::pin::Pin;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
@@ -16,7 +16,7 @@ use async_task::Runnable;
 
 use super::pending::{Blocking, Pending};
 use crate::os::lock::Mutex;
-use crate::runtime::{Callback, TimerId, Timers};
+use crate::runtime::{is_library_thread, Callback, TimerId, Timers};
 use crate::types::error::{Code, Error, Result};
 
 /// Long enough to mean forever, and short enough that a deadline never overflows the clock.
@@ -40,27 +40,36 @@ const SLEEP_MAX: Duration = Duration::from_secs(100 * 365 * 86_400);
 #[derive(Clone)]
 pub struct Scheduler(pub(super) Arc<Timers>, Arc<Calls>);
 
-/// The calls that were made through a scheduler or its clones, and have not completed.
+/// The calls that were made through a scheduler or its clones, until their callbacks have returned.
+#[derive(Default)]
 struct Calls {
-    timers: Arc<Timers>,
     count: AtomicUsize,
-    /// The completions of [`Scheduler::close_after`], which wait for all other calls.
+    is_closing: AtomicBool,
+    /// What [`Scheduler::close_after`] does once there are none.
     last: Mutex<Vec<Box<dyn FnOnce() + Send>>>,
 }
 
+/// Counts as one of the calls, until it is dropped.
+struct Counted(Arc<Calls>);
+
 impl Calls {
-    fn begin<T: Send + 'static>(self: Arc<Calls>, callback: Callback<T>) -> Completer<T> {
-        self.count.fetch_add(1, Ordering::Relaxed);
-        Completer { calls: self, callback: Some(callback) }
+    /// A close waits for the calls that callbacks make meanwhile, but not for those of the
+    /// program's other threads, which might never stop.
+    fn count(self: Arc<Calls>) -> Option<Counted> {
+        (!self.is_closing.load(Ordering::Relaxed) || is_library_thread()).then(|| self.add())
     }
 
-    /// The call's callback has run, or is queued.
-    fn end(&self) {
-        if self.count.fetch_sub(1, Ordering::AcqRel) == 1 {
-            let last = std::mem::take(&mut *self.last.lock());
-            if !last.is_empty() {
-                self.timers.complete_last(last);
-            }
+    fn add(self: Arc<Calls>) -> Counted {
+        self.count.fetch_add(1, Ordering::Relaxed);
+        Counted(self)
+    }
+}
+
+impl Drop for Counted {
+    fn drop(&mut self) {
+        if self.0.count.fetch_sub(1, Ordering::AcqRel) == 1 {
+            let last = std::mem::take(&mut *self.0.last.lock());
+            last.into_iter().for_each(|complete| complete());
         }
     }
 }
@@ -75,8 +84,7 @@ impl Scheduler {
     }
 
     pub(super) fn of(timers: Arc<Timers>) -> Scheduler {
-        let (count, last) = Default::default();
-        Scheduler(timers.clone(), Arc::new(Calls { timers, count, last }))
+        Scheduler(timers, Arc::default())
     }
 
     /// The monotonic time that timers use. It may stand still while the host is suspended.
@@ -138,10 +146,10 @@ impl Scheduler {
         &self,
         start: impl FnOnce(Completer<T>) + Send + 'static,
     ) -> Pending<'static, T> {
-        let calls = self.1.clone();
+        let Scheduler(timers, calls) = self.clone();
         Pending::new(move |callback| {
-            calls.timers.check_process()?;
-            start(calls.begin(callback));
+            timers.check_process()?;
+            start(Completer { timers, callback: Some(callback), counted: calls.count() });
             Ok(())
         })
     }
@@ -153,21 +161,22 @@ impl Scheduler {
         &self,
         work: impl FnOnce() -> Result<T> + Send + 'static,
     ) -> Pending<'static, T> {
-        let calls = self.1.clone();
+        let Scheduler(timers, calls) = self.clone();
         Pending::new(move |callback| {
-            calls.timers.check_process()?;
+            timers.check_process()?;
             // If no thread starts, the callback must be dropped without being called.
-            let system = calls.timers.system.clone();
+            let (system, counted) = (timers.system.clone(), calls.count());
             let body = move || {
-                let completer = calls.begin(callback);
+                let completer = Completer { timers, callback: Some(callback), counted };
                 let _ = catch_unwind(AssertUnwindSafe(move || completer.complete(work())));
             };
             system.spawn("libraft-task", Box::new(body))
         })
     }
 
-    /// Like [`spawn`](Scheduler::spawn), but completes last: after every other call that was made
-    /// through this scheduler or a clone, and after their callbacks. So those must end.
+    /// Like [`spawn`](Scheduler::spawn), but completes last: after the callbacks of the calls that
+    /// were made through this scheduler or a clone until `future` was done, and of the calls that
+    /// those callbacks make. So all of these must end.
     ///
     /// Once `future` is done, a scheduler from [`Scheduler::new`] closes: its timers fail, and its
     /// threads exit. `wait` also joins them, so first drop the scheduler's
@@ -176,13 +185,14 @@ impl Scheduler {
         &self,
         future: impl Future<Output = Result<T>> + Send + 'static,
     ) -> Pending<'_, T> {
-        let (task, calls) = (self.spawn(future), self.1.clone());
+        let (task, Scheduler(timers, calls)) = (self.spawn(future), self.clone());
         let closing = Pending::new(move |callback| {
-            // The task still counts as a call while this runs.
             task.on_complete_quick(move |result| {
-                calls.last.lock().push(Box::new(move || (callback.deliver)(result)));
-                if calls.timers.is_standalone {
-                    calls.timers.close();
+                let (_own, closed) = (calls.clone().add(), timers.clone());
+                calls.is_closing.store(true, Ordering::Relaxed);
+                calls.last.lock().push(Box::new(move || closed.complete_last(callback, result)));
+                if timers.is_standalone {
+                    timers.close();
                 }
             })
         });
@@ -238,8 +248,9 @@ impl fmt::Debug for Sleep {
 
 /// Completes one call: see [`Scheduler::call`]. Dropping it makes the outcome unknown.
 pub struct Completer<T: Send + 'static> {
-    calls: Arc<Calls>,
+    timers: Arc<Timers>,
     callback: Option<Callback<T>>,
+    counted: Option<Counted>,
 }
 
 impl<T: Send + 'static> Completer<T> {
@@ -250,8 +261,7 @@ impl<T: Send + 'static> Completer<T> {
 
     fn deliver(&mut self, result: Result<T>) {
         if let Some(callback) = self.callback.take() {
-            self.calls.timers.complete(callback, result);
-            self.calls.end();
+            self.timers.complete_holding(callback, result, self.counted.take());
         }
     }
 }

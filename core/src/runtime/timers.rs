@@ -159,20 +159,34 @@ impl Timers {
 
     /// Delivers the result of a task.
     pub(crate) fn complete<T: Send + 'static>(&self, callback: Callback<T>, result: Result<T>) {
-        match callback.quick {
-            true => {
-                let deliver = AssertUnwindSafe(|| (callback.deliver)(result));
-                if catch_unwind(deliver).is_err() {
-                    tracing::error!("a completion callback panicked");
-                }
-            }
-            false => self.completions.run_soon(move || (callback.deliver)(result)),
+        self.complete_holding(callback, result, ());
+    }
+
+    /// Drops `held` once the callback has returned.
+    pub(crate) fn complete_holding<T: Send + 'static>(
+        &self,
+        Callback { deliver, quick }: Callback<T>,
+        result: Result<T>,
+        held: impl Send + 'static,
+    ) {
+        let deliver = move || {
+            let _held = held;
+            deliver(result);
+        };
+        if !quick {
+            self.completions.run_soon(deliver);
+        } else if catch_unwind(AssertUnwindSafe(deliver)).is_err() {
+            tracing::error!("a completion callback panicked");
         }
     }
 
-    /// Runs `bodies` behind all queued completions. Without a node, their thread then exits.
-    pub(crate) fn complete_last(&self, bodies: Vec<Box<dyn FnOnce() + Send>>) {
-        bodies.into_iter().for_each(|body| self.completions.run_soon(body));
+    /// Without a node, the completion thread then exits.
+    pub(crate) fn complete_last<T: Send + 'static>(
+        &self,
+        callback: Callback<T>,
+        result: Result<T>,
+    ) {
+        self.complete(callback, result);
         if self.is_standalone {
             self.completions.stop();
         }

@@ -104,3 +104,20 @@ fn a_call_is_completed_from_any_thread_and_fails_if_its_completer_is_dropped() {
     let dropped = scheduler.call::<()>(drop).wait().unwrap_err();
     assert_eq!((dropped.code, dropped.outcome), (Code::Closed, Outcome::Unknown));
 }
+
+#[test]
+fn a_close_waits_for_the_call_that_a_callback_makes_meanwhile() {
+    let (scheduler, (sender, order)) = (Scheduler::new().unwrap(), mpsc::channel());
+    let (release, released) = mpsc::channel::<()>();
+    let (calling, second) = (scheduler.clone(), sender.clone());
+    let first = move |_| {
+        released.recv().unwrap_err();
+        let again = calling.spawn(async { Ok(()) });
+        again.on_complete(move |_| second.send("call").unwrap()).unwrap();
+    };
+    scheduler.spawn(async { Ok(()) }).on_complete(first).unwrap();
+    let closing = scheduler.close_after(async { Ok(()) });
+    closing.on_complete(move |_| sender.send("close").unwrap()).unwrap();
+    drop(release);
+    assert!(order.iter().eq(["call", "close"]));
+}

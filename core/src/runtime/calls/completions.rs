@@ -217,8 +217,6 @@ struct State {
     waiting: VecDeque<Delivered>,
     sleeping: bool,
     stopped: bool,
-    /// The thread will look at the queue again.
-    is_served: bool,
 }
 
 impl Completions {
@@ -235,11 +233,11 @@ impl Completions {
         }
     }
 
-    /// Runs `body` on the completion thread, or on this one if that has left the queue for good.
+    /// Runs `body` on the completion thread, or on this one if that is about to exit.
     pub(crate) fn run_soon(&self, body: impl FnOnce() + Send + 'static) {
         let delivered = Delivered::Run(Box::new(body));
         let mut state = self.state.lock();
-        if state.stopped && !state.is_served {
+        if state.stopped {
             drop(state);
             return delivered.call();
         }
@@ -272,10 +270,8 @@ impl Completions {
 
     fn take(&self, batch: &mut VecDeque<Delivered>) -> bool {
         let mut state = self.state.lock();
-        state.is_served = true;
         while state.waiting.is_empty() {
             if state.stopped {
-                state.is_served = false;
                 return false;
             }
             state.sleeping = true;
