@@ -4941,8 +4941,8 @@ int32_t libraft_store_revision_wait(libraft_store *store,
  * to `timeout_ms` milliseconds, or without limit if that is LIBRAFT_WAIT_FOREVER, and then
  * completes without events. The `result` of the completion is a libraft_changes.
  *
- * A result may have no events even before the timeout: every 15 seconds, and before an error, it
- * reports how far other keys have advanced.
+ * A result may have no events even before the timeout: every 15 seconds, after a takeover, and
+ * before an error, it reports how far other keys have advanced.
  *
  * To watch a range, start with the revision of libraft_store_revision or of a libraft_page, and
  * repeat the call with the revision of each result. That yields every change once and in order,

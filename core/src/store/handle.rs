@@ -226,9 +226,9 @@ impl Store {
     /// The next changes of `range` after the revision `after`. Waits for up to `timeout` if there
     /// are none. A member that has not reached `after` waits too.
     ///
-    /// The result may have no events, also before the timeout: every 15 seconds, and before an
-    /// error, it reports how far other keys have advanced. Continue after its revision, and their
-    /// compaction does not fail the watch.
+    /// The result may have no events, also before the timeout: every 15 seconds, after a
+    /// takeover, and before an error, it reports how far other keys have advanced. Continue after
+    /// its revision, and their compaction does not fail the watch.
     ///
     /// **Errors**: `Compacted`; `NoLeader` if this member has lost contact with its group.
     pub fn changes(

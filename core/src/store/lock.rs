@@ -23,6 +23,7 @@ use crate::{Bytes, Code, Error, ErrorKind, Pending, Result};
 const NAME_BYTES_MAX: usize = KEY_BYTES_MAX - 17;
 // Why a call has timed out.
 const CONTENDED: &str = "it has another holder";
+const PAUSED: &str = "the attempt to take the lock lasted longer than its TTL: try again";
 const UNANSWERED: &str = "the group has not answered, and may have no quorum: check its health";
 
 /// How to take a lock.
@@ -180,6 +181,14 @@ impl Contender {
 
     pub async fn try_lock(&self) -> Result<Option<Lock>> {
         self.check()?;
+        // The caller has no lease yet that it could have lost, and may simply try again.
+        self.try_once().await.map_err(|error| match error.code {
+            Code::LeaseLost => Error::rejected(Code::Timeout, PAUSED),
+            _ => error,
+        })
+    }
+
+    async fn try_once(&self) -> Result<Option<Lock>> {
         if holder(&self.client, &self.name).await?.is_some() {
             return Ok(None);
         }

@@ -179,14 +179,16 @@ impl Client {
             let request = |wait| Request::Changes { range: range.clone(), after, wait };
             // A member reports progress when a wait ends. If it goes away first, its successor is
             // asked for that at once, or frequent restarts would leave the cursor to be compacted.
-            let answer =
-                match self.route.send(&self.scheduler, &request(wait), self.deadline()).await {
-                    Err(error) => {
-                        self.repeat(&request(Duration::ZERO), Some(error), self.deadline(), Ok)
-                            .await
-                    }
-                    answer => answer,
-                };
+            let deadline = self.deadline();
+            let answer = match self.route.send(&self.scheduler, &request(wait), deadline).await {
+                Err(error) => {
+                    // A wait that a broken connection has ended does not count toward the timeout.
+                    let end =
+                        if error.code == Code::Unreachable { self.deadline() } else { deadline };
+                    self.repeat(&request(Duration::ZERO), Some(error), end, Ok).await
+                }
+                answer => answer,
+            };
             let changes = content!(answer, Answer::Changes)?;
             if changes.revision > after || end.has_passed() {
                 return Ok(changes);

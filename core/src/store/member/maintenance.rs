@@ -10,7 +10,6 @@ use std::time::{Duration, Instant};
 use super::expiry::Timeline;
 use super::Member;
 use crate::deliberate::{is_on, Bug};
-use crate::store::request::WriteKind;
 use crate::store::state::Summary;
 use crate::store::waiting::{unless, Deadline};
 use crate::store::{Command, Revision, StoreStatus};
@@ -70,7 +69,7 @@ impl Job {
     /// A command that fails is decided on again in the next round.
     fn propose(&mut self, member: &Arc<Member>, command: Command) {
         self.start(member, |member| async move {
-            member.propose(&command.encode()?, WriteKind::Urgent, member.deadline()).await.map(drop)
+            member.propose(&command, member.deadline()).await.map(drop)
         });
     }
 }

@@ -18,7 +18,7 @@ use futures_channel::oneshot;
 
 pub use self::machine::{StoreMachine, StoreSnapshot};
 
-use self::admission::Admission;
+use self::admission::{Admission, Permit};
 use self::expiry::LeaseDeadlines;
 use self::machine::Applied;
 use self::maintenance::Maintenance;
@@ -139,13 +139,15 @@ impl Member {
 
     async fn write(&self, command: &[u8], kind: WriteKind, timeout: Duration) -> Result<Answer> {
         let deadline = Deadline::after(&self.scheduler, timeout);
+        // First, so that the writes which wait below are limited too.
+        let permit = self.admit(command, kind, deadline).await?;
         if !self.caught_up.is_set() {
             Box::pin(self.catch_up(deadline)).await?;
         } else if !self.has_leader() && kind != WriteKind::Urgent {
             // If the time runs out here, the write has certainly had no effect.
             Box::pin(self.read_index(deadline)).await.map_err(without_effect)?;
         }
-        self.propose(command, kind, deadline).await.map(Answer::Write)
+        self.propose_admitted(command, kind, permit, deadline).await.map(Answer::Write)
     }
 
     async fn serve_in_parts(
@@ -214,16 +216,32 @@ impl Member {
         member.serve_in_parts(&request, timeout, PART_BYTES).await.map(|answer| encode(&answer))
     }
 
-    /// Returns the encoded response.
-    async fn propose(&self, command: &[u8], kind: WriteKind, end: Deadline<'_>) -> Result<Bytes> {
-        let permit = match kind {
-            WriteKind::Urgent => None,
-            WriteKind::Once | WriteKind::Repeatable => {
-                let permit = end.limit(pin!(self.admission.admit(command.len() as u64))).await?;
-                let waited = "the write waited too long for earlier ones to complete";
-                Some(permit.ok_or_else(|| self.timed_out(Outcome::Rejected, waited))??)
-            }
-        };
+    async fn admit(
+        &self,
+        command: &[u8],
+        kind: WriteKind,
+        end: Deadline<'_>,
+    ) -> Result<Option<Permit>> {
+        if kind == WriteKind::Urgent {
+            return Ok(None);
+        }
+        let permit = end.limit(pin!(self.admission.admit(command.len() as u64))).await?;
+        let waited = "the write waited too long for earlier ones to complete";
+        permit.ok_or_else(|| self.timed_out(Outcome::Rejected, waited))?.map(Some)
+    }
+
+    /// Proposes a command of the member itself. Returns the encoded response.
+    async fn propose(&self, command: &Command, end: Deadline<'_>) -> Result<Bytes> {
+        self.propose_admitted(&command.encode()?, WriteKind::Urgent, None, end).await
+    }
+
+    async fn propose_admitted(
+        &self,
+        command: &[u8],
+        kind: WriteKind,
+        permit: Option<Permit>,
+        end: Deadline<'_>,
+    ) -> Result<Bytes> {
         let (sender, completed) = oneshot::channel();
         self.group.propose(command).on_complete_quick(move |completion| {
             drop(permit);
@@ -271,7 +289,7 @@ impl Member {
                 has_predecessor: group.has_predecessor,
                 unix_time_us: self.scheduler.unix_time().as_micros().try_into().unwrap_or(u64::MAX),
             };
-            let result = self.propose(&form.encode()?, WriteKind::Urgent, deadline).await;
+            let result = self.propose(&form, deadline).await;
             // The request that waits for this has had no effect.
             Response::decode(&result.map_err(without_effect)?)?;
             if group.has_predecessor {

@@ -203,3 +203,13 @@ fn a_write_on_a_member_that_has_long_had_no_leader_certainly_has_no_effect() {
     eventually("a rejection", || (outcome(&store) == libraft::Outcome::Rejected).then_some(()));
     assert_eq!(store.put("k", "v").wait().unwrap_err().outcome, libraft::Outcome::Rejected);
 }
+
+#[test]
+fn the_writes_that_wait_for_a_leader_are_limited() {
+    let folder = Folder::new();
+    let small = GroupOptions { pending_bytes_max: 8 << 20, ..options(&folder, 2) };
+    let store = Store::open(node_options(&folder, 1), small).unwrap();
+    let put = |_| store.put("k", vec![0; 1 << 20]).submit().unwrap();
+    let _waiting: Vec<_> = (0..16).map(put).collect();
+    assert_eq!(put(16).wait().unwrap_err().code, Code::Busy);
+}

@@ -60,7 +60,7 @@ public final class Watch implements Iterable<Event>, AutoCloseable {
     /**
      * The revision through which all events have been returned. A watch after it, on any member,
      * continues without a gap. If only some events of a transaction have been returned, that watch
-     * repeats them.
+     * repeats them. The event of a listener counts as returned once the listener has returned.
      *
      * @return the revision
      */
@@ -261,7 +261,10 @@ public final class Watch implements Iterable<Event>, AutoCloseable {
             for (Event event = peek(); event != null; event = peek()) {
                 listener.accept(event);
                 synchronized (state) {
-                    events.poll();
+                    // The listener may have polled it.
+                    if (events.peek() == event) {
+                        events.remove();
+                    }
                 }
             }
             Pending<Changes> call = request(FOREVER);
