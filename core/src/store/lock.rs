@@ -23,7 +23,8 @@ use crate::{Bytes, Code, Error, ErrorKind, Pending, Result};
 const NAME_BYTES_MAX: usize = KEY_BYTES_MAX - 17;
 // Why a call has timed out.
 const CONTENDED: &str = "it has another holder";
-const PAUSED: &str = "the attempt to take the lock lasted longer than its TTL: try again";
+const INTERRUPTED: &str =
+    "the lock's lease expired or was revoked during the attempt to take it: try again";
 const UNANSWERED: &str = "the group has not answered, and may have no quorum: check its health";
 
 /// How to take a lock.
@@ -183,7 +184,7 @@ impl Contender {
         self.check()?;
         // The caller has no lease yet that it could have lost, and may simply try again.
         self.try_once().await.map_err(|error| match error.code {
-            Code::LeaseLost => Error::rejected(Code::Timeout, PAUSED),
+            Code::LeaseLost => Error::rejected(Code::Timeout, INTERRUPTED),
             _ => error,
         })
     }

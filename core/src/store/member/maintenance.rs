@@ -3,7 +3,6 @@
 //! replicated clock.
 
 use std::future::Future;
-use std::sync::atomic::Ordering;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -114,7 +113,7 @@ impl Maintenance {
     fn round(&mut self) {
         let member = self.member.clone();
         let Ok(group) = member.group.status() else { return };
-        member.is_leaderless.store(group.leader.is_none(), Ordering::Relaxed);
+        member.observe(&group);
         member.applied.sweep(SWEPT_PER_ROUND);
         let (summary, leases) = (member.applied.summary(), member.applied.take_lease_changes());
         // After those: every entry that they reflect was proposed before this time.
@@ -131,7 +130,6 @@ impl Maintenance {
         let has_aged_keys = summary.oldest_key_index.is_some_and(|at| at <= aged_index);
 
         if !member.caught_up.is_set() {
-            member.check_replayed(&group);
             let catch_up = |it: Arc<Member>| async move { it.catch_up(it.deadline()).await };
             self.catching_up.start(&member, catch_up);
         }

@@ -314,8 +314,10 @@ impl Member {
         unless(self.replayed.wait(), self.catch_up(deadline)).await.unwrap_or(Ok(()))
     }
 
-    fn check_replayed(&self, group: &GroupStatus) {
-        if !group.formation.is_nil() && group.commit_index > 0 {
+    /// Notes whether the group has a leader, and whether the member has replayed its log.
+    fn observe(&self, group: &GroupStatus) {
+        self.is_leaderless.store(group.leader.is_none(), Ordering::Relaxed);
+        if !self.replayed.is_set() && !group.formation.is_nil() && group.commit_index > 0 {
             let start_index = *self.start_index.get_or_init(|| group.commit_index);
             if group.applied_index >= start_index
                 && self.applied.summary().formation == group.formation.0
