@@ -159,3 +159,21 @@ fn a_wait_that_times_out_without_a_quorum_does_not_blame_a_holder() {
     let error = store.lock("job", brief).wait().unwrap_err();
     assert!(error.code == Code::Timeout && error.message.contains("quorum"), "{error}");
 }
+
+#[test]
+fn an_attempt_whose_lease_is_revoked_meanwhile_can_be_repeated() {
+    let folder = Folder::new();
+    let store = alone(&folder);
+    let error = eventually("a revocation during an attempt", || {
+        let mut attempt = store.try_lock("job", options()).submit().unwrap();
+        loop {
+            if let Some(result) = attempt.wait_timeout(Duration::ZERO) {
+                return result.err();
+            }
+            for id in store.leases().wait().unwrap() {
+                let _ = store.revoke_lease(id).wait();
+            }
+        }
+    });
+    assert!(error.code == Code::Timeout && error.message.contains("try again"), "{error}");
+}

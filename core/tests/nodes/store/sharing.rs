@@ -140,3 +140,29 @@ fn a_close_completes_after_the_callbacks_of_all_calls() {
         assert_eq!(completed.iter().position(|what| what == "close"), Some(100));
     }
 }
+
+#[test]
+fn a_renewal_waits_until_another_process_has_taken_over() {
+    let folder = Folder::new();
+    let owner = alone(&folder);
+    let attached = Store::attach(folder.node(1), 1).unwrap();
+    let lease = attached.lease(LONG_TTL, Renewal::Manual).wait().unwrap();
+    owner.close().wait().unwrap();
+    let mut renewal = lease.renew().submit().unwrap();
+    assert!(renewal.wait_timeout(Duration::from_millis(200)).is_none());
+    let _successor = alone(&folder);
+    renewal.wait().unwrap();
+}
+
+#[test]
+fn a_store_opens_while_the_process_that_runs_its_node_is_closing() {
+    let folder = Folder::new();
+    let mut owner = alone(&folder);
+    for _ in 0..20 {
+        put(&owner, "k", "v");
+        let closing = owner.close().submit().unwrap();
+        let successor = alone(&folder);
+        closing.wait().unwrap();
+        owner = successor;
+    }
+}
