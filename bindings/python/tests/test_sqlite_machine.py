@@ -491,3 +491,48 @@ def test_an_isolation_level_leaves_no_transaction_open(open_machine: OpenMachine
     machine = open_machine(kind=Immediate)
     machine.apply(entries(b"no command"))
     assert machine.run(INSERT) == [[1]]
+
+
+REBUILD = """
+    CREATE TABLE new(id INTEGER PRIMARY KEY, name TEXT NOT NULL);
+    INSERT INTO new SELECT * FROM rides {};
+    DROP TABLE rides;
+    ALTER TABLE new RENAME TO rides
+"""
+
+
+class Rides(Machine):
+    schema = """
+        CREATE TABLE rides(id INTEGER PRIMARY KEY AUTOINCREMENT, name);
+        CREATE TABLE payments(ride REFERENCES rides ON DELETE CASCADE);
+        INSERT INTO rides VALUES (1, 'ada');
+        INSERT INTO payments VALUES (1)
+    """
+
+    def is_migration(self, command: Any) -> bool:
+        return bool(command.startswith("-- migration"))
+
+    def execute(self, connection: sqlite3.Connection, command: Any) -> Any:
+        connection.executescript(command)
+        return connection.execute("SELECT count(*) FROM payments").fetchone()[0]
+
+
+def test_a_table_is_rebuilt_only_by_a_migration_which_keeps_the_rows_that_refer_to_it(
+    open_machine: OpenMachine,
+) -> None:
+    machine = open_machine(kind=Rides)
+    with pytest.raises(CommandError, match=r"would change the rows of payments.*is_migration"):
+        machine.run(REBUILD.format(""))
+    with pytest.raises(CommandError, match="a row of payments refers to no row of rides"):
+        machine.run("-- migration" + REBUILD.format("WHERE false"))
+    for _ in range(2):
+        assert machine.run("-- migration" + REBUILD.format(""), idempotency_key="v2") == 1
+    assert machine.run("DELETE FROM rides") == 0
+    assert open_machine(kind=Rides).applied_index == 5
+
+
+def test_the_last_rowid_of_a_sequence_is_refused(open_machine: OpenMachine) -> None:
+    machine = open_machine(kind=Rides)
+    with pytest.raises(CommandError, match="AUTOINCREMENT"):
+        machine.run(f"INSERT INTO rides VALUES ({2**63 - 1}, 'bob')")
+    machine.run("INSERT INTO rides(name) VALUES ('bob')")

@@ -56,6 +56,7 @@ class Connection(sqlite3.Connection):
         self._refusal: str | None = None
         self._uncached_statements = 0
         self._is_altering = False
+        self._dropped_table: str | None = None
         # The limits that `configure` has changed, with their values before and after.
         self._own_limits: dict[int, int] = {}
         self._program_limits: dict[int, int] = {}
@@ -158,7 +159,7 @@ class Connection(sqlite3.Connection):
             if threading.get_ident() != self._borrower and not self._is_writer:
                 self.is_reusable = False  # that thread may outlast the block
             self._check_lent()
-            self._refusal, self._is_altering = None, False
+            self._refusal, self._is_altering, self._dropped_table = None, False, None
             try:
                 return call(*arguments, **options)
             except (sqlite3.Error, MemoryError) as error:
@@ -237,7 +238,10 @@ class Connection(sqlite3.Connection):
             return sqlite3.SQLITE_OK  # ADD COLUMN checks its constraints with it
         self._is_altering |= action == sqlite3.SQLITE_ALTER_TABLE
         self.has_created_virtual_table |= action == sqlite3.SQLITE_CREATE_VTABLE
-        if refusal := rules.refusal(action, first, second, database, is_writer=self._is_writer):
+        if action == sqlite3.SQLITE_DROP_TABLE:
+            self._dropped_table = first
+        refusal = rules.refusal(action, first, second, database, is_writer=self._is_writer)
+        if refusal := refusal or rules.cascade_refusal(action, first, self._dropped_table):
             self._refusal = self._refusal or refusal
             return sqlite3.SQLITE_DENY
         if self._is_writer and rules.changes_cached_state(action, first, self.virtual_tables):

@@ -6,6 +6,7 @@ import sqlite3
 from libraft.sqlite.connection import Connection, quoted
 
 _PAGE_BYTES = 512
+_ROWID_MAX = 2**63 - 1
 
 
 def check_loadable(writer: Connection) -> None:
@@ -40,6 +41,24 @@ def check_loadable(writer: Connection) -> None:
         f"a new connection could not load this schema: {reason}. A function with the name of a "
         "built-in one must be used like that one: give yours another name"
     )
+
+
+def check_foreign_keys(writer: Connection) -> None:
+    """Raises if a row refers to none. The message is the same on all members."""
+    if violations := writer.own("PRAGMA main.foreign_key_check"):
+        child, parent = min((child, parent) for child, _, parent, _ in violations)
+        raise sqlite3.IntegrityError(f"a row of {child} refers to no row of {parent}")
+
+
+def check_sequences(writer: Connection) -> None:
+    """Refuses the largest rowid with AUTOINCREMENT. SQLite would report a full disk at the next
+    insertion, which would stop all members.
+    """
+    if not writer.own("PRAGMA main.table_info(sqlite_sequence)"):
+        return
+    [(table,)] = writer.own("SELECT min(name) FROM sqlite_sequence WHERE seq >= ?", _ROWID_MAX)
+    if table is not None:
+        raise sqlite3.IntegrityError(f"{table} has AUTOINCREMENT, so its rowids must be < 2^63 - 1")
 
 
 def is_misuse(writer: Connection) -> bool:

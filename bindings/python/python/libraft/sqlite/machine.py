@@ -62,7 +62,8 @@ class SqliteStateMachine(OnDiskStateMachine[View]):
 
     def __init__(self, path: str | os.PathLike[str]) -> None:
         # With a callback on an event loop, a blocking `propose` there would be refused too late.
-        for name in ("execute", "configure", *OnDiskStateMachine.__abstractmethods__):
+        own = ("execute", "is_migration", "configure")
+        for name in (*own, *OnDiskStateMachine.__abstractmethods__):
             if inspect.iscoroutinefunction(getattr(self, name)):
                 raise encoding.invalid(f"{type(self).__name__}.{name} must not be an `async def`")
         self.path = Path(path).absolute()
@@ -93,6 +94,14 @@ class SqliteStateMachine(OnDiskStateMachine[View]):
         It must be deterministic: use only the database, the command and `self.context`, and keep no
         state outside of the database. In SQL, `now` and `random()` are the same on all members.
         """
+
+    def is_migration(self, command: Any) -> bool:
+        """Whether a command runs with foreign keys off, as the rebuild of a table requires.
+
+        No `ON DELETE` or `ON UPDATE` action then runs. All foreign keys are checked before the
+        commit instead. Like `execute`, it must be deterministic, and may raise.
+        """
+        return False
 
     def configure(self, connection: sqlite3.Connection) -> None:
         """Called for each new connection, also of a reader, on any thread.
@@ -189,12 +198,17 @@ class SqliteStateMachine(OnDiskStateMachine[View]):
         try:
             with writer.lent():
                 command = encoding.decode_value(proposal.command)
-                result = encoding.encode_value(self.execute(writer, command))
+                is_migration = self.is_migration(command)
+                if not is_migration:
+                    result = encoding.encode_value(self.execute(writer, command))
+            if is_migration:
+                result = self.__migrate(entry, proposal, command)
             if writer.virtual_table_error is not None:
                 raise writer.virtual_table_error  # only a rollback lets us find its cause
             if writer.local_error is None:
                 if not writer.is_reusable:
                     self.__tables.check_schema()
+                integrity.check_sequences(writer)
                 self.__tables.record_result(proposal, entry.index, result)
                 writer.own("COMMIT")
                 return result
@@ -209,6 +223,19 @@ class SqliteStateMachine(OnDiskStateMachine[View]):
                 writer.local_error = writer.virtual_table_error
         # The other members have probably executed the command. This one does so after a restart.
         raise writer.local_error
+
+    def __migrate(self, entry: Entry, proposal: Proposal, command: Any) -> bytes:
+        """Begins the transaction anew, because SQLite ignores the pragma within one."""
+        writer = self.__opened().writer
+        writer.own("ROLLBACK")
+        writer.is_reusable = False  # the next connection enforces foreign keys again
+        writer.own("PRAGMA foreign_keys = OFF")
+        writer.own("BEGIN IMMEDIATE")
+        self.__begin(entry, proposal)
+        with writer.lent():
+            result = encoding.encode_value(self.execute(writer, command))
+        integrity.check_foreign_keys(writer)
+        return result
 
     def sync(self) -> None:
         """Makes all applied commands durable."""

@@ -117,6 +117,8 @@ def refusal(action: int, first: str, second: str, database: str, *, is_writer: b
     if action == sqlite3.SQLITE_PRAGMA:
         if first in _CONTENT_PRAGMAS or first in _FULL_TEXT_PRAGMAS:
             return None
+        if first in ("foreign_keys", "defer_foreign_keys"):
+            return "foreign keys are off only in a command for which `is_migration` is true"
         return (
             f"PRAGMA {first} may depend on the connection or change it; set pragmas in "
             f"`configure`. Allowed here are {', '.join(_CONTENT_PRAGMAS)}"
@@ -129,6 +131,17 @@ def refusal(action: int, first: str, second: str, database: str, *, is_writer: b
             return f"the name {table} is reserved for libraft"
         if table in _LOCAL_TABLES:
             return _differs(table)
+    return None
+
+
+def cascade_refusal(action: int, table: str, dropped_table: str | None) -> str | None:
+    """`DROP TABLE` runs the actions of foreign keys, which would lose rows in a rebuild."""
+    is_cascade = dropped_table not in (None, table) and not table.startswith("sqlite_")
+    if is_cascade and action in (sqlite3.SQLITE_DELETE, sqlite3.SQLITE_UPDATE):
+        return (
+            f"dropping {dropped_table} would change the rows of {table} that refer to it; do that "
+            "in a command for which `is_migration` is true"
+        )
     return None
 
 
