@@ -10,8 +10,8 @@ use crate::store::StoreCommand;
 
 /// Inspects and repairs libraft nodes, and benchmarks a host.
 ///
-/// Most commands connect to a running node: specify its data directory with --directory, or
-/// once with the variable LIBRAFT_DIRECTORY. Any node of a group will do. Changes are
+/// Most commands connect to a running node: specify its data directory with --directory after the
+/// command, or once with the variable LIBRAFT_DIRECTORY. Any node of a group will do. Changes are
 /// forwarded to the leader.
 #[derive(Parser)]
 #[command(name = "raftctl", version, infer_subcommands = true)]

@@ -65,9 +65,38 @@ def test_an_elected_job_moves_on_when_its_holder_is_deposed_and_no_period_runs_t
     tokens.append(runs.get(timeout=TIMEOUT))
     deposed.set()
     tokens += [runs.get(timeout=TIMEOUT) for _ in range(3)]
-    periods = [int(found(slots.next(TIMEOUT)).text) for _ in tokens]
+    periods = [float(found(slots.next(TIMEOUT)).text) for _ in tokens]
     assert periods == sorted(set(periods))
     assert tokens == sorted(set(tokens))
+
+
+def test_an_elected_job_continues_after_an_exception_and_with_a_longer_period(
+    stores: list[Store],
+) -> None:
+    runs, run_elected = queue.Queue[float](), recipe("elected_job", "run_elected")
+
+    def fail(period: float) -> None:
+        runs.put(period)
+        raise ConnectionError
+
+    for store, period in zip(stores[1:], (0.05, 0.2), strict=True):
+        until_closed(run_elected, store, "report", period, lambda _, period=period: fail(period))
+        for _ in range(2):
+            while runs.get(timeout=TIMEOUT) != period:
+                pass
+        store.close()
+
+
+def test_an_address_stays_registered_while_any_process_announces_it(stores: list[Store]) -> None:
+    changes = stores[0].watch(prefix="services/")
+    for store in stores[1:]:
+        until_closed(recipe("discovery", "announce"), store, "api", "10.0.0.1:80")
+        lease = found(changes.next(TIMEOUT)).item.lease
+    addresses = recipe("discovery", "addresses")
+    assert addresses(stores[0], "api") == ["10.0.0.1:80"]
+    stores[2].close()
+    stores[0].revoke_lease(lease)
+    assert addresses(stores[0], "api") == ["10.0.0.1:80"]
 
 
 def test_flags_are_followed_across_a_compaction(stores: list[Store]) -> None:
@@ -96,3 +125,5 @@ def test_a_repeated_transfer_moves_the_money_once(stores: list[Store]) -> None:
     transfer = recipe("payments", "transfer")
     assert [transfer(store, "r1", "ada", "bob", 30) for store in stores] == [-30] * 3
     assert found(stores[0].get("balances/bob")).text == "30"
+    with pytest.raises(ValueError, match="request id"):
+        transfer(stores[0], None, "ada", "bob", 30)

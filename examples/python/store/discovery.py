@@ -8,7 +8,8 @@ def announce(store, service, address):
     while True:
         try:
             with store.lease(ttl=10) as lease:
-                store.put(f"services/{service}/{address}", address, lease=lease)
+                # Several processes may announce one address, so each has a key of its own.
+                store.put(f"services/{service}/{lease.id}", address, lease=lease)
                 lease.lost.result()
         except libraft.ClosedError:
             return
@@ -20,4 +21,4 @@ def announce(store, service, address):
 
 
 def addresses(store, service):
-    return [item.text for item in store.range(prefix=f"services/{service}/").items]
+    return sorted({item.text for item in store.range(prefix=f"services/{service}/").items})

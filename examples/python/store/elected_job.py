@@ -1,3 +1,4 @@
+import logging
 import time
 
 import libraft
@@ -9,13 +10,16 @@ def run_elected(store, name, period, job):
     while True:
         time.sleep(period - time.time() % period)
         try:
-            with store.lock(f"locks/{name}", timeout=0) as lock:
-                slot, last = int(time.time() // period), store.get(f"runs/{name}")
-                is_due = last is None or int(last.text) < slot
+            lock = store.try_lock(f"locks/{name}")
+            if lock is None:
+                continue  # another process has it
+            with lock:
+                start, last = time.time() // period * period, store.get(f"runs/{name}")
+                is_due = last is None or float(last.text) < start
                 # Fails if the lock has a new holder, even if this process does not know.
-                if is_due and store.txn([lock.guard], [Operation.put(f"runs/{name}", str(slot))]):
+                if is_due and store.txn([lock.guard], [Operation.put(f"runs/{name}", str(start))]):
                     job(lock.token)
         except libraft.ClosedError:
             return
-        except (libraft.UnavailableError, libraft.OutcomeUnknownError):
-            pass  # another process has the lock, or there is no quorum
+        except Exception:  # of the job, or there is no quorum
+            logging.exception("the job %s has failed or was skipped in this period", name)

@@ -17,7 +17,7 @@ def follow(store, prefix):
                     if event.kind == "put":
                         values[event.key] = event.value
                     else:
-                        del values[event.key]
+                        values.pop(event.key, None)
                 if changes.events:
                     yield dict(values)
         except libraft.ClosedError:
