@@ -328,9 +328,9 @@ static int is_failure(int code)
     return 0;
 }
 
-/* Whether every process got the SQLITE_CORRUPT_VTAB of an entry, which has been rolled back. A
- * full-text index reports a client's mistakes with that code. So it is taken for one if there is
- * such an index, and no virtual table is found to be damaged. */
+/* Whether every process got the SQLITE_CORRUPT_VTAB of an entry, which has been rolled back. An
+ * external-content or contentless full-text index reports a client's mistakes with that code. So
+ * it is taken for one if there is such an index, and no other virtual table is damaged. */
 static int is_misuse(void)
 {
     static const char sql[] =
@@ -342,20 +342,20 @@ static int is_misuse(void)
         " printf('INSERT INTO \"%w\"(\"%w\") VALUES (''integrity-check'')', name, name) "
         "FROM main.sqlite_master WHERE type = 'table' AND rootpage = 0";
     sqlite3_stmt *tables = NULL;
-    int has_text = has_created_virtual_table;
+    int has_external = has_created_virtual_table;
     is_own = 1;
     int code = sqlite3_prepare_v2(writer, sql, -1, &tables, NULL);
     while (code == SQLITE_OK && (code = sqlite3_step(tables)) == SQLITE_ROW) {
         int is_text = sqlite3_column_int(tables, 1), is_external = sqlite3_column_int(tables, 2);
         const char *check_index = (const char *)sqlite3_column_text(tables, 3);
-        has_text |= is_text;
+        has_external |= is_text && is_external;
         code = sqlite3_column_int(tables, 0) && check_index ? SQLITE_OK : SQLITE_CORRUPT_VTAB;
         if (code == SQLITE_OK && is_text && !is_external)
             code = sqlite3_exec(writer, check_index, NULL, NULL, NULL);
     }
     sqlite3_finalize(tables);
     is_own = 0;
-    return code == SQLITE_DONE && has_text;
+    return code == SQLITE_DONE && has_external;
 }
 
 /* An entry is the time in milliseconds, a space, and the request. */

@@ -295,6 +295,20 @@ def test_damage_in_a_virtual_table_is_no_result(
     assert open_machine().applied_index == index
 
 
+def test_damage_that_an_integrity_check_misses_is_no_result(open_machine: OpenMachine) -> None:
+    machine = open_machine()
+    machine.run("CREATE VIRTUAL TABLE p USING fts4(a)")
+    words = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 1500)"
+    machine.run(f"{words} INSERT INTO p SELECT 'w' || i FROM n")
+    with contextlib.closing(sqlite3.connect(machine.path, isolation_level=None)) as disk:
+        root = bytearray(disk.execute("SELECT root FROM p_segdir").fetchone()[0])
+        root[2] ^= 0x40
+        disk.execute("UPDATE p_segdir SET root = ?", [root])
+    search = "INSERT INTO t(a) SELECT rowid FROM p WHERE p MATCH 'w777'"
+    with pytest.raises(sqlite3.DatabaseError, match="malformed"):
+        open_machine().run(script(INSERT, search))
+
+
 def test_deleting_rows_of_an_open_search_fails_only_the_command(machine: Machine) -> None:
     def delete_while_searching(connection: sqlite3.Connection) -> None:
         for _ in connection.execute("SELECT a FROM p WHERE p MATCH 'spam' ORDER BY rank"):

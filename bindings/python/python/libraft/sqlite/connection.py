@@ -70,6 +70,10 @@ class Connection(sqlite3.Connection):
         """The first SQLITE_CORRUPT_VTAB of this transaction."""
         self.has_created_virtual_table = False
         """Whether this transaction has tried to."""
+        self.writes = 0
+        """How many statements of the program have changed rows, or failed."""
+        self.has_stale_search = False
+        """Whether another statement wrote while that of `virtual_table_error` was unfinished."""
         self.virtual_tables: set[str] = set()
         """Their names, in lower case."""
         self.is_reusable = True
@@ -114,6 +118,7 @@ class Connection(sqlite3.Connection):
         factories = (self.row_factory, self.text_factory)
         self._borrower, self._last_error, self.local_error = threading.get_ident(), None, None
         self.virtual_table_error, self.has_created_virtual_table = None, False
+        self.has_stale_search = False
         self._set_limits(self._program_limits)
         self._is_lent = self._is_restricted = True
         try:
@@ -192,6 +197,12 @@ class Connection(sqlite3.Connection):
             self._uncached_statements += 1
             sql = f"/* {self._uncached_statements} */ {sql}"
         return sql, code
+
+    def note_failure(self, error: sqlite3.Error, writes_before: int | None) -> None:
+        """A statement has failed, which began when `writes` had that value."""
+        if error is self.virtual_table_error:
+            self.has_stale_search = writes_before != self.writes
+        self.writes += 1
 
     def note_rollback(self) -> None:
         """Virtual tables keep state in memory, and a rollback does not undo all of it."""

@@ -7,13 +7,19 @@ import sqlite3
 from collections.abc import Callable
 from typing import Any
 
+# `total_changes` does not count these, or not yet.
+_MAY_WRITE = re.compile(r"\b(returning|rollback)\b", re.IGNORECASE)
 _RETURNING = re.compile(r"\breturning\b", re.IGNORECASE)
 
 
 def _guarded(method: Callable[..., Any]) -> Any:
     @functools.wraps(method)
     def call(cursor: Any, *arguments: Any, **options: Any) -> Any:
-        return cursor.connection.guard(method, cursor, *arguments, **options)
+        try:
+            return cursor.connection.guard(method, cursor, *arguments, **options)
+        except sqlite3.Error as error:
+            cursor.connection.note_failure(error, cursor._writes_before)
+            raise
 
     return call
 
@@ -22,12 +28,12 @@ class Cursor(sqlite3.Cursor):
     connection: Any
     _rows: collections.deque[Any] | None = None
     """The rows of a RETURNING clause that the program has not fetched yet."""
+    _writes_before: int | None = None
+    """The connection's `writes` when the statement began."""
 
     @_guarded
     def execute(self, sql: str, parameters: Any = (), /) -> "Cursor":
-        self._rows = None
-        text, code = self.connection.admit(sql)
-        super().execute(text, parameters)
+        code = self._run(super().execute, sql, parameters)
         if self.description and _RETURNING.search(code):
             # No savepoint can begin or end while a write is unfinished. SQLite has all of these
             # rows in memory already.
@@ -40,8 +46,18 @@ class Cursor(sqlite3.Cursor):
 
     @_guarded
     def executemany(self, sql: str, parameters: Any, /) -> "Cursor":
-        self._rows = None
-        return super().executemany(self.connection.admit(sql)[0], parameters)
+        self._run(super().executemany, sql, parameters)
+        return self
+
+    def _run(self, execute: Callable[[str, Any], object], sql: str, parameters: Any) -> str:
+        """Returns the statement without literals."""
+        connection = self.connection
+        self._rows, self._writes_before, changes = None, connection.writes, connection.total_changes
+        text, code = connection.admit(sql)
+        execute(text, parameters)
+        if connection.total_changes != changes or _MAY_WRITE.search(code):
+            connection.writes += 1
+        return str(code)
 
     def executescript(self, sql_script: str, /) -> "Cursor":
         """Unlike the method of `sqlite3`, this does not commit first."""

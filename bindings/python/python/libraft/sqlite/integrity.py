@@ -64,12 +64,16 @@ def check_sequences(writer: Connection) -> None:
 def is_misuse(writer: Connection) -> bool:
     """Whether all members got the SQLITE_CORRUPT_VTAB of a command, which has been rolled back.
 
-    A full-text index reports the program's mistakes with that code, such as the deletion of a row
-    that an open search has yet to return. So it is taken for one if there is such an index, and no
-    virtual table is found to be damaged.
+    A full-text index reports the program's mistakes with that code: an index that disagrees with
+    its external content, or the deletion of a row that an open search has yet to return. An
+    integrity check misses some damage, so one of these must have been possible too.
     """
     tables = _virtual_tables(writer)
-    if not any(is_text for _, _, is_text, _ in tables) and not writer.has_created_virtual_table:
+    is_possible = any(
+        is_text and (is_external or writer.has_stale_search)
+        for _, _, is_text, is_external in tables
+    )
+    if not is_possible and not writer.has_created_virtual_table:
         return False
     writer.own("BEGIN IMMEDIATE")
     try:
