@@ -4698,6 +4698,9 @@ int32_t libraft_store_cancel(libraft_store *store, libraft_error **error);
  * locks that are still held count as lost, and expire: they are not revoked, since another thread
  * may still rely on them. Closing a closed store is not an error. The handle stays valid.
  *
+ * It waits for the callbacks of pending calls, and of the calls that those callbacks make. So a
+ * callback that gets LIBRAFT_ERR_CLOSED must not call again, or the close never ends.
+ *
  * **Threads**: any thread. Blocks until the store is closed. In a callback it begins to close the
  * store and returns LIBRAFT_ERR_WOULD_DEADLOCK.
  * **Ownership**: not transferred; the handle must still be freed with libraft_store_free.

@@ -160,12 +160,16 @@ pub(super) fn encode(value: &impl Serialize) -> Bytes {
     encode_after(&[], value)
 }
 
+const INFALLIBLE: &str = "the store's types have known lengths, and a Vec accepts any";
+
+pub(super) fn encoded_bytes(value: &impl Serialize) -> usize {
+    postcard::serialize_with_flavor(value, postcard::ser_flavors::Size::default())
+        .expect(INFALLIBLE)
+}
+
 /// Allocates the exact size, since commands and results may be kept for a long time.
 fn encode_after(prefix: &[u8], value: &impl Serialize) -> Bytes {
-    const INFALLIBLE: &str = "the store's types have known lengths, and a Vec accepts any";
-    let size = postcard::ser_flavors::Size::default();
-    let size: usize = postcard::serialize_with_flavor(value, size).expect(INFALLIBLE);
-    let mut bytes = Vec::with_capacity(prefix.len() + size);
+    let mut bytes = Vec::with_capacity(prefix.len() + encoded_bytes(value));
     bytes.extend_from_slice(prefix);
     postcard::to_extend(value, bytes).expect(INFALLIBLE).into()
 }

@@ -113,7 +113,8 @@ impl Store {
     /// Closes the store in this process: stops its group, or closes the node that `open` has
     /// opened. Waits end with `Closed`. Leases and locks that are still held count as lost, and
     /// expire: they are not revoked, since another thread may still rely on them. It completes
-    /// after all other calls of the store, and their callbacks.
+    /// after all other calls of the store, and their callbacks. So a callback that gets `Closed`
+    /// must not call again.
     ///
     /// **Errors**: those of [`Node::close`].
     pub fn close(&self) -> Pending<'_, ()> {

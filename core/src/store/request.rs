@@ -55,6 +55,10 @@ pub(super) enum Freshness {
     /// The member has caught up at least once since it started.
     CaughtUp,
     Linearizable,
+    /// Like `CaughtUp`. While it waits, it counts as the write of this size that is to follow.
+    BeforeWrite {
+        bytes: u64,
+    },
 }
 
 #[derive(Debug, Serialize, Deserialize)]

@@ -18,7 +18,7 @@ pub(super) use self::site::Site;
 
 use self::renewals::Renewals;
 use self::route::{Backend, Route};
-use super::command::unexpected_answer;
+use super::command::{encoded_bytes, unexpected_answer};
 use super::member::Member;
 use super::request::{content, Answer, Freshness, Request, WriteKind};
 use super::waiting::{detach, unless, Deadline, Latch};
@@ -120,7 +120,8 @@ impl Client {
         let (deadline, mut applied_index) = (self.deadline(), 0);
         if txn.idempotency_key.is_some() {
             txn.check()?;
-            let status = Box::pin(self.status(Freshness::CaughtUp, deadline)).await?;
+            let freshness = Freshness::BeforeWrite { bytes: encoded_bytes(&txn) as u64 };
+            let status = Box::pin(self.status(freshness, deadline)).await?;
             applied_index = status.applied_index;
         }
         let command = Command::Txn { txn, applied_index };
@@ -182,9 +183,9 @@ impl Client {
             let deadline = self.deadline();
             let answer = match self.route.send(&self.scheduler, &request(wait), deadline).await {
                 Err(error) => {
-                    // A wait that a broken connection has ended does not count toward the timeout.
-                    let end =
-                        if error.code == Code::Unreachable { self.deadline() } else { deadline };
+                    // A wait whose answer was lost does not count toward the timeout.
+                    let is_lost = matches!(error.code, Code::Unreachable | Code::Busy);
+                    let end = if is_lost { self.deadline() } else { deadline };
                     self.repeat(&request(Duration::ZERO), Some(error), end, Ok).await
                 }
                 answer => answer,

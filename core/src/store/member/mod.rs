@@ -140,7 +140,7 @@ impl Member {
     async fn write(&self, command: &[u8], kind: WriteKind, timeout: Duration) -> Result<Answer> {
         let deadline = Deadline::after(&self.scheduler, timeout);
         // First, so that the writes which wait below are limited too.
-        let permit = self.admit(command, kind, deadline).await?;
+        let permit = self.admit(command.len() as u64, kind, deadline).await?;
         if !self.caught_up.is_set() {
             Box::pin(self.catch_up(deadline)).await?;
         } else if !self.has_leader() && kind != WriteKind::Urgent {
@@ -218,14 +218,14 @@ impl Member {
 
     async fn admit(
         &self,
-        command: &[u8],
+        bytes: u64,
         kind: WriteKind,
         end: Deadline<'_>,
     ) -> Result<Option<Permit>> {
         if kind == WriteKind::Urgent {
             return Ok(None);
         }
-        let permit = end.limit(pin!(self.admission.admit(command.len() as u64))).await?;
+        let permit = end.limit(pin!(self.admission.admit(bytes))).await?;
         let waited = "the write waited too long for earlier ones to complete";
         permit.ok_or_else(|| self.timed_out(Outcome::Rejected, waited))?.map(Some)
     }
@@ -263,8 +263,12 @@ impl Member {
     async fn reach(&self, freshness: Freshness, deadline: Deadline<'_>) -> Result<()> {
         match freshness {
             Freshness::Any => Ok(()),
+            Freshness::BeforeWrite { bytes } if !self.caught_up.is_set() => {
+                let _permit = self.admit(bytes, WriteKind::Repeatable, deadline).await?;
+                Box::pin(self.catch_up(deadline)).await
+            }
             _ if !self.caught_up.is_set() => Box::pin(self.catch_up(deadline)).await,
-            Freshness::CaughtUp => Ok(()),
+            Freshness::CaughtUp | Freshness::BeforeWrite { .. } => Ok(()),
             Freshness::Linearizable => self.read_index(deadline).await,
         }
     }

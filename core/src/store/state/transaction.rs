@@ -5,7 +5,7 @@ use super::lease_ended;
 use super::leases::Leases;
 use super::record::Record;
 use crate::store::{
-    invalid, quoted, Compare, Operation, OperationResult, Query, Target, Txn, TxnResult,
+    invalid, quoted, Compare, LeaseId, Operation, OperationResult, Query, Target, Txn, TxnResult,
     RESULT_BYTES_MAX,
 };
 use crate::{Code, Error, Result};
@@ -28,6 +28,7 @@ pub(super) fn execute(txn: &Txn, keyspace: &mut Keyspace, leases: &Leases) -> Re
                 return Err(lease_ended(*lease));
             }
             Operation::Put { key, value, lease } => {
+                check_not_detached(key, *lease, keyspace, leases)?;
                 keyspace.put(key, value, *lease);
                 OperationResult::Put
             }
@@ -36,6 +37,29 @@ pub(super) fn execute(txn: &Txn, keyspace: &mut Keyspace, leases: &Leases) -> Re
         });
     }
     Ok(TxnResult { succeeded, results, revision: keyspace.revision() })
+}
+
+/// Without its lease, the key of a lock would neither exclude others nor ever be deleted, and its
+/// holder's guard would still hold.
+fn check_not_detached(
+    key: &[u8],
+    new: LeaseId,
+    keyspace: &Keyspace,
+    leases: &Leases,
+) -> Result<()> {
+    let suffix = key.rsplit(|byte| *byte == b'/').next().unwrap_or_default();
+    let named =
+        std::str::from_utf8(suffix).ok().and_then(|id| LeaseId::from_str_radix(id, 16).ok());
+    let is_lock = |id: &LeaseId| leases.get(*id).is_some_and(|grant| grant.is_lock);
+    match named.filter(|id| *id != new && is_lock(id)) {
+        Some(id) if keyspace.get(key).is_some_and(|old| old.lease() == id) => {
+            Err(invalid(format!(
+                "{} is the key of a lock: to change its value, put it with its lease, {id}",
+                quoted(key)
+            )))
+        }
+        _ => Ok(()),
+    }
 }
 
 fn holds(compare: &Compare, record: Option<&Record>) -> bool {

@@ -213,3 +213,16 @@ fn the_writes_that_wait_for_a_leader_are_limited() {
     let _waiting: Vec<_> = (0..16).map(put).collect();
     assert_eq!(put(16).wait().unwrap_err().code, Code::Busy);
 }
+
+#[test]
+fn keyed_writes_that_wait_for_a_quorum_are_limited_like_others() {
+    let folder = Folder::new();
+    let options = GroupOptions { pending_bytes_max: 8 << 20, ..options(&folder, 3) };
+    let store = Store::open(node_options(&folder, 1), options).unwrap();
+    let write = |number: u8| {
+        let put = Txn::from(Operation::put("k", vec![0; 1 << 20]));
+        store.txn(put.with_idempotency_key([number])).submit().unwrap()
+    };
+    let mut writes: Vec<_> = (0..20).map(write).collect();
+    assert_eq!(writes.pop().unwrap().wait().unwrap_err().code, Code::Busy);
+}

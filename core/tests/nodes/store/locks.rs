@@ -177,3 +177,15 @@ fn an_attempt_whose_lease_is_revoked_meanwhile_can_be_repeated() {
     });
     assert!(error.code == Code::Timeout && error.message.contains("try again"), "{error}");
 }
+
+#[test]
+fn the_value_of_a_lock_changes_only_with_its_lease() {
+    let folder = Folder::new();
+    let store = alone(&folder);
+    let lock = store.lock("job", options()).wait().unwrap();
+    let error = store.put(lock.key(), "moved").wait().unwrap_err();
+    assert!(error.message.contains("put it with its lease"), "{error}");
+    store.put_with_lease(lock.key(), "moved", lock.lease_id()).wait().unwrap();
+    assert_eq!(store.holder("job").wait().unwrap().unwrap().value, "moved");
+    assert!(store.try_lock("job", options()).wait().unwrap().is_none());
+}
