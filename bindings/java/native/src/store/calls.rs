@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use libraft::store::{LockOptions, Page, Query, Renewal};
+use libraft::store::{Changes, LeaseInfo, LockOptions, Page, Query, Renewal};
 use libraft::{Code, Error, Pending, Result, Store};
 
 use super::{holder, values, JavaStore};
@@ -67,7 +67,7 @@ fn dispatch(store: &Store, kind: u8, request: &mut Reader, reply: Reply) -> Resu
         CHANGES => {
             let (range, after) = (values::read_range(request)?, request.long()?);
             let changes = store.changes(range, after, values::read_duration(request)?);
-            reply.send(changes, values::changes)
+            send_changes(changes, request.long()?, reply)
         }
         COMPACT => reply.send(store.compact(request.long()?), nothing),
         LEASE => {
@@ -77,9 +77,7 @@ fn dispatch(store: &Store, kind: u8, request: &mut Reader, reply: Reply) -> Resu
         }
         RENEW_LEASE => reply.send(store.renew_lease(request.long()?), values::duration),
         REVOKE_LEASE => reply.send(store.revoke_lease(request.long()?), Writer::long),
-        LEASE_INFO => reply.send(store.lease_info(request.long()?), |data, info| {
-            data.optional(info.as_ref(), values::lease_info);
-        }),
+        LEASE_INFO => send_lease_info(store.lease_info(request.long()?), request.long()?, reply),
         LEASES => reply.send(store.leases(), |data, ids| {
             values::list(data, &ids, |data, id| data.long(*id));
         }),
@@ -101,21 +99,52 @@ fn dispatch(store: &Store, kind: u8, request: &mut Reader, reply: Reply) -> Resu
     }
 }
 
-/// A result that cannot fit into Java's heap would block all later deliveries, so it is refused.
 fn range(store: &Store, query: Query, bytes_max: u64, reply: Reply) -> Result<()> {
     reply.send_checked(store.range(query), move |data, page: Page| {
-        let bytes: u64 = page.items.iter().map(values::heap_bytes).sum();
-        if bytes > bytes_max {
-            let message = format!(
-                "the {} items of the range take {bytes} bytes, and this JVM has room for \
-                 {bytes_max}: read it in pages, with `limit`",
-                page.items.len()
-            );
-            return Err(Error::rejected(Code::TooLarge, message));
-        }
+        let sizes = page.items.iter().map(values::heap_bytes);
+        check_size(sizes, bytes_max, "items of the range", "read it in pages, with `limit`")?;
         values::page(data, &page);
         Ok(())
     })
+}
+
+fn send_changes(call: Pending<'_, Changes>, bytes_max: u64, reply: Reply) -> Result<()> {
+    reply.send_checked(call, move |data, changes| {
+        let sizes = changes.events.iter().map(|event| {
+            values::heap_bytes(&event.item) + event.previous.as_ref().map_or(0, values::heap_bytes)
+        });
+        let advice = "read the range again, and watch after the revision of that read";
+        check_size(sizes, bytes_max, "next events", advice)?;
+        values::changes(data, changes);
+        Ok(())
+    })
+}
+
+fn send_lease_info(call: Pending<'_, Option<LeaseInfo>>, max: u64, reply: Reply) -> Result<()> {
+    reply.send_checked(call, move |data, info| {
+        let keys = info.as_ref().map_or(&[][..], |info| &info.keys);
+        let sizes = keys.iter().map(|key| key.len() as u64 + values::ITEM_OVERHEAD_BYTES);
+        check_size(sizes, max, "keys of the lease", "raise `-Xmx`")?;
+        data.optional(info.as_ref(), values::lease_info);
+        Ok(())
+    })
+}
+
+/// A result that cannot fit into Java's heap would block all later deliveries, so it is refused.
+fn check_size(
+    sizes: impl ExactSizeIterator<Item = u64>,
+    bytes_max: u64,
+    what: &str,
+    advice: &str,
+) -> Result<()> {
+    let (count, bytes) = (sizes.len(), sizes.sum::<u64>());
+    if bytes <= bytes_max {
+        return Ok(());
+    }
+    let message = format!(
+        "the {count} {what} take {bytes} bytes, and this JVM has room for {bytes_max}: {advice}"
+    );
+    Err(Error::rejected(Code::TooLarge, message))
 }
 
 fn lock_options(request: &mut Reader) -> Result<LockOptions> {

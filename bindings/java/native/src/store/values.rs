@@ -10,7 +10,7 @@ use libraft::{Bytes, Result};
 use crate::flat::{unknown, Reader, Writer};
 
 /// What the record and the two arrays of an item take in Java, besides their content.
-const ITEM_OVERHEAD_BYTES: u64 = 96;
+pub const ITEM_OVERHEAD_BYTES: u64 = 96;
 
 pub fn read_duration(reader: &mut Reader) -> Result<Duration> {
     reader.long().map(Duration::from_millis)

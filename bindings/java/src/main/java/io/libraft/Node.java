@@ -48,6 +48,7 @@ public final class Node implements AutoCloseable {
 
     /**
      * Opens a node whose futures are completed, and whose listeners are called, by an executor.
+     * Give it one of its own: if all its threads wait for libraft's futures, they wait forever.
      *
      * @param options the options of the node
      * @param executor gets many completions in one task, and decides the order between futures. If

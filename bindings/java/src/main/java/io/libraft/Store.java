@@ -8,7 +8,6 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.Executor;
 import java.util.function.Consumer;
 import java.util.function.Function;
 import java.util.function.LongFunction;
@@ -70,20 +69,10 @@ public final class Store extends StoreKeys implements AutoCloseable {
      *     used
      */
     public static Store open(NodeOptions node, GroupOptions group) {
-        return openWith(node, group, null);
-    }
-
-    /**
-     * Opens a store whose futures an executor completes: see
-     * {@link Node#open(NodeOptions, Executor)}.
-     *
-     * @param node the options of the node
-     * @param group the options of the store's group
-     * @param executor gets many completions in one task
-     * @return the open store
-     */
-    public static Store open(NodeOptions node, GroupOptions group, Executor executor) {
-        return openWith(node, group, LibraftException.required(executor, "executor"));
+        LibraftException.required(node, "node");
+        LibraftException.required(group, "group");
+        LongFunction<byte[]> open = log -> NativeStore.open(node, group, log);
+        return new Store(StoreCalls.open("" + node.nodeId(), group.groupId(), open));
     }
 
     /**
@@ -110,14 +99,7 @@ public final class Store extends StoreKeys implements AutoCloseable {
         byte[] path = FlatWriter.path(directory, "directory");
         LibraftException.notNegative(groupId, "groupId");
         LongFunction<byte[]> attach = log -> NativeStore.attach(path, groupId, log);
-        return new Store(StoreCalls.open("store", groupId, null, attach));
-    }
-
-    private static Store openWith(NodeOptions node, GroupOptions group, Executor executor) {
-        LibraftException.required(node, "node");
-        LibraftException.required(group, "group");
-        LongFunction<byte[]> open = log -> NativeStore.open(node, group, log);
-        return new Store(StoreCalls.open("" + node.nodeId(), group.groupId(), executor, open));
+        return new Store(StoreCalls.open("store", groupId, attach));
     }
 
     /**
@@ -182,8 +164,9 @@ public final class Store extends StoreKeys implements AutoCloseable {
      * @param after the revision after which they begin
      * @param timeout after this time, the result has no events. It may have none earlier, to report
      *     how far other keys have advanced: continue after its revision
-     * @return the changes; fails with {@link ErrorCode#COMPACTED}, or with
-     *     {@link ErrorCode#NO_LEADER} if this member has lost contact with its group
+     * @return the changes; fails with {@link ErrorCode#COMPACTED}, with {@link ErrorCode#NO_LEADER}
+     *     if this member has lost contact with its group, or with {@link ErrorCode#TOO_LARGE} if
+     *     those of one transaction would take more than a third of the heap
      */
     public Pending<Changes> changes(KeyRange range, long after, Duration timeout) {
         return calls.cancellable(
@@ -191,7 +174,8 @@ public final class Store extends StoreKeys implements AutoCloseable {
                 request ->
                         KeyRange.write(request, range)
                                 .writeUnsigned(after, "after")
-                                .writeTimeout(timeout),
+                                .writeTimeout(timeout)
+                                .writeLong(RESULT_BYTES_MAX),
                 Changes::read,
                 late -> {});
     }
@@ -264,7 +248,10 @@ public final class Store extends StoreKeys implements AutoCloseable {
      * @return the status; empty if the lease has ended
      */
     public Pending<Optional<LeaseInfo>> leaseInfo(long id) {
-        return onLease(Kind.LEASE_INFO, id, reader -> reader.readOptional(LeaseInfo::read));
+        return calls.call(
+                Kind.LEASE_INFO,
+                request -> request.writeUnsigned(id, "id").writeLong(RESULT_BYTES_MAX),
+                reader -> reader.readOptional(LeaseInfo::read));
     }
 
     /**

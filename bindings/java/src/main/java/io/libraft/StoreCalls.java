@@ -4,7 +4,6 @@ import io.libraft.Pending.Effect;
 
 import java.lang.ref.Cleaner;
 import java.lang.ref.Reference;
-import java.util.concurrent.Executor;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Consumer;
 import java.util.function.Function;
@@ -73,15 +72,14 @@ final class StoreCalls {
      * Opens a store that has a delivery thread of its own, whose name ends with {@code name}.
      * {@code open} is the native call, and gets the pointer of the log.
      */
-    static StoreCalls open(
-            String name, long groupId, Executor executor, LongFunction<byte[]> open) {
+    static StoreCalls open(String name, long groupId, LongFunction<byte[]> open) {
         LogThread log = OpenNodes.enter();
         try {
             FlatReader opened = FlatReader.answer(open.apply(log.pointer()));
             NativeStore handle = new NativeStore(opened.readLong());
             long callsMax = opened.readLong();
             Cleaner.Cleanable collected = NativeNode.whenCollected(handle);
-            Deliveries deliveries = new Deliveries(opened.readLong(), collected, name, executor);
+            Deliveries deliveries = new Deliveries(opened.readLong(), collected, name, null);
             return new StoreCalls(null, groupId, handle, callsMax, deliveries);
         } catch (Throwable e) {
             OpenNodes.leave();

@@ -10,7 +10,7 @@ abstract class StoreKeys {
     private static final WriteOptions PLAIN = new WriteOptions();
 
     /** A result is in the heap twice while it is decoded, and must fit into one array. */
-    private static final long PAGE_BYTES_MAX =
+    static final long RESULT_BYTES_MAX =
             Math.min(Runtime.getRuntime().maxMemory() / 3, Integer.MAX_VALUE - (16 << 20));
 
     final StoreCalls calls;
@@ -61,7 +61,7 @@ abstract class StoreKeys {
     public Pending<Page> range(KeyRange range, RangeOptions options) {
         return calls.call(
                 StoreCalls.Kind.RANGE,
-                request -> RangeOptions.write(request, range, options).writeLong(PAGE_BYTES_MAX),
+                request -> RangeOptions.write(request, range, options).writeLong(RESULT_BYTES_MAX),
                 Page::read);
     }
 

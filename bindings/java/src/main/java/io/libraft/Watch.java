@@ -26,8 +26,9 @@ import java.util.function.Consumer;
  * <p><b>Errors.</b> After an error that is {@linkplain LibraftException#retriable retriable}, such
  * as {@link ErrorCode#NO_LEADER} on a member that is cut off, pause and read the same watch again:
  * it continues without a gap. {@link ErrorCode#COMPACTED} means that it fell too far behind: read
- * the range, and watch after the revision of that read. Closing the store fails a reader with
- * {@link ErrorCode#CLOSED}.
+ * the range, and watch after the revision of that read. Do the same after
+ * {@link ErrorCode#TOO_LARGE}: one transaction has changed more than the heap can take. Closing the
+ * store fails a reader with {@link ErrorCode#CLOSED}.
  *
  * <p><b>Threads.</b> One reader at a time may use a watch. {@link #close} and {@link #revision} may
  * be called from any thread. A watch that is not being read holds nothing in the store.
@@ -120,9 +121,8 @@ public final class Watch implements Iterable<Event>, AutoCloseable {
     }
 
     /**
-     * Calls a listener for each event, without a thread of its own. The listener runs on the
-     * store's delivery thread, or at first on this one. So it should be quick, and cannot
-     * {@linkplain Pending#await await}, {@code join} or {@code get} a call.
+     * Calls a listener for each event, on the default executor of {@code CompletableFuture}. The
+     * listener may wait for other calls. If it blocks for long, give it an executor of its own.
      *
      * @param listener gets the events in order
      * @return completes when the watch is closed; fails with the error of the watch or of the
@@ -130,11 +130,11 @@ public final class Watch implements Iterable<Event>, AutoCloseable {
      *     listener threw. Cancelling it closes the watch.
      */
     public Pending<Void> forEachAsync(Consumer<? super Event> listener) {
-        return forEachAsync(listener, Runnable::run);
+        return forEachAsync(listener, new CompletableFuture<>().defaultExecutor());
     }
 
     /**
-     * Like {@link #forEachAsync(Consumer)}, for a listener that may block.
+     * Like {@link #forEachAsync(Consumer)}, on an executor.
      *
      * @param listener gets the events in order, one at a time
      * @param executor runs the listener

@@ -42,9 +42,9 @@ class StoreExitTest {
     }
 
     @Test
-    void aRangeThatExceedsTheHeapIsRefusedAndCallsLeaveNothingInIt() throws Exception {
+    void aResultThatExceedsTheHeapIsRefusedAndCallsLeaveNothingInIt() throws Exception {
         Programs.Ended ended = run(OneNode.folder(), "heap");
-        assertEquals(List.of("TOO_LARGE", "40"), ended.lines(), ended.err());
+        assertEquals(List.of("TOO_LARGE", "40", "TOO_LARGE"), ended.lines(), ended.err());
     }
 
     @Test
@@ -163,6 +163,12 @@ class StoreExitTest {
             }
             Page keys = store.range(KeyRange.all(), new RangeOptions().keysOnly(true)).await();
             System.out.println(keys.items().size());
+            try (Watch watch = store.watch(KeyRange.all()).await()) {
+                store.deleteRange(KeyRange.all()).await();
+                watch.iterator().next();
+            } catch (UsageException e) {
+                System.out.println(e.code());
+            }
         }
     }
 }

@@ -18,9 +18,11 @@ import java.util.ArrayList;
 import java.util.Iterator;
 import java.util.List;
 import java.util.Optional;
+import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.FutureTask;
+import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 
 /** The three ways to read a watch, and how each of them ends. */
@@ -113,6 +115,25 @@ class WatchTest extends OneStore {
             assertEquals(expected, seen);
         } finally {
             executor.shutdown();
+        }
+    }
+
+    @Test
+    void aListenerThatWaitsForAMonitorDoesNotDelayTheCallsOfItsOwner() throws Exception {
+        CountDownLatch heard = new CountDownLatch(1);
+        try (Watch watch = store.watch(KeyRange.all()).await()) {
+            synchronized (heard) {
+                watch.forEachAsync(
+                        event -> {
+                            heard.countDown();
+                            synchronized (heard) {
+                                assertEquals("k", event.keyText());
+                            }
+                        });
+                store.put("k", "v");
+                heard.await();
+                assertTrue(store.get("k").get(TIMEOUT.toSeconds(), TimeUnit.SECONDS).isPresent());
+            }
         }
     }
 
