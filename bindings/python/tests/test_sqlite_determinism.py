@@ -5,7 +5,7 @@ import errno
 import io
 import sqlite3
 import struct
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import Any
 
 import pytest
@@ -307,6 +307,30 @@ def test_damage_that_an_integrity_check_misses_is_no_result(open_machine: OpenMa
     search = "INSERT INTO t(a) SELECT rowid FROM p WHERE p MATCH 'w777'"
     with pytest.raises(sqlite3.DatabaseError, match="malformed"):
         open_machine().run(script(INSERT, search))
+
+
+def test_a_drop_is_not_refused_for_the_writes_of_a_full_text_index(
+    open_machine: OpenMachine,
+) -> None:
+    machine = open_machine()
+    machine.run("CREATE VIRTUAL TABLE p USING fts5(a)")
+    for _ in range(20):  # a merge is due after 16 segments
+        machine.run("CREATE TABLE o(a)")
+        machine.run(script("INSERT INTO p VALUES ('word')", "DROP TABLE o"))
+
+
+def test_deleting_the_rows_that_a_search_generates_fails_only_the_command(machine: Machine) -> None:
+    def found(connection: sqlite3.Connection) -> Iterator[list[int]]:
+        try:
+            for _ in connection.execute("SELECT a FROM p WHERE p MATCH 'spam' ORDER BY rank"):
+                yield [0]
+        except sqlite3.Error as error:
+            raise ValueError from error
+
+    machine.run("CREATE VIRTUAL TABLE p USING FTS5(a)")
+    machine.run("INSERT INTO p VALUES ('spam'), ('spam too'), ('more more spam')")
+    with pytest.raises(CommandError, match="ValueError"):
+        machine.run(lambda it: it.executemany("DELETE FROM p WHERE rowid > ?", found(it)))
 
 
 def test_deleting_rows_of_an_open_search_fails_only_the_command(machine: Machine) -> None:

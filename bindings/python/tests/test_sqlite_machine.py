@@ -531,8 +531,12 @@ def test_a_table_is_rebuilt_only_by_a_migration_which_keeps_the_rows_that_refer_
     assert open_machine(kind=Rides).applied_index == 5
 
 
-def test_the_last_rowid_of_a_sequence_is_refused(open_machine: OpenMachine) -> None:
+@pytest.mark.parametrize(
+    "sql",
+    ["INSERT INTO rides VALUES ({}, 'bob')", "DELETE FROM payments; UPDATE rides SET id = {}"],
+)
+def test_the_last_rowids_of_a_sequence_are_refused(open_machine: OpenMachine, sql: str) -> None:
     machine = open_machine(kind=Rides)
     with pytest.raises(CommandError, match="AUTOINCREMENT"):
-        machine.run(f"INSERT INTO rides VALUES ({2**63 - 1}, 'bob')")
+        machine.run(sql.format(2**63 - 2))
     machine.run("INSERT INTO rides(name) VALUES ('bob')")

@@ -1,6 +1,7 @@
 """The connection that a program gets: it stays in its transaction, and remembers disk errors."""
 
 import contextlib
+import re
 import sqlite3
 import threading
 import types
@@ -14,6 +15,7 @@ from libraft.sqlite.cursor import Cursor
 
 BUSY_TIMEOUT_MS = 10_000
 
+_DROP = re.compile(r"\bdrop\b", re.IGNORECASE)
 _INTERRUPT_INTERVAL_S = 0.005
 _LIMITS = [value for name, value in vars(sqlite3).items() if name.startswith("SQLITE_LIMIT_")]
 
@@ -56,7 +58,8 @@ class Connection(sqlite3.Connection):
         self._refusal: str | None = None
         self._uncached_statements = 0
         self._is_altering = False
-        self._dropped_table: str | None = None
+        # Before a DROP: for each table in lower case, one whose rows its deletion would change.
+        self._cascades: dict[str, str] = {}
         # The limits that `configure` has changed, with their values before and after.
         self._own_limits: dict[int, int] = {}
         self._program_limits: dict[int, int] = {}
@@ -164,7 +167,7 @@ class Connection(sqlite3.Connection):
             if threading.get_ident() != self._borrower and not self._is_writer:
                 self.is_reusable = False  # that thread may outlast the block
             self._check_lent()
-            self._refusal, self._is_altering, self._dropped_table = None, False, None
+            self._refusal, self._is_altering = None, False
             try:
                 return call(*arguments, **options)
             except (sqlite3.Error, MemoryError) as error:
@@ -192,16 +195,40 @@ class Connection(sqlite3.Connection):
         rules.check_command_text(sql, code)
         if self.virtual_tables and "rollback" in code.lower():
             self.note_rollback()
+        if _DROP.search(code):
+            self._cascades = self._find_cascades()
         if not self.is_reusable:
             # A cached statement is of the old schema, and a restarted member does not have it.
             self._uncached_statements += 1
             sql = f"/* {self._uncached_statements} */ {sql}"
         return sql, code
 
+    def _find_cascades(self) -> dict[str, str]:
+        """`DROP TABLE` runs the actions of foreign keys, which would lose rows in a rebuild."""
+        self._is_restricted = False
+        self._set_limits(self._own_limits)
+        try:
+            if self.own("PRAGMA foreign_keys") == [(0,)]:
+                return {}
+            tables = self.own(
+                "SELECT name FROM sqlite_master WHERE type = 'table' AND rootpage > 0"
+            )
+            return {
+                parent.lower(): child
+                for (child,) in sorted(tables)
+                for _, _, parent, _, _, _, on_delete, _ in self.own(
+                    f"PRAGMA foreign_key_list({quoted(child)})"
+                )
+                if on_delete not in ("NO ACTION", "RESTRICT") and parent.lower() != child.lower()
+            }
+        finally:
+            self._set_limits(self._program_limits)
+            self._is_restricted = True
+
     def note_failure(self, error: sqlite3.Error, writes_before: int | None) -> None:
         """A statement has failed, which began when `writes` had that value."""
         if error is self.virtual_table_error:
-            self.has_stale_search = writes_before != self.writes
+            self.has_stale_search |= writes_before != self.writes
         self.writes += 1
 
     def note_rollback(self) -> None:
@@ -249,10 +276,13 @@ class Connection(sqlite3.Connection):
             return sqlite3.SQLITE_OK  # ADD COLUMN checks its constraints with it
         self._is_altering |= action == sqlite3.SQLITE_ALTER_TABLE
         self.has_created_virtual_table |= action == sqlite3.SQLITE_CREATE_VTABLE
-        if action == sqlite3.SQLITE_DROP_TABLE:
-            self._dropped_table = first
         refusal = rules.refusal(action, first, second, database, is_writer=self._is_writer)
-        if refusal := refusal or rules.cascade_refusal(action, first, self._dropped_table):
+        if action == sqlite3.SQLITE_DROP_TABLE and first in self._cascades:
+            refusal = (
+                f"dropping {first} would change the rows of {self._cascades[first]} that refer to "
+                "it; do that in a command for which `is_migration` is true"
+            )
+        if refusal:
             self._refusal = self._refusal or refusal
             return sqlite3.SQLITE_DENY
         if self._is_writer and rules.changes_cached_state(action, first, self.virtual_tables):

@@ -4,7 +4,7 @@ import collections
 import functools
 import re
 import sqlite3
-from collections.abc import Callable
+from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
 # `total_changes` does not count these, or not yet.
@@ -46,8 +46,15 @@ class Cursor(sqlite3.Cursor):
 
     @_guarded
     def executemany(self, sql: str, parameters: Any, /) -> "Cursor":
-        self._run(super().executemany, sql, parameters)
+        self._run(super().executemany, sql, self._counted(parameters))
         return self
+
+    def _counted(self, parameters: Iterable[Any]) -> Iterator[Any]:
+        """The parameters may come from a search, for which each execution is another write."""
+        for one in parameters:
+            yield one
+            self.connection.writes += 1
+            self._writes_before = self.connection.writes
 
     def _run(self, execute: Callable[[str, Any], object], sql: str, parameters: Any) -> str:
         """Returns the statement without literals."""

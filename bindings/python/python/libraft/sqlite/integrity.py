@@ -6,7 +6,8 @@ import sqlite3
 from libraft.sqlite.connection import Connection, quoted
 
 _PAGE_BYTES = 512
-_ROWID_MAX = 2**63 - 1
+# No command inserts enough rows to get from here to the largest rowid.
+_SEQUENCE_LIMIT = 2**63 - 2**32
 
 
 def check_loadable(writer: Connection) -> None:
@@ -51,14 +52,20 @@ def check_foreign_keys(writer: Connection) -> None:
 
 
 def check_sequences(writer: Connection) -> None:
-    """Refuses the largest rowid with AUTOINCREMENT. SQLite would report a full disk at the next
-    insertion, which would stop all members.
+    """Refuses the largest rowids with AUTOINCREMENT. When they run out, SQLite reports a full disk,
+    which would stop all members.
     """
     if not writer.own("PRAGMA main.table_info(sqlite_sequence)"):
         return
-    [(table,)] = writer.own("SELECT min(name) FROM sqlite_sequence WHERE seq >= ?", _ROWID_MAX)
-    if table is not None:
-        raise sqlite3.IntegrityError(f"{table} has AUTOINCREMENT, so its rowids must be < 2^63 - 1")
+    sequences = (
+        "SELECT s.name, CAST(s.seq AS INTEGER) >= ? FROM sqlite_sequence s JOIN sqlite_master m "
+        "ON m.name = s.name WHERE m.type = 'table' AND m.rootpage > 0 ORDER BY s.name"
+    )
+    for table, is_used_up in writer.own(sequences, _SEQUENCE_LIMIT):
+        largest = f"SELECT 1 FROM {quoted(table)} WHERE _rowid_ >= ? LIMIT 1"
+        if is_used_up or writer.own(largest, _SEQUENCE_LIMIT):
+            message = f"{table} has AUTOINCREMENT, so its rowids must be below {_SEQUENCE_LIMIT}"
+            raise sqlite3.IntegrityError(message)
 
 
 def is_misuse(writer: Connection) -> bool:
@@ -101,7 +108,7 @@ def _virtual_tables(writer: Connection) -> list[tuple[str, bool, bool, bool]]:
             name,
             "rtree" in sql and f"{name}_node" in stored,
             "fts" in sql and not stored.isdisjoint([f"{name}_idx", f"{name}_segdir"]),
-            "content=" in sql,
+            f"{name}_content" not in stored,
         )
         for name, sql in virtual
     ]

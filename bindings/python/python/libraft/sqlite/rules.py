@@ -134,17 +134,6 @@ def refusal(action: int, first: str, second: str, database: str, *, is_writer: b
     return None
 
 
-def cascade_refusal(action: int, table: str, dropped_table: str | None) -> str | None:
-    """`DROP TABLE` runs the actions of foreign keys, which would lose rows in a rebuild."""
-    is_cascade = dropped_table not in (None, table) and not table.startswith("sqlite_")
-    if is_cascade and action in (sqlite3.SQLITE_DELETE, sqlite3.SQLITE_UPDATE):
-        return (
-            f"dropping {dropped_table} would change the rows of {table} that refer to it; do that "
-            "in a command for which `is_migration` is true"
-        )
-    return None
-
-
 def changes_cached_state(action: int, table: str, virtual_tables: set[str]) -> bool:
     """Whether an action changes the schema, statistics, or the options of a virtual table."""
     if action in _WRITES:
