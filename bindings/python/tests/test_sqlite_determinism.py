@@ -333,6 +333,15 @@ def test_deleting_the_rows_that_a_search_generates_fails_only_the_command(machin
         machine.run(lambda it: it.executemany("DELETE FROM p WHERE rowid > ?", found(it)))
 
 
+@pytest.mark.parametrize("option", ["content = p_content", "cont = other"])
+def test_external_content_is_recognised_under_any_name(machine: Machine, option: str) -> None:
+    table = option.split()[-1]
+    machine.run(script(f"CREATE TABLE {table}(a)", f"INSERT INTO {table} VALUES ('not indexed')"))
+    machine.run(f"CREATE VIRTUAL TABLE p USING fts5(a, {option})")
+    with pytest.raises(CommandError, match="malformed"):
+        machine.run("DELETE FROM p")
+
+
 def test_deleting_rows_of_an_open_search_fails_only_the_command(machine: Machine) -> None:
     def delete_while_searching(connection: sqlite3.Connection) -> None:
         for _ in connection.execute("SELECT a FROM p WHERE p MATCH 'spam' ORDER BY rank"):

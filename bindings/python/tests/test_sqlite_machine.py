@@ -533,10 +533,27 @@ def test_a_table_is_rebuilt_only_by_a_migration_which_keeps_the_rows_that_refer_
 
 @pytest.mark.parametrize(
     "sql",
-    ["INSERT INTO rides VALUES ({}, 'bob')", "DELETE FROM payments; UPDATE rides SET id = {}"],
+    [
+        "INSERT INTO rides VALUES ({}, 'bob')",
+        "DELETE FROM payments; DELETE FROM sqlite_sequence; UPDATE rides SET id = {}",
+    ],
 )
 def test_the_last_rowids_of_a_sequence_are_refused(open_machine: OpenMachine, sql: str) -> None:
     machine = open_machine(kind=Rides)
     with pytest.raises(CommandError, match="AUTOINCREMENT"):
         machine.run(sql.format(2**63 - 2))
     machine.run("INSERT INTO rides(name) VALUES ('bob')")
+
+
+def test_a_table_that_refers_to_itself_is_dropped_only_by_a_migration(machine: Machine) -> None:
+    machine.run(
+        "CREATE TABLE folders(id INTEGER PRIMARY KEY, up REFERENCES folders ON DELETE CASCADE)"
+    )
+    with pytest.raises(CommandError, match="is_migration"):
+        machine.run("DROP TABLE folders")
+
+
+def test_a_migration_leaves_no_reference_to_a_missing_table(open_machine: OpenMachine) -> None:
+    rename = "DELETE FROM payments; ALTER TABLE rides RENAME TO old; DROP TABLE old"
+    with pytest.raises(CommandError, match="payments refers to old"):
+        open_machine(kind=Rides).run(f"-- migration\n{rename}")

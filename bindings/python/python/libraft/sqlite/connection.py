@@ -73,6 +73,8 @@ class Connection(sqlite3.Connection):
         """The first SQLITE_CORRUPT_VTAB of this transaction."""
         self.has_created_virtual_table = False
         """Whether this transaction has tried to."""
+        self.sequence_checks: list[str] | None = None
+        """See `integrity.check_sequences`. Valid while the connection `is_reusable`."""
         self.writes = 0
         """How many statements of the program have changed rows, or failed."""
         self.has_stale_search = False
@@ -219,7 +221,7 @@ class Connection(sqlite3.Connection):
                 for _, _, parent, _, _, _, on_delete, _ in self.own(
                     f"PRAGMA foreign_key_list({quoted(child)})"
                 )
-                if on_delete not in ("NO ACTION", "RESTRICT") and parent.lower() != child.lower()
+                if on_delete not in ("NO ACTION", "RESTRICT")
             }
         finally:
             self._set_limits(self._program_limits)

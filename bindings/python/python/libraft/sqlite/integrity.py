@@ -1,13 +1,20 @@
 """Checks that keep a command from stopping all members, and damage from becoming a result."""
 
 import contextlib
+import re
 import sqlite3
 
 from libraft.sqlite.connection import Connection, quoted
+from libraft.sqlite.rules import without_literals
 
 _PAGE_BYTES = 512
 # No command inserts enough rows to get from here to the largest rowid.
 _SEQUENCE_LIMIT = 2**63 - 2**32
+# SQLite allows 500 in a compound query.
+_TERMS_MAX = 100
+_AUTOINCREMENT = re.compile(r"\bautoincrement\b", re.IGNORECASE)
+_WITHOUT_ROWID = re.compile(r"\bwithout\s+rowid\b", re.IGNORECASE)
+_STORED_TABLES = "FROM main.sqlite_master WHERE type = 'table' AND rootpage > 0"
 
 
 def check_loadable(writer: Connection) -> None:
@@ -45,7 +52,11 @@ def check_loadable(writer: Connection) -> None:
 
 
 def check_foreign_keys(writer: Connection) -> None:
-    """Raises if a row refers to none. The message is the same on all members."""
+    """Raises if a table or a row refers to none. The message is the same on all members."""
+    for (child,) in writer.own(f"SELECT name {_STORED_TABLES} ORDER BY name"):
+        for _, _, parent, *_ in writer.own(f"PRAGMA foreign_key_list({quoted(child)})"):
+            if not writer.own(f"PRAGMA table_info({quoted(parent)})"):
+                raise sqlite3.IntegrityError(f"{child} refers to {parent}, which does not exist")
     if violations := writer.own("PRAGMA main.foreign_key_check"):
         child, parent = min((child, parent) for child, _, parent, _ in violations)
         raise sqlite3.IntegrityError(f"a row of {child} refers to no row of {parent}")
@@ -55,17 +66,30 @@ def check_sequences(writer: Connection) -> None:
     """Refuses the largest rowids with AUTOINCREMENT. When they run out, SQLite reports a full disk,
     which would stop all members.
     """
-    if not writer.own("PRAGMA main.table_info(sqlite_sequence)"):
-        return
-    sequences = (
-        "SELECT s.name, CAST(s.seq AS INTEGER) >= ? FROM sqlite_sequence s JOIN sqlite_master m "
-        "ON m.name = s.name WHERE m.type = 'table' AND m.rootpage > 0 ORDER BY s.name"
-    )
-    for table, is_used_up in writer.own(sequences, _SEQUENCE_LIMIT):
-        largest = f"SELECT 1 FROM {quoted(table)} WHERE _rowid_ >= ? LIMIT 1"
-        if is_used_up or writer.own(largest, _SEQUENCE_LIMIT):
+    if writer.sequence_checks is None or not writer.is_reusable:
+        writer.sequence_checks = _sequence_checks(writer)
+    for sql in writer.sequence_checks:
+        if found := writer.own(sql):
+            [table] = found[0]
             message = f"{table} has AUTOINCREMENT, so its rowids must be below {_SEQUENCE_LIMIT}"
             raise sqlite3.IntegrityError(message)
+
+
+def _sequence_checks(writer: Connection) -> list[str]:
+    """A few queries that return the names of the tables whose rowids are used up."""
+    queries = []
+    for name, sql in writer.own(f"SELECT name, sql {_STORED_TABLES} ORDER BY name"):
+        code = without_literals(sql)
+        if _AUTOINCREMENT.search(code) and not _WITHOUT_ROWID.search(code):
+            literal = "'{}'".format(name.replace("'", "''"))
+            queries.append(
+                f"SELECT {literal} FROM {quoted(name)} WHERE _rowid_ >= {_SEQUENCE_LIMIT}"
+            )
+        elif name == "sqlite_sequence":
+            is_used_up = f"CAST(seq AS INTEGER) >= {_SEQUENCE_LIMIT}"
+            queries.append(f"SELECT CAST(name AS TEXT) FROM sqlite_sequence WHERE {is_used_up}")
+    starts = range(0, len(queries), _TERMS_MAX)
+    return [" UNION ALL ".join(queries[start : start + _TERMS_MAX]) for start in starts]
 
 
 def is_misuse(writer: Connection) -> bool:
@@ -108,7 +132,7 @@ def _virtual_tables(writer: Connection) -> list[tuple[str, bool, bool, bool]]:
             name,
             "rtree" in sql and f"{name}_node" in stored,
             "fts" in sql and not stored.isdisjoint([f"{name}_idx", f"{name}_segdir"]),
-            f"{name}_content" not in stored,
+            "content=" in sql or f"{name}_content" not in stored,
         )
         for name, sql in virtual
     ]

@@ -117,8 +117,11 @@ def refusal(action: int, first: str, second: str, database: str, *, is_writer: b
     if action == sqlite3.SQLITE_PRAGMA:
         if first in _CONTENT_PRAGMAS or first in _FULL_TEXT_PRAGMAS:
             return None
-        if first in ("foreign_keys", "defer_foreign_keys"):
-            return "foreign keys are off only in a command for which `is_migration` is true"
+        if first in ("foreign_keys", "defer_foreign_keys", "foreign_key_check"):
+            return (
+                f"leave out PRAGMA {first}: libraft turns foreign keys off, and then checks them, "
+                "in a command for which `is_migration` is true"
+            )
         return (
             f"PRAGMA {first} may depend on the connection or change it; set pragmas in "
             f"`configure`. Allowed here are {', '.join(_CONTENT_PRAGMAS)}"
