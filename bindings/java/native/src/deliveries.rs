@@ -15,7 +15,7 @@ use libraft_delivery::Queue;
 use crate::backups;
 use crate::boundary;
 use crate::error;
-use crate::flat::Writer;
+use crate::flat::{Reader, Writer};
 
 // The kinds of deliveries, as in `Deliveries.java`.
 const APPLIED: u8 = 0;
@@ -24,10 +24,14 @@ const BATCH: u8 = 2;
 const DONE: u8 = 3;
 const EVENT: u8 = 4;
 const RESULT: u8 = 5;
+const OUT_OF_MEMORY: u8 = 6;
 
 /// A chunk that has this size takes no more deliveries. Java gets chunks, and never part of a
 /// delivery.
 const CHUNK_BYTES: usize = 1 << 20;
+/// A result that fills a chunk is given up after this many attempts to allocate it in Java. The
+/// deliveries behind it may be what frees the memory.
+const ATTEMPTS_MAX: u32 = 20;
 /// A larger buffer is not kept for the next chunk.
 const SPARE_BYTES: usize = 2 << 20;
 
@@ -44,6 +48,8 @@ pub struct Deliveries {
 struct State {
     /// A chunk that Java could not take. It comes before all others.
     retry: Option<Vec<u8>>,
+    /// How often in a row it could not.
+    failed_attempts: u32,
     /// How many closes, stops and calls of stores will still report their end.
     expected: usize,
     /// The node is closed: only what is expected will follow.
@@ -135,7 +141,7 @@ impl Deliveries {
             Ok(data) => data,
             Err(error) => return self.done(token, Err(error)),
         };
-        self.push(|writer| {
+        self.push_sized(data.len(), |writer| {
             writer.byte(RESULT);
             writer.int(token);
             writer.bytes(&data);
@@ -168,10 +174,15 @@ impl Deliveries {
     }
 
     fn push(&self, write: impl FnOnce(&mut Writer)) {
+        self.push_sized(0, write);
+    }
+
+    /// A delivery whose `bytes` fill a chunk gets one of its own.
+    fn push_sized(&self, bytes: usize, write: impl FnOnce(&mut Writer)) {
         self.chunks.merge(|newest| {
             let mut fresh = None;
             let chunk = match newest {
-                Some(chunk) if chunk.len() < CHUNK_BYTES => chunk,
+                Some(chunk) if chunk.len().max(bytes) < CHUNK_BYTES => chunk,
                 _ => fresh.insert(std::mem::take(&mut *self.spare.lock())),
             };
             let mut writer = Writer::append_to(std::mem::take(chunk));
@@ -199,17 +210,35 @@ impl Deliveries {
     }
 
     /// Puts back a chunk that Java could not take.
-    fn put_back(&self, chunk: Vec<u8>) {
-        self.state.lock().retry = Some(chunk);
+    fn put_back(&self, mut chunk: Vec<u8>) {
+        let mut state = self.state.lock();
+        state.failed_attempts += 1;
+        if state.failed_attempts >= ATTEMPTS_MAX {
+            chunk = given_up(&chunk).unwrap_or(chunk);
+        }
+        state.retry = Some(chunk);
     }
 
     /// Keeps the buffer of a chunk that Java has taken, for later use.
     fn recycle(&self, mut chunk: Vec<u8>) {
+        self.state.lock().failed_attempts = 0;
         if chunk.capacity() <= SPARE_BYTES {
             chunk.clear();
             *self.spare.lock() = chunk;
         }
     }
+}
+
+/// The delivery that replaces a chunk, if that is one large result.
+fn given_up(chunk: &[u8]) -> Option<Vec<u8>> {
+    let mut reader = Reader::new(chunk);
+    let (kind, token) = (reader.byte().ok()?, reader.int().ok()?);
+    (kind == RESULT && reader.bytes().ok()?.len() >= CHUNK_BYTES).then(|| {
+        let mut writer = Writer::default();
+        writer.byte(OUT_OF_MEMORY);
+        writer.int(token);
+        writer.finish()
+    })
 }
 
 fn write_completion(writer: &mut Writer, completion: &Completion) {

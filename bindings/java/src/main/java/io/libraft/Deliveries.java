@@ -22,6 +22,7 @@ final class Deliveries implements Runnable {
     private static final byte DONE = 3;
     private static final byte EVENT = 4;
     private static final byte RESULT = 5;
+    private static final byte OUT_OF_MEMORY = 6;
 
     /** How long the thread waits when there is no memory. */
     private static final long PAUSE_NANOS = TimeUnit.MILLISECONDS.toNanos(50);
@@ -90,7 +91,7 @@ final class Deliveries implements Runnable {
             try {
                 chunk = take(pointer);
             } catch (OutOfMemoryError e) {
-                // The native half keeps the chunk, so try again later.
+                // The native half keeps the chunk, or gives up a large result in the end.
                 LockSupport.parkNanos(PAUSE_NANOS);
                 continue;
             }
@@ -159,6 +160,7 @@ final class Deliveries implements Runnable {
                 call.succeed(reader);
                 reader.advance(end - reader.position());
             }
+            case OUT_OF_MEMORY -> call.fail(new OutOfMemoryError());
             case FAILED -> call.fail(reader);
             default -> throw new AssertionError("there is no delivery of kind " + kind);
         }

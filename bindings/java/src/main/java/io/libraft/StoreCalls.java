@@ -152,6 +152,14 @@ final class StoreCalls {
                 .follow(deliveries.calls().beginEnd(call, handle::closeAsync, () -> {}));
     }
 
+    private static LibraftException tooLarge(Effect effect) {
+        String message = "the heap has no room for the result: read less at a time, or raise -Xmx";
+        boolean isRead = effect == Effect.READ || effect == Effect.WAIT;
+        Outcome outcome = isRead ? Outcome.REJECTED : Outcome.UNKNOWN;
+        ErrorCode code = ErrorCode.TOO_LARGE;
+        return code.exception(new ErrorDetails(code, outcome, false, message, null, null));
+    }
+
     private synchronized void forgetGroup() {
         isClosing = true;
         if (group != null) {
@@ -184,7 +192,9 @@ final class StoreCalls {
         }
         call.whenComplete(
                 (result, error) -> {
-                    if (error != null) {
+                    if (error instanceof OutOfMemoryError) {
+                        pending.fail(tooLarge(effect));
+                    } else if (error != null) {
                         pending.fail(error);
                     } else if (!pending.complete(result) && discard != null) {
                         discard.accept(result);

@@ -50,6 +50,9 @@ public final class Watch implements Iterable<Event>, AutoCloseable {
     /** The call whose result is not in {@code events} yet, or null. */
     private Pending<Changes> waiting;
 
+    /** The future of the last listener, or null. */
+    private Pending<Void> fed;
+
     private boolean isClosed;
 
     Watch(Store store, KeyRange range, long after) {
@@ -122,7 +125,11 @@ public final class Watch implements Iterable<Event>, AutoCloseable {
 
     /**
      * Calls a listener for each event, on the default executor of {@code CompletableFuture}. The
-     * listener may wait for other calls. If it blocks for long, give it an executor of its own.
+     * listener may wait for other calls. With two processors or fewer, that executor starts a
+     * thread for each batch of events, so give a busy watch an executor of its own.
+     *
+     * <p>Closing the store does not wait for the listener. To end it first, close the watch, and
+     * await the future.
      *
      * @param listener gets the events in order
      * @return completes when the watch is closed; fails with the error of the watch or of the
@@ -145,6 +152,12 @@ public final class Watch implements Iterable<Event>, AutoCloseable {
         try {
             LibraftException.required(listener, "listener");
             LibraftException.required(executor, "executor");
+            synchronized (state) {
+                if (fed != null && !fed.isDone()) {
+                    throw anotherReader();
+                }
+                fed = end;
+            }
             Feed feed = new Feed(listener, executor, end);
             end.whenComplete((done, error) -> feed.onEnd());
             feed.runAfter(CompletableFuture.completedFuture(null));
@@ -201,12 +214,16 @@ public final class Watch implements Iterable<Event>, AutoCloseable {
                 return null;
             }
             if (waiting != null) {
-                throw LibraftException.invalid(
-                        "the watch has another reader: give each reader a watch of its own");
+                throw anotherReader();
             }
             waiting = store.changes(range, received, timeout);
             return waiting;
         }
+    }
+
+    private static LibraftException anotherReader() {
+        return LibraftException.invalid(
+                "the watch has another reader: give each reader a watch of its own");
     }
 
     /** {@code changes} is null if the call has failed. */

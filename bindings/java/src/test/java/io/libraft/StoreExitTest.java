@@ -48,9 +48,9 @@ class StoreExitTest {
     }
 
     @Test
-    void aResultWaitsUntilTheHeapHasRoomForIt() throws Exception {
+    void aResultForWhichTheHeapHasNoRoomFailsOnlyItsCall() throws Exception {
         Programs.Ended ended = run(OneNode.folder(), "shortage");
-        assertEquals(List.of("5"), ended.lines(), ended.err());
+        assertEquals(List.of("TOO_LARGE", "5"), ended.lines(), ended.err());
     }
 
     private static Programs.Ended run(Path folder, String how) throws Exception {
@@ -118,11 +118,6 @@ class StoreExitTest {
             for (int i = 0; i < 5; i++) {
                 store.put("k" + i, new byte[1 << 20]).await();
             }
-            Thread delivery =
-                    Thread.getAllStackTraces().keySet().stream()
-                            .filter(thread -> thread.getName().equals("libraft-delivery-1"))
-                            .findFirst()
-                            .orElseThrow();
             List<byte[]> ballast = new ArrayList<>(1_000);
             try {
                 while (true) {
@@ -133,13 +128,13 @@ class StoreExitTest {
                     ballast.set(i, null);
                 }
             }
-            Pending<Page> page = store.range(KeyRange.all());
-            // The thread pauses only between its attempts.
-            while (delivery.isAlive() && delivery.getState() != Thread.State.TIMED_WAITING) {
-                Thread.sleep(5);
+            try {
+                store.range(KeyRange.all()).await();
+            } catch (LibraftException e) {
+                System.out.println(e.code());
             }
             ballast.clear();
-            System.out.println(delivery.isAlive() ? page.await().items().size() : -1);
+            System.out.println(store.range(KeyRange.all()).await().items().size());
         }
 
         private static void fill(Store store) throws InterruptedException {
