@@ -82,9 +82,9 @@ def _sequence_checks(writer: Connection) -> list[str]:
         code = without_literals(sql)
         if _AUTOINCREMENT.search(code) and not _WITHOUT_ROWID.search(code):
             literal = "'{}'".format(name.replace("'", "''"))
-            queries.append(
-                f"SELECT {literal} FROM {quoted(name)} WHERE _rowid_ >= {_SEQUENCE_LIMIT}"
-            )
+            # With old statistics, a comparison of each rowid would be planned as a scan.
+            last = f"(SELECT max(_rowid_) FROM {quoted(name)})"
+            queries.append(f"SELECT {literal} WHERE {last} >= {_SEQUENCE_LIMIT}")
         elif name == "sqlite_sequence":
             is_used_up = f"CAST(seq AS INTEGER) >= {_SEQUENCE_LIMIT}"
             queries.append(f"SELECT CAST(name AS TEXT) FROM sqlite_sequence WHERE {is_used_up}")
