@@ -4,6 +4,7 @@
 //! The queue is bounded: the Java half limits the pending calls, and counts a call until its future
 //! is completed. [`crate::events`] limits the events.
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use jni::objects::{JByteArray, JClass};
@@ -15,7 +16,7 @@ use libraft_delivery::Queue;
 use crate::backups;
 use crate::boundary;
 use crate::error;
-use crate::flat::{Reader, Writer};
+use crate::flat::Writer;
 
 // The kinds of deliveries, as in `Deliveries.java`.
 const APPLIED: u8 = 0;
@@ -29,15 +30,19 @@ const OUT_OF_MEMORY: u8 = 6;
 /// A chunk that has this size takes no more deliveries. Java gets chunks, and never part of a
 /// delivery.
 const CHUNK_BYTES: usize = 1 << 20;
-/// A result that fills a chunk is given up after this many attempts to allocate it in Java. The
+/// The results in a chunk are given up after this many attempts to allocate it in Java. The
 /// deliveries behind it may be what frees the memory.
 const ATTEMPTS_MAX: u32 = 20;
+/// The same for the chunks that have waited behind such a chunk.
+const ATTEMPTS_IN_SHORTAGE_MAX: u32 = 2;
+/// Results that are smaller are given up last.
+const LARGE_RESULT_BYTES: usize = 1 << 10;
 /// A larger buffer is not kept for the next chunk.
 const SPARE_BYTES: usize = 2 << 20;
 
 #[derive(Default)]
 pub struct Deliveries {
-    chunks: Queue<Vec<u8>>,
+    chunks: Queue<Chunk>,
     /// An empty buffer for the next chunk. Locked inside the lock of `chunks`.
     spare: Mutex<Vec<u8>>,
     /// Locked outside the lock of `chunks`.
@@ -45,11 +50,20 @@ pub struct Deliveries {
 }
 
 #[derive(Default)]
+struct Chunk {
+    bytes: Vec<u8>,
+    /// The token of each `RESULT`, and where that delivery is in `bytes`.
+    results: Vec<(i32, Range<usize>)>,
+}
+
+#[derive(Default)]
 struct State {
     /// A chunk that Java could not take. It comes before all others.
-    retry: Option<Vec<u8>>,
+    retry: Option<Chunk>,
     /// How often in a row it could not.
     failed_attempts: u32,
+    /// Results were given up, and the queue has not been empty since.
+    is_short: bool,
     /// How many closes, stops and calls of stores will still report their end.
     expected: usize,
     /// The node is closed: only what is expected will follow.
@@ -141,7 +155,7 @@ impl Deliveries {
             Ok(data) => data,
             Err(error) => return self.done(token, Err(error)),
         };
-        self.push_sized(data.len(), |writer| {
+        self.push_result(Some((token, data.len())), |writer| {
             writer.byte(RESULT);
             writer.int(token);
             writer.bytes(&data);
@@ -174,47 +188,55 @@ impl Deliveries {
     }
 
     fn push(&self, write: impl FnOnce(&mut Writer)) {
-        self.push_sized(0, write);
+        self.push_result(None, write);
     }
 
-    /// A delivery whose `bytes` fill a chunk gets one of its own.
-    fn push_sized(&self, bytes: usize, write: impl FnOnce(&mut Writer)) {
+    /// `result` has the token and the size of a `RESULT`. One that fills a chunk gets its own.
+    fn push_result(&self, result: Option<(i32, usize)>, write: impl FnOnce(&mut Writer)) {
+        let bytes = result.map_or(0, |(_, bytes)| bytes);
         self.chunks.merge(|newest| {
             let mut fresh = None;
             let chunk = match newest {
-                Some(chunk) if chunk.len().max(bytes) < CHUNK_BYTES => chunk,
-                _ => fresh.insert(std::mem::take(&mut *self.spare.lock())),
+                Some(chunk) if chunk.bytes.len().max(bytes) < CHUNK_BYTES => chunk,
+                _ => fresh.insert(Chunk {
+                    bytes: std::mem::take(&mut *self.spare.lock()),
+                    results: Vec::new(),
+                }),
             };
-            let mut writer = Writer::append_to(std::mem::take(chunk));
+            let start = chunk.bytes.len();
+            let mut writer = Writer::append_to(std::mem::take(&mut chunk.bytes));
             write(&mut writer);
-            *chunk = writer.finish();
+            chunk.bytes = writer.finish();
+            chunk.results.extend(result.map(|(token, _)| (token, start..chunk.bytes.len())));
             fresh
         });
     }
 
     /// Waits for the next chunk. Returns `None` when there will be no more.
-    fn take(&self) -> Option<Vec<u8>> {
+    fn take(&self) -> Option<Chunk> {
         loop {
             let mut state = self.state.lock();
             match state.retry.take().or_else(|| self.chunks.pop()) {
-                Some(chunk) if chunk.is_empty() => continue,
+                Some(chunk) if chunk.bytes.is_empty() => continue,
                 Some(chunk) => return Some(chunk),
                 None if state.ended && state.expected == 0 => {
                     state.gone = true;
                     return None;
                 }
-                None => drop(state),
+                None => state.is_short = false,
             }
+            drop(state);
             self.chunks.wait(None);
         }
     }
 
     /// Puts back a chunk that Java could not take.
-    fn put_back(&self, mut chunk: Vec<u8>) {
+    fn put_back(&self, mut chunk: Chunk) {
         let mut state = self.state.lock();
         state.failed_attempts += 1;
-        if state.failed_attempts >= ATTEMPTS_MAX {
-            chunk = given_up(&chunk).unwrap_or(chunk);
+        let attempts_max = if state.is_short { ATTEMPTS_IN_SHORTAGE_MAX } else { ATTEMPTS_MAX };
+        if state.failed_attempts >= attempts_max {
+            (chunk, state.failed_attempts, state.is_short) = (chunk.without_results(), 0, true);
         }
         state.retry = Some(chunk);
     }
@@ -229,16 +251,27 @@ impl Deliveries {
     }
 }
 
-/// The delivery that replaces a chunk, if that is one large result.
-fn given_up(chunk: &[u8]) -> Option<Vec<u8>> {
-    let mut reader = Reader::new(chunk);
-    let (kind, token) = (reader.byte().ok()?, reader.int().ok()?);
-    (kind == RESULT && reader.bytes().ok()?.len() >= CHUNK_BYTES).then(|| {
-        let mut writer = Writer::default();
-        writer.byte(OUT_OF_MEMORY);
-        writer.int(token);
-        writer.finish()
-    })
+impl Chunk {
+    /// Replaces the large results by `OUT_OF_MEMORY`, or all results if none is large.
+    fn without_results(self) -> Chunk {
+        let has_large = self.results.iter().any(|(_, at)| at.len() >= LARGE_RESULT_BYTES);
+        let (mut rest, mut copied) = (Chunk::default(), 0);
+        for (token, at) in self.results {
+            rest.bytes.extend_from_slice(&self.bytes[copied..at.start]);
+            copied = at.end;
+            if has_large && at.len() < LARGE_RESULT_BYTES {
+                rest.results.push((token, rest.bytes.len()..rest.bytes.len() + at.len()));
+                rest.bytes.extend_from_slice(&self.bytes[at]);
+            } else {
+                let mut writer = Writer::append_to(rest.bytes);
+                writer.byte(OUT_OF_MEMORY);
+                writer.int(token);
+                rest.bytes = writer.finish();
+            }
+        }
+        rest.bytes.extend_from_slice(&self.bytes[copied..]);
+        rest
+    }
 }
 
 fn write_completion(writer: &mut Writer, completion: &Completion) {
@@ -258,9 +291,9 @@ pub extern "system" fn Java_io_libraft_Deliveries_take<'local>(
         // SAFETY: the delivery thread owns the pointer until it has called `free`.
         let deliveries: &Arc<Deliveries> = unsafe { boundary::borrow(pointer) };
         let Some(chunk) = deliveries.take() else { return Ok(JByteArray::default()) };
-        match boundary::new_array(env, &chunk) {
+        match boundary::new_array(env, &chunk.bytes) {
             Ok(array) => {
-                deliveries.recycle(chunk);
+                deliveries.recycle(chunk.bytes);
                 Ok(array)
             }
             Err(error) => {

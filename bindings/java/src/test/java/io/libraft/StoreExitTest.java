@@ -50,7 +50,7 @@ class StoreExitTest {
     @Test
     void aResultForWhichTheHeapHasNoRoomFailsOnlyItsCall() throws Exception {
         Programs.Ended ended = run(OneNode.folder(), "shortage");
-        assertEquals(List.of("TOO_LARGE", "5"), ended.lines(), ended.err());
+        assertEquals(List.of("TOO_LARGE", "TOO_LARGE", "6"), ended.lines(), ended.err());
     }
 
     private static Programs.Ended run(Path folder, String how) throws Exception {
@@ -118,6 +118,7 @@ class StoreExitTest {
             for (int i = 0; i < 5; i++) {
                 store.put("k" + i, new byte[1 << 20]).await();
             }
+            store.put("small", new byte[1_000_000]).await();
             List<byte[]> ballast = new ArrayList<>(1_000);
             try {
                 while (true) {
@@ -133,6 +134,17 @@ class StoreExitTest {
             } catch (LibraftException e) {
                 System.out.println(e.code());
             }
+            // Each of these has room, but not all together.
+            List<Pending<?>> gets = new ArrayList<>();
+            for (int i = 0; i < 8; i++) {
+                gets.add(store.get("small"));
+            }
+            try {
+                gets.get(7).await();
+            } catch (LibraftException e) {
+                System.out.println(e.code());
+            }
+            gets.clear();
             ballast.clear();
             System.out.println(store.range(KeyRange.all()).await().items().size());
         }
