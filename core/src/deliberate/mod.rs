@@ -206,6 +206,10 @@ bugs! {
     /// A received snapshot is recorded as restored before the state machine has restored it.
     RecordARestoreBeforeItIsDone,
 
+    // The detection of failures.
+    /// A follower waits for its election timeout although its leader's host refuses connections.
+    TrustALeaderThatIsGone,
+
     // Calls.
     /// A replica reuses proposal ids across restarts.
     ReuseProposalIds,

@@ -17,7 +17,7 @@ use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock, Weak};
 
 use super::connection::{Connection, Phase};
-use super::peer::Peer;
+use super::peer::{Loss, Peer};
 use super::{Inbound, SuppliedSocket, Transport};
 use crate::options::address::parse;
 use crate::os::lock::{Mutex, Signal};
@@ -113,11 +113,13 @@ impl DialRequest {
 pub(super) struct Failure {
     code: Code,
     pub why: String,
+    /// The socket address at which nothing listens, if that is the cause.
+    refused_at: Option<SocketAddr>,
 }
 
 impl Failure {
     pub fn new(code: Code, why: impl Into<String>) -> Failure {
-        Failure { code, why: why.into() }
+        Failure { code, why: why.into(), refused_at: None }
     }
 
     pub fn refusal(why: impl Into<String>) -> Failure {
@@ -127,11 +129,14 @@ impl Failure {
     pub fn of_connect(remote: SocketAddr, error: &io::Error) -> Failure {
         let what = format!("connecting to {remote} failed");
         let shortage = Error::of_shortage(&what, error).map(Failure::from);
-        shortage.unwrap_or_else(|| Failure::new(Code::Unreachable, format!("{what}: {error}")))
+        shortage.unwrap_or_else(|| Failure {
+            refused_at: Some(remote).filter(|_| error.kind() == io::ErrorKind::ConnectionRefused),
+            ..Failure::new(Code::Unreachable, format!("{what}: {error}"))
+        })
     }
 
     fn into_error(self, address: &str) -> Error {
-        let Failure { code, why } = self;
+        let Failure { code, why, .. } = self;
         let message = match code {
             Code::Unreachable => format!("no node could be reached at {address}: {why}"),
             Code::AddressInvalid | Code::ResourceExhausted => why,
@@ -164,6 +169,8 @@ pub(super) struct Dial {
     remotes: VecDeque<SocketAddr>,
     later_addresses: VecDeque<String>,
     tried: Vec<SocketAddr>,
+    /// Those of them at which nothing listens.
+    refused: Vec<SocketAddr>,
     stage: Stage,
     /// When a request stops waiting for its current name. The timers set it.
     lookup_deadline_ms: Option<u64>,
@@ -199,6 +206,7 @@ impl Dial {
             remotes: VecDeque::new(),
             later_addresses: addresses.into(),
             tried: Vec::new(),
+            refused: Vec::new(),
             stage: Stage::Connecting,
             lookup_deadline_ms: None,
             failure: None,
@@ -206,6 +214,7 @@ impl Dial {
     }
 
     fn note(&mut self, failure: Failure) {
+        self.refused.extend(failure.refused_at);
         if self.failure.as_ref().is_none_or(|(_, first)| first.code == Code::Unreachable) {
             self.failure = Some((self.address.clone(), failure));
         }
@@ -484,7 +493,7 @@ impl Transport {
     }
 
     fn give_up(&mut self, id: DialId) {
-        let Some(Dial { node_id, request, failure, tried, .. }) = self.dials.remove(&id) else {
+        let Some(Dial { node_id, request, failure, tried, refused, .. }) = self.dials.remove(&id) else {
             return;
         };
         let (address, failure) =
@@ -500,6 +509,10 @@ impl Transport {
         if let Some(peer) = self.peers.get_mut(&node_id) {
             peer.dial_after(self.backoff.wait_ms(peer.failures));
             peer.dial_failed(why);
+            if peer.loss != Loss::None {
+                let is_refused = peer.reached_at.is_some_and(|it| refused.contains(&it));
+                peer.loss = if is_refused { Loss::Refused } else { Loss::Unexplained };
+            }
             // A connection that has waited to be replaced: see `call_connector_again`.
             if let Some(ended) = peer.connection.take_if(|_| self.options.has_connector) {
                 self.mark_broken(ended);

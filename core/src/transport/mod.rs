@@ -77,7 +77,7 @@ pub use tcp::TcpSockets;
 use connection::{Connection, Phase};
 use connector::{Dial, DialId, Failure, RunningCall};
 use log_limit::LogLimit;
-use peer::{Backoff, Peer};
+use peer::{Backoff, Loss, Peer};
 use renewal::Renewal;
 use verdict::Refuser;
 
@@ -108,6 +108,11 @@ pub enum Inbound {
     },
     /// Envelopes to this peer can no longer be sent.
     Disconnected {
+        node_id: NodeId,
+    },
+    /// Follows `Disconnected` at most once: the peer's own connection has ended too, and its host
+    /// refuses a new one. Never reported with the program's connector.
+    Refused {
         node_id: NodeId,
     },
     /// A snapshot connection whose handshake is done. The stream blocks and has no timeouts; it
@@ -478,6 +483,7 @@ impl Transport {
             if was_ready || connection.held.is_some() {
                 self.status.connected_peers -= 1;
                 inbound.push(Inbound::Disconnected { node_id });
+                self.peers.entry(node_id).and_modify(|peer| peer.loss = Loss::Unexplained);
             }
         }
         if let Phase::Receiving { peer } = connection.phase {

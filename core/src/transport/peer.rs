@@ -40,10 +40,21 @@ pub struct Peer {
     pub failures: u32,
     /// Why the last dial failed; `None` after a successful one.
     pub dial_error: Option<String>,
+    pub loss: Loss,
     /// How long to wait before the next dial, counted from the next check of the timers.
     pub wait_ms: u64,
     /// When to dial next; `None` until the timers are checked.
     pub dial_ms: Option<u64>,
+}
+
+/// What is known about the end of the last connection that this node dialed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Loss {
+    /// It has not ended, or nothing is left to report.
+    None,
+    Unexplained,
+    /// The last dial was refused at the socket address of that connection.
+    Refused,
 }
 
 /// What a node that dialed us advertised in its handshake.
@@ -68,6 +79,7 @@ impl Peer {
             connection: None,
             failures: 0,
             dial_error: None,
+            loss: Loss::None,
             wait_ms: 0,
             dial_ms: None,
         }

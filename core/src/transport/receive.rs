@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use super::connection::{Connection, Phase, Read};
 use super::connector::{Failure, Purpose, ABANDONED};
 use super::keepalive::KEEPALIVE_BYTES;
-use super::peer::Advertised;
+use super::peer::{Advertised, Loss};
 use super::rival::{ConnectedOpening, QUESTION_BYTES};
 use super::rollback::proves_rollback;
 use super::{Inbound, Intent, Refuser, Transport};
@@ -514,7 +514,7 @@ impl Transport {
                 self.dials.remove(&dial);
             }
             (peer.failures, peer.dial_error, peer.reached_at) = (0, None, Some(remote));
-            peer.welcome = Some(welcome.peer_info);
+            (peer.welcome, peer.loss) = (Some(welcome.peer_info), Loss::None);
         }
         self.track_opening(node_id);
         self.next_timers_ms = 0;

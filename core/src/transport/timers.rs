@@ -1,6 +1,7 @@
 //! Timer-driven work: dials, handshake timeouts, pings, and disconnecting silent peers.
 
 use super::connection::Phase;
+use super::peer::Loss;
 use super::{Inbound, Transport};
 use crate::wire::frame::{self, FrameKind};
 
@@ -22,6 +23,11 @@ impl Transport {
         }
         let mut due = Vec::new();
         for (node_id, peer) in &mut self.peers {
+            // A node whose messages still arrive is alive, and something else refuses.
+            if peer.loss == Loss::Refused && !self.receiving.contains_key(node_id) {
+                peer.loss = Loss::None;
+                inbound.push(Inbound::Refused { node_id: *node_id });
+            }
             if peer.connection.is_some() || peer.dial.is_some() {
                 continue;
             }

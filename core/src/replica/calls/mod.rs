@@ -175,6 +175,7 @@ impl<C> Calls<C> {
 
     pub fn on_leader_changed(&mut self, now: Tick) {
         self.reads.on_leader_changed(now);
+        self.forwarding.paused_until = now;
     }
 
     /// A message was never sent, so no other member has the proposals in it.

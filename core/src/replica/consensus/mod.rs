@@ -161,6 +161,11 @@ impl Consensus {
         self.node.raft.raft_log.last_index()
     }
 
+    /// The term of that entry.
+    pub fn last_term(&self) -> Term {
+        self.node.raft.raft_log.last_term()
+    }
+
     pub fn persisted_index(&self) -> Index {
         self.node.raft.raft_log.persisted
     }
@@ -262,6 +267,21 @@ impl Consensus {
             if let Err(error) = self.node.campaign() {
                 tracing::debug!(group = self.group_id, "raft does not campaign: {error}");
             }
+        }
+    }
+
+    /// Asks again, if this replica is asking for pre-votes.
+    pub fn repeat_pre_vote(&mut self) {
+        if self.node.raft.state == StateRole::PreCandidate {
+            self.step_down();
+            self.campaign();
+        }
+    }
+
+    /// raft-rs ignores requests for votes while it knows a leader that it has heard recently.
+    pub fn forget_leader(&mut self) {
+        if !self.leads() {
+            self.node.raft.leader_id = raft::INVALID_ID;
         }
     }
 

@@ -146,6 +146,9 @@ impl<C> Replica<C> {
             // Connections.
             Event::Unreachable { node_id } => self.on_unreachable(node_id),
             Event::ConnectionLost { node_id } => self.on_connection_lost(node_id),
+            Event::ConnectionRefused { node_id } => {
+                self.health_handler().on_connection_refused(node_id)
+            }
             Event::DialFailures { failures } => self.members.peers_mut().on_dial_failures(failures),
             Event::NotSent { envelope } => self.calls.on_not_sent(self.cx.now(), &envelope),
             Event::NodeReturned { peer, address } => {
@@ -620,9 +623,10 @@ impl<C> Replica<C> {
             !message.entries.is_empty() && self.cx.outbox.space().admission != Admission::Admitted;
         let is_unfit = message.get_msg_type() == MessageType::MsgTimeoutNow
             && !self.health_handler().accept_offer(message.term);
-        match self.phase.consensus_mut() {
-            Some(consensus) if !is_redundant && !lacks_room && !is_unfit => consensus.step(message),
-            _ => {}
+        let is_outranked = !self.health_handler().admit_pre_vote(&message);
+        let is_withheld = is_redundant || lacks_room || is_unfit || is_outranked;
+        if let Some(consensus) = self.phase.consensus_mut().filter(|_| !is_withheld) {
+            consensus.step(message);
         }
     }
 

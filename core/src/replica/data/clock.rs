@@ -83,11 +83,15 @@ impl Clock {
 
     /// A random timeout between one and two election timeouts, in ticks.
     pub fn draw_election_timeout(&mut self) -> u64 {
-        // One step of SplitMix64.
-        let mut mixed = self.jitter.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        self.jitter = mixed ^ (mixed >> 31);
+        self.jitter = mix(self.jitter);
         self.election_ticks + self.jitter % self.election_ticks
     }
+}
+
+/// One step of SplitMix64. Members compare its results, so it must not change.
+pub fn mix(number: u64) -> u64 {
+    let mut mixed = number.wrapping_add(0x9e37_79b9_7f4a_7c15);
+    mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+    mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
+    mixed ^ (mixed >> 31)
 }

@@ -193,6 +193,11 @@ pub enum Event<C> {
     ConnectionLost {
         node_id: NodeId,
     },
+    /// Both connections with a node have ended, and its host refuses a new one. Its process has
+    /// probably exited.
+    ConnectionRefused {
+        node_id: NodeId,
+    },
     /// The set of unreachable nodes, or the reasons, changed.
     DialFailures {
         failures: DialFailures,

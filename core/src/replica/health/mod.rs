@@ -5,6 +5,7 @@
 //! history: since when a symptom has lasted, and what was announced last.
 
 mod diagnosis;
+mod failover;
 mod handover;
 mod links;
 mod problems;
@@ -14,6 +15,7 @@ mod status;
 mod turns;
 
 pub use self::diagnosis::Diagnosis;
+use self::failover::Contest;
 use self::handover::Handover;
 pub use self::problems::{Condition, ConditionKey};
 use self::rivals::Rivals;
@@ -34,6 +36,7 @@ pub struct Health<C> {
     symptoms: Symptoms,
     announced: Announced,
     handover: Handover<C>,
+    contest: Option<Box<Contest>>,
     turns: Turns,
     rivals: Rivals,
 }
@@ -76,6 +79,7 @@ impl<C> Health<C> {
             symptoms: Symptoms::default(),
             announced: Announced::default(),
             handover: Handover::new(),
+            contest: None,
             turns: Turns::default(),
             rivals: Rivals::default(),
         }

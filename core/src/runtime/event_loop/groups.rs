@@ -25,7 +25,7 @@ use crate::replica::{ConditionKey, Event, InitialState, Replica, ReplicaOptions,
 use crate::snapshot::SnapshotPoint;
 use crate::types::error::{Code, Error, Result};
 use crate::types::event::GroupEvent;
-use crate::types::ids::{GroupId, Index, Uuid, FEATURE_LEVEL};
+use crate::types::ids::{GroupId, Index, NodeId, Uuid, FEATURE_LEVEL};
 use crate::types::message::PeerIdentity;
 use crate::types::storage::Storage;
 
@@ -472,6 +472,14 @@ impl EventLoop {
             node.group_ended(&group);
             dropped();
         }));
+    }
+
+    /// The groups that have a member on this node, or that know no other member yet.
+    pub(super) fn keys_of_groups_with(&self, node_id: NodeId) -> Vec<GroupKey> {
+        let may_have = |hosted: &HostedGroup| {
+            hosted.peers.iter().any(|(peer, _)| peer.node_id == node_id) || hosted.peers.is_empty()
+        };
+        self.groups.iter().filter(|(_, hosted)| may_have(hosted)).map(|(key, _)| *key).collect()
     }
 
     pub(super) fn keys_of_running_groups(&self) -> Vec<GroupKey> {

@@ -132,8 +132,13 @@ impl EventLoop {
                 {
                     tracing::warn!(node, peer, "the connection is lost; reconnecting");
                 }
-                for key in self.keys_of_running_groups() {
+                for key in self.keys_of_groups_with(peer) {
                     self.step(key, Event::ConnectionLost { node_id: peer });
+                }
+            }
+            Inbound::Refused { node_id } => {
+                for key in self.keys_of_groups_with(node_id) {
+                    self.step(key, Event::ConnectionRefused { node_id });
                 }
             }
             Inbound::Marked { mark } => self.mark_directory(mark),
