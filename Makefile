@@ -28,7 +28,7 @@ SYSTEM_LIBS := -pthread -ldl -lm
 
 .DEFAULT_GOAL := help
 .PHONY: help help-all bench-chart setup build lib check-size raftctl kv sql demo demo-sql demo-kubernetes bench-store demo-rocksdb demo-mixed faults repairs test test-all test-loaded test-long lint \
-        conformance-accept exit-matrix fuzz bench bench-compare bench-snapshots bench-databases bench-languages sim sim-long soak soak-bindings power-cuts package-python \
+        conformance-accept exit-matrix fuzz bench bench-compare bench-groups bench-snapshots bench-databases bench-languages sim sim-long soak soak-bindings power-cuts package-python \
         package-node package-java generate header abi-accept third-party install clean
 
 # What `make help` shows, in this order.
@@ -181,6 +181,9 @@ bench-store: ## measure the store beside etcd, in three minutes (needs go): BENC
 
 # For example BENCH_SNAPSHOTS="--state-mib 256".
 BENCH_SNAPSHOTS ?=
+bench-groups: build ## measure 10,000 idle groups, and their failover
+	@$(CARGO) run --locked --quiet --profile $(PROFILE) -p raftctl -- bench-groups $(BENCH_GROUPS)
+
 bench-snapshots: build ## measure full and incremental snapshot transfers, also of databases, and backups
 	@$(CARGO) run --locked --quiet --profile $(PROFILE) -p raftctl -- bench-snapshots $(BENCH_SNAPSHOTS)
 	@echo

@@ -1294,6 +1294,10 @@ typedef struct {
    * How many more wait for their turn: see `snapshot_transfers_max`.
    */
   uint64_t waiting_snapshots;
+  /**
+   * How many of its groups sleep, because they are idle.
+   */
+  uint64_t sleeping_groups;
 } libraft_node_status;
 
 /**

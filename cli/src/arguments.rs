@@ -293,6 +293,17 @@ pub enum Command {
         #[arg(long, default_value_t = 1024, value_parser = clap::value_parser!(u64).range(1..=1 << 20))]
         state_mib: u64,
     },
+    /// Measure what many idle groups cost, and how soon they serve after a failure
+    BenchGroups {
+        /// Where to put the data
+        #[arg(long, default_value = "target/bench", value_name = "DIR")]
+        directory: PathBuf,
+        /// How many groups each of the three nodes has
+        #[arg(long, default_value_t = 10_000, value_parser = clap::value_parser!(u64).range(1..=1 << 20))]
+        groups: u64,
+    },
+    #[command(hide = true)]
+    BenchGroupsNode { node_id: u64, listen_address: String, directory: PathBuf },
     #[command(hide = true)]
     BenchMember {
         #[arg(allow_hyphen_values = true)]

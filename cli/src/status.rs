@@ -62,6 +62,9 @@ pub fn print(status: &Value) {
         size(number(&node["journal_bytes"]) + number(&node["checkpoint_bytes"])),
         size(number(&node["snapshot_bytes"]))
     );
+    if number(&node["groups"]) > 1 {
+        println!("groups: {}, of which {} sleep", node["groups"], number(&node["sleeping_groups"]));
+    }
     let (sending, waiting) =
         (number(&node["sending_snapshots"]), number(&node["waiting_snapshots"]));
     if sending + waiting > 0 {
@@ -143,6 +146,13 @@ pub fn health(target: &Target) -> Outcome<ExitCode> {
 
 /// Prints which groups need the node, and why. The exit code is 0 if none does.
 pub fn can_stop(target: &Target) -> Outcome<ExitCode> {
+    // A node that does not know the request has no sleeping groups.
+    match ask(&target.directory, &["refresh"]) {
+        Err(error) if !error.to_string().contains("does not know the request") => {
+            return Err(error)
+        }
+        _ => {}
+    }
     let status = ask(&target.directory, &["status"])?;
     let can_stop = status["health"]["can_stop"] == true;
     let needing = groups(&status).iter().filter(|group| group["status"]["can_stop"] == false);

@@ -87,6 +87,8 @@ struct NodeStatus {
   std::uint64_t sending_snapshots = 0;
   /// How many more wait for their turn: see `snapshot_transfers_max`.
   std::uint64_t waiting_snapshots = 0;
+  /// How many of its groups sleep, because they are idle.
+  std::uint64_t sleeping_groups = 0;
 };
 
 /// The status of a group's replica on this node. The term and the indexes are 0 until the group has
@@ -238,6 +240,7 @@ inline NodeStatus node_status(const libraft_node_status &raw) {
   status.certificate_expires_seconds = raw.certificate_expires_seconds;
   status.sending_snapshots = raw.sending_snapshots;
   status.waiting_snapshots = raw.waiting_snapshots;
+  status.sleeping_groups = raw.sleeping_groups;
   return status;
 }
 

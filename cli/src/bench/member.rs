@@ -132,13 +132,19 @@ fn next_line() -> std::io::Result<Option<String>> {
     std::io::stdin().lines().next().transpose()
 }
 
-fn start(node: &Node, members: &[&str], machine: Machine) -> Outcome<Group> {
+/// Parses words of the form `<id>=<address>`.
+pub fn initial_members(members: &[&str]) -> Outcome<Vec<InitialMember>> {
     let mut initial_members = Vec::new();
     for member in members {
         let (node_id, address) = member.split_once('=').ok_or("a member is <id>=<address>")?;
         initial_members
             .push(InitialMember { node_id: node_id.parse()?, address: address.to_string() });
     }
+    Ok(initial_members)
+}
+
+fn start(node: &Node, members: &[&str], machine: Machine) -> Outcome<Group> {
+    let initial_members = initial_members(members)?;
     let options = GroupOptions { group_id: GROUP, initial_members, ..GroupOptions::default() };
     let group = node.start_group(options, machine)?;
     group.wait_ready(Duration::from_secs(30)).wait()?;

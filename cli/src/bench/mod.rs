@@ -10,6 +10,7 @@ pub mod driver;
 pub mod figures;
 pub mod floor;
 pub mod folder;
+pub mod groups;
 pub mod histogram;
 pub mod loads;
 pub mod member;

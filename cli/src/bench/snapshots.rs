@@ -26,6 +26,7 @@ use super::figures::median;
 use super::folder::Folder;
 use super::histogram::Histogram;
 use super::sustained::disk_mib_per_second;
+use super::usage::memory_bytes;
 use super::{refuse_memory, Outcome};
 
 const MIB: usize = 1 << 20;
@@ -246,11 +247,7 @@ fn join(
 
 /// Runs `work`, and also returns the peak growth of this process's resident memory meanwhile.
 fn with_memory_growth_kib<T>(work: impl FnOnce() -> T) -> Outcome<(T, u64)> {
-    let peak_kib = || -> Outcome<u64> {
-        let status = std::fs::read_to_string("/proc/self/status")?;
-        let peak = status.lines().find_map(|line| line.strip_prefix("VmHWM:")?.strip_suffix("kB"));
-        Ok(peak.ok_or("/proc/self/status has no VmHWM")?.trim().parse()?)
-    };
+    let peak_kib = || memory_bytes(std::process::id(), "VmHWM:").map(|bytes| bytes as u64 / 1024);
     // This resets the peak to the current resident size.
     std::fs::write("/proc/self/clear_refs", "5")
         .map_err(|error| format!("cannot write /proc/self/clear_refs: {error}"))?;

@@ -209,6 +209,16 @@ bugs! {
     // The detection of failures.
     /// A follower waits for its election timeout although its leader's host refuses connections.
     TrustALeaderThatIsGone,
+    /// Groups keep sleeping when a node that they rely on falls silent.
+    SleepThroughSilence,
+    /// A replica that wakes counts its partners as just heard, although their nodes are silent.
+    ForgetTheSilenceOnWaking,
+    /// A sleeping replica misses its next snapshot or comparison.
+    SleepThroughTimers,
+    /// A follower that is awake does not wake its leader, and times out.
+    LetTheLeaderSleep,
+    /// Nodes do not notice that they disagree on which groups sleep.
+    IgnoreTheDigest,
 
     // Calls.
     /// A replica reuses proposal ids across restarts.

@@ -214,6 +214,12 @@ fn node_metrics(text: &mut Text, node: &NodeStatus, times: &NodeTimes<'_>) {
         ("snapshot_bytes", "gauge", "Size of the snapshots.", node.snapshot_bytes),
         ("sending_snapshots", "gauge", "Snapshots that are being sent.", node.sending_snapshots),
         ("waiting_snapshots", "gauge", "Snapshots that wait to be sent.", node.waiting_snapshots),
+        (
+            "sleeping_groups",
+            "gauge",
+            "Groups that sleep because they are idle.",
+            node.sleeping_groups,
+        ),
         ("disk_free_bytes", "gauge", "Free space on the disk of the log.", node.free_bytes),
         (
             "disk_free_bytes_min",

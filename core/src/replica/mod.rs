@@ -33,6 +33,8 @@
 //! again. If the log or the state machine fails, it steps [`Event::StorageFailed`] or
 //! [`Event::MachineFailed`].
 //!
+//! A driver may let an idle replica sleep instead of ticking it: see [`Replica::try_sleep`].
+//!
 //! The loop of a driver looks like this:
 //!
 //! ```ignore
@@ -79,7 +81,7 @@
 //! | `machine/` | the state machine's status and queue, restores, skips and comparisons |
 //! | `snapshots/` | when to take a snapshot, compaction, and transfers to other members |
 //! | `calls/` | proposals, forwarding, reads and backpressure |
-//! | `health/` | problems, reports, the status, and leadership transfer |
+//! | `health/` | problems, reports, the status, leadership transfer, failover, and sleep |
 //! | `start.rs` | the first state of the parts, from the log or for a new group |
 //! | `core/` | [`Replica`]: which part gets each event, and the order in which the parts run |
 //!
@@ -126,6 +128,7 @@ pub(crate) use self::data::meta::restored_snapshot_id;
 #[cfg(test)]
 pub(crate) use self::data::meta::Meta;
 pub use self::data::options::ReplicaOptions;
+pub use self::data::sleep::{Liveness, NodeState, Sleep};
 pub use self::data::snapshot::{InitialState, SnapshotMeta, SnapshotTaken};
 pub use self::health::{Condition, ConditionKey};
 pub use self::machine::released_log::has_released_log;

@@ -168,6 +168,13 @@ impl<C> Outbox<C> {
         effects.send_snapshots.clear();
     }
 
+    /// Frees the buffers, which may have been those of a busy replica.
+    pub fn shrink(&mut self) {
+        if self.effects.is_empty() {
+            self.effects = Effects::new();
+        }
+    }
+
     pub fn assert_sync_has_records(&self) {
         let Effects { records, must_sync, .. } = &self.effects;
         debug_assert!(!records.is_empty() || !must_sync, "the sync would never be reported");

@@ -493,7 +493,8 @@ impl Transport {
     }
 
     fn give_up(&mut self, id: DialId) {
-        let Some(Dial { node_id, request, failure, tried, refused, .. }) = self.dials.remove(&id) else {
+        let Some(Dial { node_id, request, failure, tried, refused, .. }) = self.dials.remove(&id)
+        else {
             return;
         };
         let (address, failure) =

@@ -346,6 +346,11 @@ impl Transport {
         self.tick(now_ms, inbound);
     }
 
+    /// Whether a connection had more input than the last call of `receive` has read.
+    pub fn has_backlog(&self) -> bool {
+        !self.unread.is_empty()
+    }
+
     fn handle_ready(&mut self, inbound: &mut Vec<Inbound>) {
         let mut ready = std::mem::take(&mut self.ready);
         self.sockets.take_ready(&mut ready);

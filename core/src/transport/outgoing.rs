@@ -88,6 +88,7 @@ fn may_overtake(message: &PeerMessage) -> bool {
         ),
         PeerMessage::Read { .. }
         | PeerMessage::ReadIndex { .. }
+        | PeerMessage::NodeHeartbeat(_)
         | PeerMessage::ReadRefused { .. } => true,
         _ => false,
     }

@@ -514,6 +514,7 @@ impl Transport {
                 self.dials.remove(&dial);
             }
             (peer.failures, peer.dial_error, peer.reached_at) = (0, None, Some(remote));
+            peer.feature_level = welcome.peer_info.feature_level;
             (peer.welcome, peer.loss) = (Some(welcome.peer_info), Loss::None);
         }
         self.track_opening(node_id);

@@ -29,7 +29,11 @@ pub const TERM_STEP_MAX: u64 = 1 << 32;
 /// The feature level of this build. Each addition to the log's records or to the messages between
 /// members has a number. A group uses an addition only once all its members understand it: see
 /// `docs/format.md`.
-pub const FEATURE_LEVEL: u32 = 3;
+pub const FEATURE_LEVEL: u32 = 4;
+
+/// The feature level of heartbeats between nodes, and of sleeping groups. It adds nothing to the
+/// log, so two nodes use it as soon as both understand it.
+pub const FEATURE_LEVEL_NODE_HEARTBEATS: u32 = 4;
 /// The feature level of turns for snapshots. It adds nothing to the log, so a member and its leader
 /// use it as soon as both understand it.
 pub const FEATURE_LEVEL_SNAPSHOT_TURNS: u32 = 3;

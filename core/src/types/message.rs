@@ -32,6 +32,18 @@ pub struct Envelope {
 }
 
 impl Envelope {
+    /// A heartbeat to a node. It belongs to no group.
+    pub fn to_node(peer: PeerIdentity, heartbeat: NodeHeartbeat) -> Envelope {
+        Envelope {
+            group_id: 0,
+            formation: Uuid::NIL,
+            from: RaftId::NONE,
+            to: RaftId::NONE,
+            to_incarnation: peer.incarnation,
+            body: PeerMessage::NodeHeartbeat(Box::new(heartbeat)),
+        }
+    }
+
     /// The type of the message, if it is one of raft-rs.
     pub fn raft_type(&self) -> Option<MessageType> {
         match &self.body {
@@ -118,6 +130,23 @@ pub enum PeerMessage {
         code: Code,
         message: String,
     },
+    /// For the event loop of a node. No replica gets it.
+    NodeHeartbeat(Box<NodeHeartbeat>),
+}
+
+/// Into how many buckets a [`NodeHeartbeat`] divides the sleeping groups.
+pub const DIGEST_BUCKETS: usize = 32;
+
+/// What a node tells each of its peers once per heartbeat, in place of the heartbeats of the groups
+/// that sleep.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct NodeHeartbeat {
+    pub boot_counter: u64,
+    /// Its log has failed, or its disk hangs.
+    pub is_sick: bool,
+    /// For each bucket, the XOR of the fingerprints of the groups that sleep with their leader on
+    /// one of the two nodes and a follower on the other.
+    pub digest: [u32; DIGEST_BUCKETS],
 }
 
 /// The result of a successful call.

@@ -71,6 +71,8 @@ pub struct NodeStatus {
     pub sending_snapshots: u64,
     /// How many more wait for their turn: see `snapshot_transfers_max`.
     pub waiting_snapshots: u64,
+    /// How many of its groups sleep, because they are idle.
+    pub sleeping_groups: u64,
 }
 
 /// The status of a group's replica on this node. The term and the indexes are 0 until the group has

@@ -27,6 +27,7 @@ mod returning;
 mod runtime;
 mod scheduled_backups;
 mod schedulers;
+mod sleep;
 mod snapshots;
 mod stopping;
 mod storages;

@@ -83,6 +83,8 @@ pub struct libraft_node_status {
     pub sending_snapshots: u64,
     /// How many more wait for their turn: see `snapshot_transfers_max`.
     pub waiting_snapshots: u64,
+    /// How many of its groups sleep, because they are idle.
+    pub sleeping_groups: u64,
 }
 
 // SAFETY: integers only, the size first.
@@ -116,6 +118,7 @@ impl From<&NodeStatus> for libraft_node_status {
             certificate_expires_seconds: status.certificate_expires_seconds,
             sending_snapshots: status.sending_snapshots,
             waiting_snapshots: status.waiting_snapshots,
+            sleeping_groups: status.sleeping_groups,
         }
     }
 }

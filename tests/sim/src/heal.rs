@@ -104,6 +104,9 @@ impl World {
         if !self.is_broken() {
             self.delete_later(judge);
         }
+        if self.random.once_in(2) && self.stores.is_none() && !self.is_broken() {
+            self.disturb_sleepers(judge);
+        }
         if self.random.once_in(4) && !self.is_broken() {
             self.run_beside(node, judge);
         }

@@ -29,6 +29,7 @@ pub mod registers;
 mod report;
 pub mod runner;
 mod settings;
+mod sleep;
 mod storages;
 pub mod store;
 mod swarm;

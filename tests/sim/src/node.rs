@@ -118,6 +118,7 @@ pub struct RunningBarrier {
 pub struct HostedGroup {
     pub seen: Option<Seen>,
     pub stopping: bool,
+    pub is_asleep: bool,
 }
 
 /// The parts of a group's status whose change triggers an observation.

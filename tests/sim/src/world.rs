@@ -373,7 +373,7 @@ impl World {
         };
         match started {
             Ok(group) => {
-                let hosted = HostedGroup { seen: None, stopping: false };
+                let hosted = HostedGroup { seen: None, stopping: false, is_asleep: false };
                 running.groups.insert(group_id, hosted);
                 self.caller.runs(run, group_id, RunningGroup { group, shared, timeout });
                 self.hub.count("groups started");
@@ -398,6 +398,10 @@ impl World {
                 continue;
             };
             let Ok(status) = group.status() else { continue };
+            let is_asleep = running.stepped.is_asleep(group_id);
+            if !std::mem::replace(&mut hosted.is_asleep, is_asleep) && is_asleep {
+                self.hub.count("replicas that fall asleep");
+            }
             if turns % 32 == 0 {
                 observe_bounds(&run, group_id, &status, &self.groups);
             }

@@ -71,3 +71,18 @@ fn what_was_acknowledged_survives_kill_9_while_snapshots_compact_the_log() {
         Settings { members: MEMBERS, snapshot_entries: 500, quick: false, ..Settings::default() };
     rounds_of_crashes("crash-with-snapshots", settings, 2);
 }
+
+#[test]
+fn a_killed_leader_is_replaced_without_an_election_timeout() {
+    let directory = fresh_directory(env!("CARGO_TARGET_TMPDIR"), "killed-leader");
+    // An election timeout is then longer than `Cluster::leader` waits.
+    let settings = Settings { tick_ms: 7_000, ..Settings::default() };
+    let mut cluster = Cluster::start(env!("CARGO_BIN_EXE_list_member"), &directory, settings);
+    let (leader, term) = cluster.leader();
+    (0..MEMBERS).for_each(|member| cluster.put(member, 1));
+    cluster.settle();
+    cluster.kill(leader);
+    assert_eq!(cluster.leader().1, term + 1, "the survivors do not split the vote");
+    drop(cluster);
+    let _ = std::fs::remove_dir_all(&directory);
+}

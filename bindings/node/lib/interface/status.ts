@@ -60,6 +60,8 @@ export interface NodeStatus {
   sendingSnapshots: number;
   /** How many more wait for their turn: see `snapshotTransfersMax`. */
   waitingSnapshots: number;
+  /** How many of its groups sleep, because they are idle. */
+  sleepingGroups: number;
 }
 
 /**

@@ -29,6 +29,7 @@ pub struct NativeNodeStatus {
     pub certificate_expires_seconds: f64,
     pub sending_snapshots: f64,
     pub waiting_snapshots: f64,
+    pub sleeping_groups: f64,
 }
 
 impl From<NodeStatus> for NativeNodeStatus {
@@ -55,6 +56,7 @@ impl From<NodeStatus> for NativeNodeStatus {
             certificate_expires_seconds: value.certificate_expires_seconds as f64,
             sending_snapshots: value.sending_snapshots as f64,
             waiting_snapshots: value.waiting_snapshots as f64,
+            sleeping_groups: value.sleeping_groups as f64,
         }
     }
 }

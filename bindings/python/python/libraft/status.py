@@ -104,6 +104,8 @@ class NodeStatus:
     """How many snapshots this node is sending."""
     waiting_snapshots: int
     """How many more wait for their turn: see `snapshot_transfers_max`."""
+    sleeping_groups: int
+    """How many of its groups sleep, because they are idle."""
 
 
 @dataclass(frozen=True)

@@ -59,6 +59,7 @@ pub fn node_status<'py>(py: Python<'py>, value: &NodeStatus) -> PyResult<Bound<'
     fields.set_item("certificate_expires_seconds", value.certificate_expires_seconds)?;
     fields.set_item("sending_snapshots", value.sending_snapshots)?;
     fields.set_item("waiting_snapshots", value.waiting_snapshots)?;
+    fields.set_item("sleeping_groups", value.sleeping_groups)?;
     CLASS.import(py, "libraft.status", "NodeStatus")?.call((), Some(&fields))
 }
 

@@ -11,6 +11,7 @@
 //! The requests, and their answers:
 //!
 //! - `status`: the node, its health, and all its groups with their members.
+//! - `refresh`: wakes all groups; `{}` once they have fresh answers from their members.
 //! - `group` GROUP: one group, as its leader sees it if the leader is reachable.
 //! - `change` GROUP, then five words for each step (kind, node, address, incarnation, `force`): the
 //!   index of the change.
@@ -44,7 +45,7 @@ use crate::deliberate::{is_on, Bug};
 use crate::diagnostics::printable::printable;
 use crate::disk::FileSystem;
 use crate::os::stream::{is_transient, Stream};
-use crate::runtime::{ConnectionGuard, NodeHandle, Origin};
+use crate::runtime::{Command, ConnectionGuard, NodeHandle, Origin};
 use crate::snapshot::DirectoryStorage;
 use crate::transport::DialRequest;
 use crate::types::cancellation::Cancellation;
@@ -290,6 +291,13 @@ impl Request<'_> {
         }
         match self.words {
             ["status"] => client.line(&self.status()?),
+            ["refresh"] => {
+                let (sender, refreshed) = mpsc::sync_channel(1);
+                let done = Box::new(move |result| drop(sender.try_send(result)));
+                self.node.command(Command::RefreshGroups(done))?;
+                client.wait_for(&refreshed)?;
+                client.line("{}")
+            }
             ["metrics"] => client.line(&self.node.metrics().to_json()),
             ["events", number, follow @ ..] => {
                 self.events(number_in(number)?, follow == ["follow"], client)

@@ -23,6 +23,10 @@ impl Forwarded {
         self.queue.is_empty()
     }
 
+    pub fn shrink(&mut self) {
+        self.queue.shrink_to_fit();
+    }
+
     pub fn bytes(&self) -> u64 {
         self.bytes
     }

@@ -86,6 +86,20 @@ impl<C> Calls<C> {
         (self.proposals.count(), self.proposals.bytes())
     }
 
+    /// Whether no call is pending.
+    pub fn is_idle(&self) -> bool {
+        self.proposals.count() + self.reads.count() == 0
+            && self.forwarded.is_empty()
+            && self.room.is_empty()
+    }
+
+    /// Frees the memory that an idle replica does not need.
+    pub fn shrink(&mut self) {
+        self.proposals.shrink();
+        self.forwarded.shrink();
+        self.reads.shrink();
+    }
+
     /// The bytes of the proposals that are yet to be appended to a log.
     pub fn queued_bytes(&self) -> u64 {
         self.proposals.queue_bytes() + self.forwarded.bytes()

@@ -90,6 +90,11 @@ impl<C> Proposals<C> {
         }
     }
 
+    pub fn shrink(&mut self) {
+        self.queue.shrink_to_fit();
+        self.runs.shrink_to_fit();
+    }
+
     /// Must be called at a fixed interval.
     pub fn sample(&mut self) {
         self.made_before.rotate_left(1);

@@ -68,6 +68,10 @@ impl<C> Reads<C> {
         self.boot
     }
 
+    pub fn shrink(&mut self) {
+        self.batches.shrink_to_fit();
+    }
+
     pub fn count(&self) -> u64 {
         self.count
     }

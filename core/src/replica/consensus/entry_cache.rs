@@ -103,6 +103,12 @@ impl EntryCache {
         }
     }
 
+    /// Like `compact`, and frees the spare capacity.
+    pub fn shrink(&mut self, index: Index) {
+        self.compact(index);
+        self.entries.shrink_to_fit();
+    }
+
     pub fn clear(&mut self) {
         self.truncate_from(0);
     }

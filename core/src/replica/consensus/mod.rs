@@ -240,6 +240,42 @@ impl Consensus {
         }
     }
 
+    /// Whether everything is durable and committed, and no read or transfer is pending.
+    pub fn is_idle<C>(&self, outbox: &Outbox<C>) -> bool {
+        let last_index = self.last_index();
+        (self.commit_index(), self.persisted_index()) == (last_index, last_index)
+            && self.waits_since(outbox).is_none()
+            && self.pending_reads() == 0
+            && self.transferee().is_none()
+            && self.log().running_reads().is_empty()
+    }
+
+    /// Frees the memory that an idle replica does not need. `applied` is as in `finish_drain`.
+    pub fn shrink(&mut self, applied: Index) {
+        self.node.raft.maybe_free_inflight_buffers();
+        self.node.raft.raft_log.unstable.entries.shrink_to_fit();
+        self.node.raft.read_only.pending_read_index.shrink_to_fit();
+        self.node.raft.read_only.read_index_queue.shrink_to_fit();
+        self.readies.shrink();
+        self.log_mut().shrink(applied);
+    }
+
+    /// A follower wakes, and has not heard its leader's node for this long. Unless that counts, it
+    /// ignores the requests for votes of those that woke first (tikv#8216).
+    pub fn count_silence(&mut self, ticks: u64) {
+        let raft = &mut self.node.raft;
+        raft.election_elapsed = ticks.min(2 * raft.election_timeout() as u64) as usize;
+    }
+
+    /// A leader wakes. Its next check of the quorum counts the members that are still `heard`:
+    /// raft-rs may have cleared their flags just before it slept.
+    pub fn resume_leading(&mut self, is_heard: impl Fn(RaftId) -> bool) {
+        for (id, progress) in self.node.raft.mut_prs().iter_mut() {
+            progress.recent_active = is_heard(RaftId::new(*id));
+        }
+        self.ping();
+    }
+
     /// Steps a message that has passed [`Consensus::validate`].
     pub fn step(&mut self, message: Message) {
         if let Err(error) = self.node.step(message) {

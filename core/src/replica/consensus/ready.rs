@@ -170,6 +170,10 @@ impl ReadyQueue {
         self.queue.is_empty()
     }
 
+    pub(super) fn shrink(&mut self) {
+        self.queue.shrink_to_fit();
+    }
+
     /// With `truncates`, the ready replaces entries that may not be durable yet. The earlier
     /// readies then become durable only together with it: otherwise the replica would acknowledge
     /// entries that are about to be deleted.

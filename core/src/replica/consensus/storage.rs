@@ -201,6 +201,11 @@ impl ReplicaStorage {
         self.cache.evict(applying.min(self.persisted_index));
     }
 
+    /// Like `evict`, but keeps no entry that may go.
+    pub(super) fn shrink(&mut self, applying: Index) {
+        self.cache.shrink(applying.min(self.persisted_index));
+    }
+
     /// Makes a stored snapshot available to other members, unless it names no members.
     pub fn set_snapshot(&mut self, snapshot: &SnapshotMeta) {
         self.snapshot = snapshot.to_raft().or(self.snapshot.take());

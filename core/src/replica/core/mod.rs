@@ -18,6 +18,7 @@ use super::data::effect::Effects;
 use super::data::event::Event;
 use super::data::membership::Member;
 use super::data::options::ReplicaOptions;
+use super::data::sleep::{Liveness, Sleep};
 use super::data::snapshot::SnapshotMeta;
 use super::health::{Condition, ConditionKey, Diagnosis, Health, HealthHandler};
 use super::machine::Machine;
@@ -29,8 +30,8 @@ use crate::deliberate::{is_on, Bug};
 use crate::log::{EntryReader, RecoveredGroup};
 use crate::types::error::{Code, Error, Outcome, Result};
 use crate::types::event::GroupEvent;
-use crate::types::ids::{Index, RaftId, Term, Uuid};
-use crate::types::message::PeerIdentity;
+use crate::types::ids::{Index, NodeId, RaftId, Term, Uuid};
+use crate::types::message::{Envelope, PeerIdentity, PeerMessage};
 use crate::types::status::{self, GroupStatus};
 
 /// One member of a Raft group, without I/O. The [module](super) says what its driver must do.
@@ -247,6 +248,80 @@ impl<C> Replica<C> {
     }
 }
 
+/// Sleep: see `health/sleep.rs`. `nodes` tells what the driver knows of the other nodes.
+impl<C> Replica<C> {
+    /// Falls asleep in place of the next tick, if the group is idle. The driver then drains the
+    /// replica, and keeps to the terms until it calls [`Replica::wake`].
+    pub fn try_sleep(&mut self, nodes: &dyn Fn(NodeId) -> Liveness) -> Option<Sleep> {
+        let mut sleep = None;
+        self.guarded(|replica| {
+            sleep = replica.health_handler().try_sleep(nodes);
+            Ok(())
+        });
+        sleep
+    }
+
+    /// Frees the memory that a sleeping replica does not need. Call it after a drain.
+    pub fn shrink(&mut self) {
+        self.phase.consensus_mut().into_iter().for_each(|it| it.shrink(self.machine.applying()));
+        self.cx.outbox.shrink();
+        self.calls.shrink();
+        self.machine.shrink();
+    }
+
+    /// Whether a message to a sleeping replica may be dropped, because it has no news.
+    pub fn sleeps_through(&self, envelope: &Envelope) -> bool {
+        let PeerMessage::Raft(message) = &envelope.body else { return false };
+        envelope.formation == self.cx.meta.formation && self.diagnosis().is_echo(message)
+    }
+
+    /// Ends a sleep in which the replica has missed `slept_ticks`. Each partner counts as heard for
+    /// as long as its node was.
+    pub fn wake(&mut self, sleep: &Sleep, slept_ticks: u64, nodes: &dyn Fn(NodeId) -> Liveness) {
+        self.guarded(|replica| {
+            replica.resume(&sleep.partners, slept_ticks, nodes);
+            Ok(())
+        });
+    }
+
+    fn resume(
+        &mut self,
+        partners: &[NodeId],
+        slept_ticks: u64,
+        nodes: &dyn Fn(NodeId) -> Liveness,
+    ) {
+        let Replica { cx, phase, members, .. } = self;
+        let Some(consensus) = phase.consensus_mut() else { return };
+        cx.clock.skip(slept_ticks);
+        let mut leader_ticks = slept_ticks;
+        for node_id in partners {
+            let is_forgiven = is_on(Bug::ForgetTheSilenceOnWaking);
+            let silent_ticks = if is_forgiven { 0 } else { nodes(*node_id).silent_ticks };
+            let heard_ticks = slept_ticks.saturating_sub(silent_ticks);
+            let partner = members.membership().of_node(*node_id).next().map(Member::raft_id);
+            partner.into_iter().for_each(|id| members.peers_mut().credit(id, heard_ticks));
+            if !consensus.leads() {
+                leader_ticks = heard_ticks;
+                consensus.count_silence(silent_ticks);
+            }
+        }
+        members.peers_mut().credit_leader(leader_ticks);
+        if consensus.leads() {
+            let is_heard = |id| !cx.clock.has_lasted(members.peers().heard_at(id));
+            consensus.resume_leading(|id| id == cx.raft_id() || is_heard(id));
+        }
+        self.health_handler().on_woken(leader_ticks);
+    }
+
+    /// Wakes the members that sleep because they rely on this replica, which is about to stop.
+    fn take_leave(&mut self) {
+        let has_sleepers = |raft: &Consensus| self.health.rest().has_sleepers(raft.term());
+        if self.phase.consensus().is_some_and(has_sleepers) {
+            self.with_reports(|cx, _, reports, _| removal::ask_all(cx, reports));
+        }
+    }
+}
+
 /// The life cycle.
 impl<C> Replica<C> {
     fn start(&mut self, start: impl FnOnce(Starter<'_, C>) -> Result<Consensus>) -> Result<()> {
@@ -276,6 +351,7 @@ impl<C> Replica<C> {
     fn guarded(&mut self, work: impl FnOnce(&mut Replica<C>) -> Result<()>) {
         let run = || {
             if let Err(error) = work(self) {
+                self.take_leave();
                 self.fail(error);
             }
             self.settle();

@@ -26,6 +26,10 @@ const REFUSAL_CHARS_MAX: usize = 512;
 impl<C> Replica<C> {
     /// An error puts the replica out of service.
     pub(super) fn handle(&mut self, event: Event<C>) -> Result<()> {
+        // A commit index becomes durable long after the group has fallen asleep.
+        if !matches!(event, Event::Persisted { .. }) {
+            self.health.rest_mut().on_event();
+        }
         match event {
             Event::Tick { jitter } => {
                 self.tick(jitter);
@@ -50,6 +54,7 @@ impl<C> Replica<C> {
             }
             Event::ReadIndex { completion, timeout_ticks } => {
                 if let Some(call) = self.admit(completion, self.diagnosis().check_in_service()) {
+                    self.health_handler().restart_quiet_period();
                     self.calls.read(call, self.cx.clock.deadline(timeout_ticks));
                 }
             }
@@ -76,6 +81,7 @@ impl<C> Replica<C> {
             Event::HandOver => self.health_handler().on_stopping(),
             Event::Stop { error } => {
                 let failure = self.phase.is_removed().then(Removal::error);
+                self.take_leave();
                 self.stop(&error, failure.unwrap_or(error.clone()));
             }
 
@@ -166,6 +172,11 @@ impl<C> Replica<C> {
         if self.diagnosis().roster().is_some_and(|r| removal::is_query_due(&r, removal, has_calls))
         {
             self.with_reports(|cx, _, reports, _| removal::ask_all(cx, reports));
+        }
+        if self.health.rest().must_prompt() {
+            self.with_reports(|cx, _, reports, _| {
+                removal::ask(cx, reports, reports.consensus.leader())
+            });
         }
         self.machine.comparisons_mut().ask_for_hashes(&mut self.cx, &self.members);
         self.with_snapshots(|snapshots| snapshots.tick());
@@ -576,7 +587,10 @@ impl<C> Replica<C> {
             ProposeRefused { boot, sequences, code } => {
                 self.with_calls(|calls| calls.on_refused(from, boot, &sequences, code));
             }
-            Read { boot, sequence } => self.with_calls(|calls| calls.on_read(from, boot, sequence)),
+            Read { boot, sequence } => {
+                self.health_handler().restart_quiet_period();
+                self.with_calls(|calls| calls.on_read(from, boot, sequence));
+            }
             ReadIndex { boot, sequence, index } => {
                 self.with_calls(|calls| calls.on_read_index(boot, sequence, index));
             }
@@ -599,7 +613,7 @@ impl<C> Replica<C> {
                     comparisons.send_hash(&mut self.cx, &self.members, from, index, false);
                 }
             }
-            Formation { .. } | Refused { .. } => {}
+            Formation { .. } | Refused { .. } | NodeHeartbeat(_) => {}
         }
     }
 
@@ -616,6 +630,7 @@ impl<C> Replica<C> {
         let is_redundant =
             peers.is_redundant(clock, consensus, &message) && !is_on(Bug::HeedEveryAnswer);
         if let Some(report) = peers.on_message(clock, consensus.term(), &message) {
+            self.health.rest_mut().on_heartbeat(report.is_asleep);
             self.with_snapshots(|snapshots| snapshots.drop_released_log(report.released_index));
         }
         // raft-rs cannot undo an append. The leader resends it until the log has room.

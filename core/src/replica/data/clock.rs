@@ -30,6 +30,11 @@ impl Clock {
         self.jitter = self.jitter.rotate_left(17) ^ jitter;
     }
 
+    /// Counts the ticks for which the replica has slept.
+    pub fn skip(&mut self, ticks: u64) {
+        self.now += ticks;
+    }
+
     pub fn now(&self) -> Tick {
         self.now
     }

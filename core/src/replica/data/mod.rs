@@ -11,4 +11,5 @@ pub mod membership;
 pub mod meta;
 pub mod options;
 pub mod report;
+pub mod sleep;
 pub mod snapshot;

@@ -164,6 +164,8 @@ pub struct SnapshotOutlook {
 
 /// The outlook shares a field with the feature level, which has the lower bits.
 const FEATURE_LEVEL_BITS: u32 = 32;
+/// The bit above those of the outlook.
+const IS_IDLE: u64 = 1 << (FEATURE_LEVEL_BITS + 12);
 
 impl SnapshotOutlook {
     fn to_bits(self) -> u64 {
@@ -212,6 +214,8 @@ pub struct MemberReport {
     /// The `machine_version` of its program; `None` if its libraft is too old to report it.
     pub machine_version: Option<u64>,
     pub outlook: SnapshotOutlook,
+    /// It would sleep if its leader did: see `health/sleep.rs`.
+    pub is_idle: bool,
 }
 
 impl MemberReport {
@@ -230,8 +234,9 @@ impl MemberReport {
         answer.index = self.applied_index;
         answer.reject = self.refuses_entries;
         answer.priority = self.priority;
-        answer.log_term =
-            u64::from(self.feature_level) | self.outlook.to_bits() << FEATURE_LEVEL_BITS;
+        answer.log_term = u64::from(self.feature_level)
+            | self.outlook.to_bits() << FEATURE_LEVEL_BITS
+            | (u64::from(self.is_idle) * IS_IDLE);
         answer.reject_hint = self.failed_index;
         answer.commit_term = self.impairment.map_or(0, |impairment| impairment as u64)
             | (u64::from(self.is_unavailable) * IS_UNAVAILABLE)
@@ -254,6 +259,7 @@ impl MemberReport {
             configured_index: answer.commit,
             machine_version: answer.request_snapshot.checked_sub(1),
             outlook: SnapshotOutlook::from_bits(answer.log_term >> FEATURE_LEVEL_BITS),
+            is_idle: answer.log_term & IS_IDLE != 0,
         }
     }
 }
@@ -279,6 +285,8 @@ pub struct LeaderReport {
     pub is_confirmed: bool,
     /// The member may take the snapshot for which it has asked: see `health/turns.rs`.
     pub has_turn: bool,
+    /// This is the leader's last heartbeat before it sleeps: see `health/sleep.rs`.
+    pub is_asleep: bool,
     /// The voter that is to campaign when the leader has given up its vote, or [`RaftId::NONE`].
     pub successor: RaftId,
     /// A member whose state machine has failed may compact its log up to here: see
@@ -294,6 +302,7 @@ const IS_STALLED: u64 = 4;
 const IS_LEFT_BEHIND: u64 = 8;
 const IS_CONFIRMED: u64 = 16;
 const HAS_TURN: u64 = 32;
+const IS_ASLEEP: u64 = 64;
 const FLAG_BITS: u32 = 8;
 
 impl LeaderReport {
@@ -308,6 +317,7 @@ impl LeaderReport {
             | flag(self.is_left_behind, IS_LEFT_BEHIND)
             | flag(self.is_confirmed, IS_CONFIRMED)
             | flag(self.has_turn, HAS_TURN)
+            | flag(self.is_asleep, IS_ASLEEP)
             | self.unlinked.0 << FLAG_BITS;
         heartbeat.priority = i64::try_from(self.successor.raw()).unwrap_or(0);
         heartbeat.request_snapshot = self.released_index;
@@ -325,6 +335,7 @@ impl LeaderReport {
             is_left_behind: has(IS_LEFT_BEHIND),
             is_confirmed: has(IS_CONFIRMED),
             has_turn: has(HAS_TURN),
+            is_asleep: has(IS_ASLEEP),
             successor: u64::try_from(heartbeat.priority).map_or(RaftId::NONE, RaftId::new),
             released_index: heartbeat.request_snapshot,
             unlinked: MemberSet(heartbeat.commit_term >> FLAG_BITS),

@@ -180,7 +180,7 @@ impl<'a, C> Diagnosis<'a, C> {
         failed.filter(|_| self.phase.is_running())
     }
 
-    /// What this replica reports about itself, apart from its next snapshot.
+    /// What this replica reports about itself, apart from its next snapshot and whether it is idle.
     pub fn own_report(&self) -> MemberReport {
         let (options, outbox) = (&self.cx.options, &self.cx.outbox);
         let is_cut_off =
@@ -202,6 +202,7 @@ impl<'a, C> Diagnosis<'a, C> {
                 0
             },
             machine_version: Some(options.group.machine_version),
+            is_idle: false,
             outlook: SnapshotOutlook {
                 is_lost: self.lacks_snapshot(),
                 ..SnapshotOutlook::default()
@@ -213,7 +214,8 @@ impl<'a, C> Diagnosis<'a, C> {
     pub fn report_to_leader(&self, term: Term) -> MemberReport {
         let of_leader =
             self.members.peers().leader_report_in(term).map_or(0, |it| it.feature_level);
-        let report = MemberReport { outlook: self.outlook(), ..self.own_report() };
+        let report =
+            MemberReport { outlook: self.outlook(), is_idle: self.is_idle(), ..self.own_report() };
         report.at_level(of_leader.min(report.feature_level))
     }
 
@@ -232,6 +234,7 @@ impl<'a, C> Diagnosis<'a, C> {
             is_unheard: has_led_for_long && !reports.answers(member),
             is_stalled: self.is_stalled(&reports),
             is_confirmed,
+            is_asleep: self.health.rest.is_announced(),
             has_turn: self.health.turns.has_turn(member),
             is_left_behind: released_log::is_left_behind(&self.cx.meta, &reports, member),
             successor: self

@@ -134,6 +134,11 @@ impl<C> Handover<C> {
         self.is_stopping
     }
 
+    /// Whether no transfer to or from this replica is pending.
+    pub fn is_idle(&self) -> bool {
+        self.requested.is_none() && self.leaderless_term.is_none() && self.deferred_offer.is_none()
+    }
+
     /// The transfer for which this replica has just stepped down, if any. raft-rs gives one up
     /// after an election timeout.
     pub fn describe_transfer(&self, clock: &Clock) -> Option<&str> {

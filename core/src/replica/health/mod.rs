@@ -11,6 +11,7 @@ mod links;
 mod problems;
 mod quorum;
 mod rivals;
+mod sleep;
 mod status;
 mod turns;
 
@@ -19,6 +20,7 @@ use self::failover::Contest;
 use self::handover::Handover;
 pub use self::problems::{Condition, ConditionKey};
 use self::rivals::Rivals;
+use self::sleep::Rest;
 use self::turns::Turns;
 use super::calls::{overload, Calls};
 use super::consensus::Leadership;
@@ -39,6 +41,7 @@ pub struct Health<C> {
     contest: Option<Box<Contest>>,
     turns: Turns,
     rivals: Rivals,
+    rest: Rest,
 }
 
 /// What was observed at the last tick.
@@ -82,7 +85,16 @@ impl<C> Health<C> {
             contest: None,
             turns: Turns::default(),
             rivals: Rivals::default(),
+            rest: Rest::default(),
         }
+    }
+
+    pub fn rest(&self) -> &Rest {
+        &self.rest
+    }
+
+    pub fn rest_mut(&mut self) -> &mut Rest {
+        &mut self.rest
     }
 
     pub fn on_read_hangs(&mut self, does_hang: bool) {

@@ -45,6 +45,11 @@ impl Rivals {
     pub fn warning(&self, now: Tick) -> Option<&Error> {
         self.warning.as_ref().filter(|_| now < self.warns_until)
     }
+
+    /// The leader was alive for this many more ticks, while the replica slept.
+    pub fn credit_leader(&mut self, ticks: u64) {
+        self.leader_seen_at = self.leader_seen_at.map(|at| at + ticks);
+    }
 }
 
 impl<C> HealthHandler<'_, C> {

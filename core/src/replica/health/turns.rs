@@ -79,6 +79,10 @@ impl Turns {
         self.waiting.is_some()
     }
 
+    pub fn is_idle(&self) -> bool {
+        self.waiting.is_none() && self.holders.is_empty()
+    }
+
     pub fn has_turn(&self, member: RaftId) -> bool {
         self.holders.contains_key(&member)
     }

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use crate::replica::context::Context;
 use crate::replica::data::effect::MachineWork;
 use crate::replica::data::event::StateHash;
-use crate::replica::members::{Members, Reports};
+use crate::replica::members::{Members, Reports, Roster};
 use crate::types::error::{Code, Error, Result};
 use crate::types::event::GroupEvent;
 use crate::types::ids::{Index, RaftId};
@@ -107,6 +107,26 @@ impl Comparisons {
              other members; its `apply` may depend on more than the entries. {effect}"
         );
         Some(Error::rejected(Code::Corrupted, message))
+    }
+
+    pub fn is_hashing(&self) -> bool {
+        self.hashing.is_some()
+    }
+
+    /// When an idle replica may have to request a hash, or to begin a comparison as the leader.
+    pub fn next_timer<C>(
+        &self,
+        cx: &Context<C>,
+        roster: &Roster<'_>,
+        last_user_index: Index,
+    ) -> Option<u64> {
+        let interval = interval_ticks(cx)?;
+        let is_settled = self.last_index >= last_user_index.max(1)
+            && roster.membership().raft_ids().all(|id| self.has_hash_of(id, self.last_index))
+            && !self.has_found_difference();
+        // One that is due has been put off, because a member is away.
+        let next = if self.not_before > cx.now() { self.not_before } else { cx.now() + interval };
+        (roster.leads() && !is_settled).then_some(next).into_iter().chain(self.ask_at).min()
     }
 
     /// Whether the interval between two comparisons has elapsed.

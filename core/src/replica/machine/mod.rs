@@ -165,6 +165,11 @@ impl Machine {
         &mut self.comparisons
     }
 
+    /// Frees the memory that an idle replica does not need.
+    pub fn shrink(&mut self) {
+        self.queue.shrink();
+    }
+
     pub fn on_synced(&mut self, index: Index) {
         self.synced_index = self.synced_index.max(index);
     }

@@ -71,6 +71,10 @@ impl ApplyQueue {
         }
     }
 
+    pub fn shrink(&mut self) {
+        self.outstanding.shrink_to_fit();
+    }
+
     pub fn applied(&self) -> Index {
         self.applied
     }

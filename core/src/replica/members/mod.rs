@@ -26,6 +26,7 @@ pub use self::changes::{ChangeHandler, Changes};
 pub use self::peers::Peers;
 pub use self::phase::Phase;
 pub use self::readiness::SnapshotActivity;
+pub use self::returning::needs_introduction;
 pub use self::roster::{Reports, Roster};
 use super::consensus::Consensus;
 use super::context::Context;

@@ -32,7 +32,7 @@ pub struct Peer {
     /// The term of that report; 0 if the member may have restarted since.
     pub(super) reported_in: Term,
     /// The number of that report among those of all members: see [`Peers::report_count`].
-    pub(super) report_number: u64,
+    report_number: u64,
 }
 
 /// The last heartbeat of a leader.
@@ -90,8 +90,13 @@ impl Peers {
     }
 
     /// How many heartbeat responses have arrived. It orders reports and calls within a tick.
-    pub(super) fn report_count(&self) -> u64 {
+    pub fn report_count(&self) -> u64 {
         self.report_count
+    }
+
+    /// Whether a member has answered a heartbeat since [`Peers::report_count`] had this value.
+    pub fn has_reported_after(&self, raft_id: RaftId, report_count: u64) -> bool {
+        self.get(raft_id).is_some_and(|peer| peer.report_number > report_count)
     }
 
     pub fn leads_since(&self) -> Option<Tick> {
@@ -248,6 +253,24 @@ impl Peers {
             let past = &mut self.past_commit;
             (past.index, past.next_index) = (past.next_index, commit_index);
         }
+    }
+
+    /// A member's node was heard for this many ticks while the replica slept.
+    pub fn credit(&mut self, raft_id: RaftId, ticks: u64) {
+        if let Some(peer) = self.peers.get_mut(&raft_id) {
+            peer.heard_at += ticks;
+            peer.answered_at = peer.answered_at.map(|at| at + ticks);
+        }
+    }
+
+    /// The same for the leader, which may be this replica. All members that slept had applied
+    /// everything.
+    pub fn credit_leader(&mut self, ticks: u64) {
+        self.heartbeat.iter_mut().for_each(|last| last.heard_at += ticks);
+        self.linked_at = self.linked_at.map(|at| at + ticks);
+        let past = &mut self.past_commit;
+        past.heard_at = past.heard_at.map(|at| at + ticks);
+        (past.index, past.next_index) = (past.newest, past.newest);
     }
 
     /// Forgets replicas that are no longer members.

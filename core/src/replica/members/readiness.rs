@@ -199,8 +199,7 @@ impl Readiness {
 
     /// Whether a member has answered a heartbeat since the change was requested, and still answers.
     fn has_reported(&self, roster: &Roster<'_>, raft_id: RaftId) -> bool {
-        let peer = roster.peers().get(raft_id);
-        let is_new = peer.is_some_and(|peer| peer.report_number > self.report_count);
+        let is_new = roster.peers().has_reported_after(raft_id, self.report_count);
         raft_id == roster.own_id || is_new && roster.report_of_peer(raft_id).is_some()
     }
 

@@ -131,7 +131,7 @@ pub fn ask_all<C>(cx: &mut Context<C>, reports: &Reports<'_>) {
 }
 
 /// Asks a member whether this replica was removed. The question is a heartbeat response: a member
-/// that knows of the removal refuses it, and it has no effect on others.
+/// that knows of the removal refuses it. Its only effect on others is to wake them.
 pub fn ask<C>(cx: &mut Context<C>, reports: &Reports<'_>, to: RaftId) {
     let (from, term) = (reports.own_id, reports.consensus.term());
     let mut message = Message { from: from.raw(), to: to.raw(), term, ..Message::default() };

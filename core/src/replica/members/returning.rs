@@ -10,14 +10,27 @@
 //! perhaps the node was only started without its volume.
 
 use super::changes::ChangeHandler;
+use super::roster::Roster;
 use crate::deliberate::{is_on, Bug};
 use crate::options::GroupOptions;
+use crate::replica::context::Context;
 use crate::replica::data::clock::Tick;
 use crate::replica::data::conf_change::ConfChange;
 use crate::replica::data::membership::{ConfiguredRole, Member};
 use crate::types::change::Change;
 use crate::types::ids::{RaftId, FEATURE_LEVEL_SKIPS_AND_VERSIONS};
 use crate::types::message::{PeerIdentity, PeerMessage};
+
+/// Whether the membership lacks this member's text or version, or could use a newer version.
+pub fn needs_introduction<C>(cx: &Context<C>, roster: &Roster<'_>) -> bool {
+    let (membership, options) = (roster.membership(), &cx.options.group);
+    let differs = |own: &Member| {
+        own.text != options.member_text || own.machine_version != options.machine_version
+    };
+    // An old member may have been removed since the last introduction.
+    let is_held_back = membership.common_machine_version() > membership.machine_version();
+    roster.own_member().is_some_and(differs) || roster.leads() && is_held_back
+}
 
 impl<C> ChangeHandler<'_, C> {
     /// A member's node answers at `address`, but with another data directory.
@@ -138,16 +151,10 @@ impl<C> ChangeHandler<'_, C> {
     /// once per election timeout.
     pub fn introduce_self(&mut self) {
         let (own, leader) = (self.cx.raft_id(), self.consensus.leader());
-        let membership = self.members.membership();
         let GroupOptions { member_text, machine_version, .. } = &self.cx.options.group;
-        let is_listed = membership.get(own).is_none_or(|member| {
-            member.text == *member_text && member.machine_version == *machine_version
-        });
-        // An old member may have been removed since the last introduction.
-        let is_held_back = self.consensus.leads()
-            && membership.common_machine_version() > membership.machine_version();
-        let is_understood = self.reports().understands(leader, FEATURE_LEVEL_SKIPS_AND_VERSIONS);
-        if is_listed && !is_held_back || !is_understood {
+        let reports = self.reports();
+        let is_understood = reports.understands(leader, FEATURE_LEVEL_SKIPS_AND_VERSIONS);
+        if !needs_introduction(self.cx, &reports) || !is_understood {
             return;
         }
         let (text, machine_version) = (member_text.clone(), *machine_version);

@@ -25,6 +25,7 @@ pub use self::schedule::{Need, Taken};
 use self::transfers::{Failure, Transfers};
 use super::consensus::ReplicaStorage;
 use super::context::Context;
+use super::data::clock::Tick;
 use super::data::event::{SaveQueue, StreamWait, SAVE_WAIT_ELECTIONS_MAX};
 use super::data::report::PauseLength;
 use super::data::snapshot::{SnapshotMeta, SnapshotTaken};
@@ -165,6 +166,16 @@ impl<C> Snapshots<C> {
 
     pub fn is_taking(&self) -> bool {
         self.schedule.is_taking()
+    }
+
+    /// Whether no snapshot is being taken, sent or waited for.
+    pub fn is_idle(&self, now: Tick) -> bool {
+        self.schedule.is_idle(now) && self.transfers.is_idle() && self.first.is_none()
+    }
+
+    /// When a snapshot at `index` may become due without another entry.
+    pub fn next_timer(&self, cx: &Context<C>, index: Index) -> Option<Tick> {
+        self.schedule.next_timer(cx, index)
     }
 
     pub fn on_save_progressed(&mut self, cx: &Context<C>) {

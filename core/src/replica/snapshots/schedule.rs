@@ -306,6 +306,21 @@ impl<C> Schedule<C> {
         is_due.then_some(Need::Routine).or(repeat)
     }
 
+    pub fn is_idle(&self, now: Tick) -> bool {
+        self.taking.is_none()
+            && self.calls.is_empty()
+            && self.wanted.is_none()
+            && !self.has_redundant_state
+            && !self.is_backing_off(now)
+    }
+
+    /// When `need` may change, although the log still ends at `index`.
+    pub fn next_timer(&self, cx: &Context<C>, index: Index) -> Option<Tick> {
+        let expires_at = (cx.options.group.snapshot_interval_ms > 0).then_some(self.expires_at);
+        let rest_end = self.rest.contains(&cx.now()).then_some(self.rest.end);
+        rest_end.or(expires_at).filter(|_| index > self.last_index)
+    }
+
     /// How close a routine snapshot at `index` is to being due, from 0 to 100.
     pub fn due_percent(&self, cx: &Context<C>, size: &LogSize, index: Index) -> u8 {
         let (group, now) = (&cx.options.group, cx.now());

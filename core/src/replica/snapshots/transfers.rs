@@ -74,6 +74,10 @@ impl Transfers {
         self.sending.iter().copied()
     }
 
+    pub fn is_idle(&self) -> bool {
+        self.sending.is_empty() && self.stream_failures.is_none()
+    }
+
     pub fn is_sending_to(&self, member: RaftId) -> bool {
         self.sending.contains(&member)
     }

@@ -161,6 +161,7 @@ fn message_text(envelope: &Envelope) -> String {
         }
         PeerMessage::Refused { code, message } => format!("Refused {code:?}: {message}"),
         PeerMessage::StateWanted { index } => format!("StateWanted from {index} on"),
+        PeerMessage::NodeHeartbeat(_) => unreachable!("no replica sends one"),
         PeerMessage::NoState => "NoState".to_string(),
         PeerMessage::Introduction { text, machine_version } => {
             format!("Introduction {text:?}, version {machine_version}")

@@ -108,6 +108,9 @@ pub(crate) enum Command {
     },
     /// An audit of the snapshot directory has ended.
     Audited(Result<Audit>),
+    /// Wake all groups, and call `Done` when they have fresh answers from their members. It is
+    /// dropped if the node closes first.
+    RefreshGroups(Done),
     /// Close the node.
     Close,
 }

@@ -22,9 +22,16 @@ use crate::types::message::Completion;
 impl EventLoop {
     /// Passes an event to a group's replica. Calls are held until the replica is open.
     pub(super) fn step(&mut self, key: GroupKey, event: Event<Call>) {
-        let Some(hosted) = self.groups.get_mut(&key) else {
+        let Some(mut hosted) = self.groups.get_mut(&key) else {
             return self.refuse(key, event, not_running(None));
         };
+        if hosted.asleep.is_some() {
+            if !self.wake_for(key, &event) {
+                return;
+            }
+            let Some(woken) = self.groups.get_mut(&key) else { return };
+            hosted = woken;
+        }
         match &mut hosted.stage {
             Stage::Running(replica) => {
                 if let Event::SnapshotReceived { snapshot, .. } = &event {
@@ -36,10 +43,7 @@ impl EventLoop {
                     hosted.offered_snapshot = Some(snapshot.snapshot);
                 }
                 replica.step(event);
-                if !hosted.dirty {
-                    hosted.dirty = true;
-                    self.dirty.push(key);
-                }
+                hosted.mark_dirty(&mut self.dirty);
             }
             Stage::WaitingForDisk | Stage::Opening => self.keep_waiting(key, event),
             Stage::Failed => {
@@ -57,6 +61,9 @@ impl EventLoop {
             hosted.dirty = false;
             let Stage::Running(replica) = &mut hosted.stage else { continue };
             replica.drain(&mut effects);
+            if hosted.asleep.is_some() {
+                replica.shrink();
+            }
             self.execute(key, &mut effects);
             self.drop_unused_snapshot(key);
             self.publish(key);

@@ -16,6 +16,7 @@ use super::super::node::NodeHandle;
 use super::super::snapshots::fetch::fetch_backup;
 use super::super::snapshots::restore::Restore;
 use super::messages::CommitUpdates;
+use super::sleep::Asleep;
 use super::waiting_calls::WaitingCalls;
 use super::EventLoop;
 use crate::log::{EntryReader, Lsn, RecoveredGroup};
@@ -40,6 +41,8 @@ pub(super) struct HostedGroup {
     pub(super) must_be_durable: Lsn,
     /// Whether it is in `EventLoop::dirty`.
     pub(super) dirty: bool,
+    /// `None` while it gets ticks.
+    pub(super) asleep: Option<Asleep>,
     /// The tick at which the replica's health and the members' progress were last published, and
     /// the key of that health.
     pub(super) published: Option<(u64, ConditionKey)>,
@@ -131,6 +134,7 @@ impl EventLoop {
             Command::Dial(request) => self.network.dial(&request),
             Command::Connected { call, socket } => self.network.connector_returned(call, socket),
             Command::Accept(socket) => self.network.accept_supplied(socket),
+            Command::RefreshGroups(done) => self.refresh_groups(done),
             Command::Close => self.begin_closing(),
         }
     }
@@ -150,6 +154,7 @@ impl EventLoop {
             held: None,
             must_be_durable: 0,
             dirty: false,
+            asleep: None,
             published: None,
             queued_bytes: 0,
             waiting_calls: WaitingCalls::default(),
@@ -159,7 +164,8 @@ impl EventLoop {
             restored_bytes: 0,
             offered_snapshot: None,
         };
-        self.groups.insert(key, hosted);
+        self.groups.insert(key, Box::new(hosted));
+        self.sleepers.awake.insert(key);
         self.open_replica(key);
         self.publish_node();
     }
@@ -332,7 +338,7 @@ impl EventLoop {
         }
         self.replica_opened(key, replica);
         let next = self.keys.get(&group_id).copied().filter(|next| *next != key);
-        let waits = |hosted: &HostedGroup| matches!(hosted.stage, Stage::WaitingForDisk);
+        let waits = |hosted: &Box<HostedGroup>| matches!(hosted.stage, Stage::WaitingForDisk);
         if let Some(next) = next.filter(|next| self.groups.get(next).is_some_and(waits)) {
             self.open_replica(next);
         }
@@ -341,7 +347,7 @@ impl EventLoop {
     /// A group stays in `stopped_groups` until its replica runs. An opening has no effect before
     /// then, so its result can be discarded.
     fn replica_opened(&mut self, key: GroupKey, replica: Result<Box<Replica<Call>>>) {
-        let is_opening = |hosted: &&mut HostedGroup| matches!(hosted.stage, Stage::Opening);
+        let is_opening = |hosted: &&mut Box<HostedGroup>| matches!(hosted.stage, Stage::Opening);
         let Some(hosted) = self.groups.get_mut(&key).filter(is_opening) else {
             // Its options may own the program's objects.
             return self.deliveries.push(Delivered::Run(Box::new(move || drop(replica))));
@@ -370,8 +376,7 @@ impl EventLoop {
         let awaits_backup = replica.awaits_backup();
         (hosted.held, hosted.stage) = (Some(held), Stage::Running(replica));
         hosted.queue.push(Work::Open);
-        hosted.dirty = true;
-        self.dirty.push(key);
+        hosted.mark_dirty(&mut self.dirty);
         // Send the current admission state; later changes reach every running replica.
         self.step(key, self.space_event());
         self.tell_log_limit(key);
@@ -421,6 +426,7 @@ impl EventLoop {
 
     /// Drops the replica, and refuses the calls that wait for it and every later one.
     pub(super) fn withdraw(&mut self, key: GroupKey, error: Error) {
+        self.wake(key);
         self.forget_queued(key);
         let Some(hosted) = self.groups.get_mut(&key) else { return };
         if let Stage::Running(replica) = &hosted.stage {
@@ -442,6 +448,7 @@ impl EventLoop {
         let Some(hosted) = self.groups.remove(&key) else { return };
         let group_id = hosted.queue.group_id;
         self.keys.remove(&group_id);
+        self.sleepers.awake.remove(&key);
         self.peers.changed = true;
         // Update the node's status first, so that it no longer counts the group when `stop`
         // returns.
@@ -483,7 +490,7 @@ impl EventLoop {
     }
 
     pub(super) fn keys_of_running_groups(&self) -> Vec<GroupKey> {
-        let running = |hosted: &&HostedGroup| matches!(hosted.stage, Stage::Running(_));
+        let running = |hosted: &&Box<HostedGroup>| matches!(hosted.stage, Stage::Running(_));
         let mut keys: Vec<GroupKey> =
             self.groups.values().filter(running).map(|hosted| hosted.group.key).collect();
         keys.sort_unstable();
@@ -506,6 +513,18 @@ impl StoppedGroup {
 }
 
 impl HostedGroup {
+    /// Its replica may have effects.
+    pub(super) fn mark_dirty(&mut self, dirty: &mut Vec<GroupKey>) {
+        if !std::mem::replace(&mut self.dirty, true) {
+            dirty.push(self.group.key);
+        }
+    }
+
+    /// Whether the event loop has a deadline for it, which needs ticks.
+    pub(super) fn has_deadline(&self) -> bool {
+        self.restore_deadline.is_some() || !self.waiting_calls.is_empty()
+    }
+
     /// Whether a restore or a waiting call has timed out.
     pub(super) fn is_late(&mut self, now: Instant, ticks: u64) -> bool {
         if self.restore_deadline.is_some() && self.restored_bytes != self.read_bytes() {

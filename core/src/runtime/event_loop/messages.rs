@@ -104,6 +104,10 @@ impl EventLoop {
 
     fn arrived(&mut self, arrived: Inbound) {
         match arrived {
+            Inbound::Message {
+                peer,
+                envelope: Envelope { body: PeerMessage::NodeHeartbeat(heartbeat), .. },
+            } => self.on_node_heartbeat(peer, &heartbeat),
             Inbound::Message { peer, envelope } => match self.admission_of(&envelope) {
                 Admission::Admitted => match self.keys.get(&envelope.group_id).copied() {
                     Some(key) => self.step(key, Event::Message { peer, envelope }),
@@ -112,6 +116,7 @@ impl EventLoop {
                 admission => self.refuse_for_space(peer, envelope, admission),
             },
             Inbound::Connected { peer } => {
+                self.on_connected(peer);
                 let (node, peer) = (self.node.identity.node_id, peer.node_id);
                 match self.peers.lost.remove(&peer) {
                     // Log only at debug level: any node can get itself dialed arbitrarily often.
@@ -126,6 +131,7 @@ impl EventLoop {
             Inbound::Disconnected { node_id: peer } => {
                 let node = self.node.identity.node_id;
                 self.peers.strangers.remove(&peer);
+                self.sleepers.nodes.set_connected(peer, None);
                 if self.is_member(peer)
                     && self.peers.lost.insert(peer)
                     && !self.shutdown.has_begun()
@@ -170,6 +176,10 @@ impl EventLoop {
         failures.extend(emptied.map(|node| (node.node_id, why(node))));
         if failures[..] == self.peers.dial_failures[..] {
             return;
+        }
+        let nodes = |all: &[(NodeId, String)]| BTreeSet::from_iter(all.iter().map(|(id, _)| *id));
+        for node_id in &nodes(&failures) ^ &nodes(&self.peers.dial_failures) {
+            self.wake_groups_with(node_id);
         }
         self.peers.dial_failures = failures.into();
         for key in self.keys_of_running_groups() {

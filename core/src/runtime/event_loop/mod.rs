@@ -13,12 +13,14 @@ mod effects;
 mod forget;
 mod groups;
 mod identify;
+mod liveness;
 pub(super) mod lock;
 mod messages;
 mod missed_groups;
 mod sendings;
 mod shortages;
 mod shutdown;
+mod sleep;
 mod snapshot_audit;
 mod snapshots;
 pub(super) mod stepped;
@@ -54,6 +56,7 @@ use messages::Peers;
 use missed_groups::MissedGroups;
 use shortages::Shortages;
 use shutdown::Shutdown;
+use sleep::Sleepers;
 use snapshot_audit::Audits;
 use ticks::Ticks;
 
@@ -85,11 +88,12 @@ pub(super) struct EventLoop {
     log: Log,
     /// The id under which the log keeps the node's own records.
     own_records: LogId,
-    groups: BTreeMap<GroupKey, HostedGroup>,
+    groups: BTreeMap<GroupKey, Box<HostedGroup>>,
     keys: BTreeMap<GroupId, GroupKey>,
     /// What the log holds of groups that are not running.
     stopped_groups: BTreeMap<GroupId, StoppedGroup>,
     missed_groups: MissedGroups,
+    sleepers: Sleepers,
     /// Groups whose replicas may have effects.
     dirty: Vec<GroupKey>,
     disk: Disk,
@@ -141,6 +145,7 @@ impl EventLoop {
         let connector = node.options.connector.clone();
         let connector_calls = connector.map(|it| ConnectorCalls::new(it, node.inbox.clone()));
         let mut event_loop = EventLoop {
+            sleepers: Sleepers::new(&node.options),
             node,
             network,
             connector_calls,
@@ -269,9 +274,9 @@ impl EventLoop {
         let free_bytes_min = self.log.free_bytes_min();
         let (groups, failure) = (self.groups.len() as u64, self.failure.clone());
         let disk_wait = self.disk.waiting_for(self.now()).unwrap_or_default();
-        let sendings = self.count_sendings();
+        let (sendings, awake) = (self.count_sendings(), self.sleepers.awake.len() as u64);
         self.node.publish(|status| {
-            status.groups = groups;
+            (status.groups, status.sleeping_groups) = (groups, groups.saturating_sub(awake));
             (status.sending_snapshots, status.waiting_snapshots) = sendings;
             status.connected_peers = network.connected_peers;
             status.refused_frames = network.refused_frames;

@@ -197,6 +197,7 @@ impl EventLoop {
             self.withdraw(key, closed());
         }
         self.fail_forgetting(&closed());
+        self.drop_refreshes();
         self.deliver();
     }
 

@@ -11,7 +11,7 @@ use super::super::calls::GroupKey;
 use super::super::machine::queue::Work;
 use super::super::snapshots::progress::{Direction, Progress, Wait};
 use super::super::snapshots::receive;
-use super::groups::{HostedGroup, Stage};
+use super::groups::Stage;
 use super::EventLoop;
 use crate::machine::MachineKind;
 use crate::os::stream::Stream;
@@ -181,8 +181,8 @@ impl EventLoop {
                 "refused a snapshot of a node that is not a member"
             );
         }
-        let timeout_ms = |hosted: &HostedGroup| hosted.group.options.snapshot_transfer_timeout_ms;
-        let timeout_ms = self.groups.values().map(timeout_ms).max().unwrap_or(0);
+        let options = self.groups.values().map(|hosted| &hosted.group.options);
+        let timeout_ms = options.map(|it| it.snapshot_transfer_timeout_ms).max().unwrap_or(0);
         let stall_max = Duration::from_millis(timeout_ms);
         let transfers = self.node.transfers.clone();
         let progress = transfers.progress(peer.node_id, Direction::In);

@@ -134,6 +134,12 @@ impl SteppedNode {
         matches!(hosted.map(|hosted| &hosted.stage), Some(Stage::Running(replica)) if replica.has_offered_state())
     }
 
+    /// Whether a group sleeps on this node.
+    pub fn is_asleep(&self, group_id: GroupId) -> bool {
+        let key = self.event_loop.keys.get(&group_id);
+        key.is_some_and(|key| !self.event_loop.sleepers.awake.contains(key))
+    }
+
     /// Reads entries of a group back from the log.
     pub fn read_log(
         &self,

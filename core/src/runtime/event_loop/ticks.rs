@@ -8,6 +8,13 @@ use super::groups::Stage;
 use super::EventLoop;
 use crate::replica::{ConditionKey, Event};
 
+/// The most by which each group that is awake may postpone a tick.
+///
+/// Thousands of groups that are awake at once can send more heartbeats than the nodes can handle.
+/// The queues would then grow until elections begin, which keep the groups awake for good. So the
+/// clock of an overloaded node runs slow instead.
+const DELAY_PER_GROUP_MAX: Duration = Duration::from_micros(50);
+
 pub(super) struct Ticks {
     started: Instant,
     next: Instant,
@@ -41,13 +48,20 @@ impl Ticks {
         self.count += 1;
         true
     }
+
+    /// Postpones the next tick if this one, which has just ended, took long. The answers to its
+    /// heartbeats take about twice as long.
+    fn leave_time(&mut self, now: Instant, begun: Instant, delay_max: Duration) {
+        self.next = self.next.max(now + delay_max.min(2 * now.saturating_duration_since(begun)));
+    }
 }
 
 impl EventLoop {
     /// Runs the per-tick work, if a tick is due.
     pub(super) fn tick(&mut self) {
         let now = self.now();
-        if !self.ticks.take(now, Duration::from_millis(self.node.options.tick_ms)) {
+        let is_postponed = self.network.has_backlog() && now < self.ticks.next + self.delay_max();
+        if is_postponed || !self.ticks.take(now, Duration::from_millis(self.node.options.tick_ms)) {
             return;
         }
         self.tick_space();
@@ -76,22 +90,35 @@ impl EventLoop {
         self.check_receptions(now);
         self.check_dropped_transfers(now);
         self.tick_groups(now);
+        self.tick_sleepers();
+        self.ticks.leave_time(self.now(), now, self.delay_max());
         self.node.note_tick(now);
         self.publish_node();
     }
 
-    /// Ticks every replica. There may be thousands, but most produce no effects and cost only one
-    /// visit to their memory.
+    fn delay_max(&self) -> Duration {
+        DELAY_PER_GROUP_MAX.saturating_mul(self.sleepers.awake.len().try_into().unwrap_or(u32::MAX))
+    }
+
+    /// Ticks every replica that is awake, or lets it fall asleep.
     fn tick_groups(&mut self, now: Instant) {
         let mut effects = std::mem::take(&mut self.effects);
         let mut with_effects = Vec::new();
         let mut late = Vec::new();
         let mut save_queue = None;
-        for (key, hosted) in &mut self.groups {
+        let mut falling_asleep = Vec::new();
+        for key in &self.sleepers.awake {
+            let Some(hosted) = self.groups.get_mut(key) else { continue };
             if hosted.is_late(now, self.ticks.count) {
                 late.push(*key);
             }
+            let may_sleep = !hosted.dirty && !hosted.has_deadline();
             let Stage::Running(replica) = &mut hosted.stage else { continue };
+            let liveness = |node_id| self.sleepers.nodes.liveness(node_id);
+            if let Some(terms) = may_sleep.then(|| replica.try_sleep(&liveness)).flatten() {
+                falling_asleep.push((*key, terms));
+                continue;
+            }
             if replica.is_taking_snapshot() {
                 match hosted.queue.save_activity.poll() {
                     Activity::Idle => {}
@@ -119,6 +146,9 @@ impl EventLoop {
             }
         }
         self.effects = effects;
+        for (key, terms) in falling_asleep {
+            self.fall_asleep(key, terms);
+        }
         for (key, mut effects) in with_effects {
             self.execute(key, &mut effects);
             self.publish(key);

@@ -30,6 +30,10 @@ struct MembershipCall {
 }
 
 impl WaitingCalls {
+    pub(super) fn is_empty(&self) -> bool {
+        self.for_replica.is_empty() && self.for_identities.is_empty()
+    }
+
     pub(super) fn is_late(&self, now: u64) -> bool {
         self.for_replica.iter().any(|(deadline, _)| *deadline <= now)
             || self.for_identities.iter().any(|waiting| waiting.deadline <= now)
@@ -118,6 +122,7 @@ impl EventLoop {
         }
         let deadline = self.ticks.count().saturating_add(timeout_ticks);
         let number = self.random.next();
+        self.wake(key);
         match self.groups.get_mut(&key) {
             Some(hosted) if !matches!(hosted.stage, Stage::Failed) => {
                 let added = changes.iter().filter(|change| change.kind.adds());
@@ -128,7 +133,7 @@ impl EventLoop {
                 hosted.waiting_calls.for_identities.push(waiting);
             }
             hosted => {
-                let error = not_running(hosted.map(|hosted| &*hosted));
+                let error = not_running(hosted.map(|hosted| &**hosted));
                 return self.complete(key, call, Err(error));
             }
         }

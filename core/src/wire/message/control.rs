@@ -8,7 +8,7 @@ use super::{in_range, Piece, ITEMS_PER_FRAME_MAX};
 use crate::options::MEMBER_TEXT_BYTES_MAX;
 use crate::types::error::Code;
 use crate::types::ids::{RaftId, Uuid};
-use crate::types::message::PeerMessage;
+use crate::types::message::{NodeHeartbeat, PeerMessage, DIGEST_BUCKETS};
 use crate::wire::{sentence, WireError};
 
 /// The largest encoding of a small message in bytes, not counting a list of sequences.
@@ -29,6 +29,7 @@ const BODY_STATE_WANTED: u8 = 10;
 const BODY_NO_STATE: u8 = 11;
 const BODY_STATE_HASH: u8 = 12;
 const BODY_INTRODUCTION: u8 = 13;
+const BODY_NODE_HEARTBEAT: u8 = 14;
 
 #[derive(Clone, PartialEq, prost::Message)]
 struct WireRaft {
@@ -117,6 +118,16 @@ struct WireRefused {
     message: String,
 }
 
+#[derive(Clone, PartialEq, prost::Message)]
+struct WireNodeHeartbeat {
+    #[prost(uint64, tag = "1")]
+    boot_counter: u64,
+    #[prost(bool, tag = "2")]
+    is_sick: bool,
+    #[prost(fixed32, repeated, tag = "3")]
+    digest: Vec<u32>,
+}
+
 /// The byte that identifies the type of a small message.
 pub fn kind(body: &PeerMessage) -> u8 {
     match body {
@@ -131,6 +142,7 @@ pub fn kind(body: &PeerMessage) -> u8 {
         PeerMessage::NoState => BODY_NO_STATE,
         PeerMessage::StateHash { .. } => BODY_STATE_HASH,
         PeerMessage::Introduction { .. } => BODY_INTRODUCTION,
+        PeerMessage::NodeHeartbeat(_) => BODY_NODE_HEARTBEAT,
         // Proposals are encoded in `message.rs`, which never asks for their kind here.
         PeerMessage::Propose { .. } => 0,
     }
@@ -144,6 +156,7 @@ pub fn bytes_max(body: &PeerMessage) -> usize {
         PeerMessage::Formation { stored, .. } => 6 * FIELD + 32 + stored.len() * (3 * FIELD + 16),
         PeerMessage::Refused { .. } => 2 * FIELD + REFUSED_BYTES_MAX,
         PeerMessage::Introduction { text, .. } => 2 * FIELD + text.len(),
+        PeerMessage::NodeHeartbeat(_) => 3 * FIELD + 4 * DIGEST_BUCKETS,
         _ => 5 * FIELD,
     }
 }
@@ -166,6 +179,10 @@ pub fn encode(body: &PeerMessage, piece: Piece, out: &mut Vec<u8>) -> Result<(),
             put(&WireCall { index: *index, ..WireCall::default() }, out);
         }
         PeerMessage::NoState => {}
+        PeerMessage::NodeHeartbeat(heartbeat) => {
+            let NodeHeartbeat { boot_counter, is_sick, digest } = **heartbeat;
+            put(&WireNodeHeartbeat { boot_counter, is_sick, digest: digest.to_vec() }, out);
+        }
         PeerMessage::Introduction { text, machine_version } => {
             let (text, machine_version) = (text.clone(), *machine_version);
             put(&WireIntroduction { text, machine_version }, out);
@@ -259,6 +276,16 @@ pub fn decode(kind: u8, bytes: Bytes, items_left: &mut usize) -> Result<PeerMess
                 .map_err(|_| WireError::new("a hash of the wrong length"))?;
             let (index, answer_wanted) = (in_range(told.index)?, told.answer_wanted);
             Ok(PeerMessage::StateHash { index, hash, answer_wanted })
+        }
+        BODY_NODE_HEARTBEAT => {
+            let WireNodeHeartbeat { boot_counter, is_sick, digest } = parse(bytes)?;
+            let digest =
+                digest.try_into().map_err(|_| WireError::new("a digest of the wrong length"))?;
+            Ok(PeerMessage::NodeHeartbeat(Box::new(NodeHeartbeat {
+                boot_counter,
+                is_sick,
+                digest,
+            })))
         }
         BODY_FORMATION => decode_formation(parse(bytes)?),
         BODY_REFUSED => {

@@ -1,5 +1,6 @@
 use super::*;
 use crate::types::error::Code;
+use crate::types::message::NodeHeartbeat;
 use crate::wire::frame::{self, FrameKind, FrameReader};
 
 /// A small random number generator, so that a seed is enough to repeat a failing case.
@@ -89,7 +90,7 @@ fn random_control(random: &mut Random) -> Message {
 fn random_envelope(random: &mut Random) -> Envelope {
     let (boot, sequence) = (random.next(), random.next());
     let code = Code::ALL[random.below(Code::ALL.len() as u64) as usize];
-    let mut body = match random.below(14) {
+    let mut body = match random.below(15) {
         0 | 1 => PeerMessage::Raft(random_append(random)),
         2 => PeerMessage::Raft(random_control(random)),
         3 => PeerMessage::Propose {
@@ -105,6 +106,11 @@ fn random_envelope(random: &mut Random) -> Envelope {
         7 => PeerMessage::ReadRefused { boot, sequence, code },
         9 => PeerMessage::StateWanted { index: random.number() },
         10 => PeerMessage::NoState,
+        13 => PeerMessage::NodeHeartbeat(Box::new(NodeHeartbeat {
+            boot_counter: boot,
+            is_sick: random.below(2) == 0,
+            digest: std::array::from_fn(|_| random.next() as u32),
+        })),
         12 => PeerMessage::Introduction {
             text: "http://10.0.0.1:8080".to_string(),
             machine_version: random.below(9),

@@ -190,6 +190,15 @@ impl Core {
         Some(20 + usual + jitter + link.delay + link.byte_ns * bytes as u64 / 1000)
     }
 
+    /// Whether an attempt to connect is refused: by a host whose node is down, or by a firewall
+    /// in front of a node that may well be running.
+    fn refuses(&mut self, from: usize, to: usize) -> bool {
+        match self.net.link(from, to).blocked {
+            true => self.random.once_in(4),
+            false => self.nodes[to].run == 0,
+        }
+    }
+
     /// The runs of the nodes that remember the current opening of a node, and its journal
     /// beyond `position`.
     pub fn witnesses_of(&self, node: usize, position: Option<Lsn>) -> Vec<RunId> {

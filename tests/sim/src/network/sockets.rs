@@ -56,6 +56,10 @@ impl Sockets for SimulatedSockets {
     fn connect(&mut self, remote: SocketAddr) -> io::Result<Box<dyn Socket>> {
         let (mut core, from) = (self.run.hub.core(), self.run.node);
         let to = (0..core.nodes.len()).find(|node| core.net.socket_address(*node) == remote);
+        if to.is_some_and(|to| core.refuses(from, to)) {
+            core.counters.count("connections refused");
+            return Err(io::ErrorKind::ConnectionRefused.into());
+        }
         let to = to.filter(|to| core.way(from, *to, 0).is_some());
         let connection = to.map_or(NO_CONNECTION, |to| core.add_connection(from, to));
         Ok(Box::new(Handle::new(&self.run, connection, DIALER)))

@@ -366,6 +366,12 @@ pub const TABLE: &[Row] = &[
             "a_snapshot_that_was_installed_but_not_restored_is_restored_at_the_start",
         )],
     ),
+    row(Bug::TrustALeaderThatIsGone, &[worlds(200)]),
+    row(Bug::SleepThroughSilence, &[worlds(200)]),
+    row(Bug::ForgetTheSilenceOnWaking, &[worlds(200)]),
+    row(Bug::SleepThroughTimers, &[worlds(200)]),
+    row(Bug::LetTheLeaderSleep, &[worlds(200)]),
+    row(Bug::IgnoreTheDigest, &[core("runtime::event_loop::liveness::tests", "a_group_that_sleeps_on_only_one_of_two_nodes_is_woken")]),
     row(Bug::ReuseProposalIds, &[REPLICA, worlds(40)]),
     row(
         Bug::ReuseReadIds,

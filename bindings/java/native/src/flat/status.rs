@@ -27,6 +27,7 @@ pub fn node_status(writer: &mut Writer, status: &NodeStatus) {
     writer.long(status.certificate_expires_seconds);
     writer.long(status.sending_snapshots);
     writer.long(status.waiting_snapshots);
+    writer.long(status.sleeping_groups);
 }
 
 pub fn group_status(writer: &mut Writer, status: &GroupStatus) {

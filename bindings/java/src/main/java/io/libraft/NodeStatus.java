@@ -35,6 +35,7 @@ import java.util.UUID;
  *     Unix epoch. 0 if it never does, as with {@code clusterKey}.
  * @param sendingSnapshots How many snapshots this node is sending.
  * @param waitingSnapshots How many more wait for their turn: see {@code snapshotTransfersMax}.
+ * @param sleepingGroups How many of its groups sleep, because they are idle.
  */
 public record NodeStatus(
         String cluster,
@@ -57,7 +58,8 @@ public record NodeStatus(
         long diskWait,
         long certificateExpiresSeconds,
         long sendingSnapshots,
-        long waitingSnapshots) {
+        long waitingSnapshots,
+        long sleepingGroups) {
 
     static NodeStatus read(FlatReader reader) {
         return new NodeStatus(
@@ -75,6 +77,7 @@ public record NodeStatus(
                 reader.readLong(),
                 reader.readBoolean(),
                 reader.readOptional(LibraftException::read),
+                reader.readLong(),
                 reader.readLong(),
                 reader.readLong(),
                 reader.readLong(),

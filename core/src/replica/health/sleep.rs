@@ -1,0 +1,243 @@
+//! When an idle replica needs no ticks.
+//!
+//! Members report in their heartbeat responses whether they are idle. Once all that are reachable
+//! are, the leader sends a last heartbeat that says so, and sleeps. A follower sleeps after that
+//! heartbeat. From then on, the heartbeats between their *nodes* stand in for those of the group.
+//!
+//! A leader that wakes sends heartbeats again, which wakes the followers. A follower that wakes by
+//! itself, or cannot sleep, prompts its leader until it gets an ordinary heartbeat.
+//!
+//! To Raft, a sleeping replica is one whose clock is slow. So only liveness depends on any of this.
+
+use raft::eraftpb::{Message, MessageType};
+
+use super::diagnosis::Diagnosis;
+use super::HealthHandler;
+use crate::deliberate::{is_on, Bug};
+use crate::replica::data::clock::{mix, Tick};
+use crate::replica::data::membership::{ConfiguredRole, Member};
+use crate::replica::data::report::{MemberReport, SnapshotOutlook};
+use crate::replica::data::sleep::{Liveness, NodeState, Sleep};
+use crate::replica::members::{needs_introduction, Reports, Roster};
+use crate::types::ids::{Index, NodeId, RaftId, Term};
+
+/// A leader sleeps when its log has not grown for this many heartbeats. Sleeping and waking cost
+/// about one heartbeat each.
+const QUIET_HEARTBEATS: u64 = 2;
+
+#[derive(Default)]
+pub struct Rest {
+    state: State,
+    /// The last term in which this replica has told its followers to sleep.
+    announced_in: Term,
+}
+
+#[derive(Clone, Copy, Default)]
+enum State {
+    #[default]
+    Busy,
+    /// This leader's log has ended at `last_index` since a tick, by which it had `report_count`
+    /// heartbeat responses.
+    Quiet { since: Tick, last_index: Index, report_count: u64 },
+    /// This leader sleeps, and says so in its last heartbeats.
+    Announced,
+    /// The leader has said that it sleeps, and nothing has happened since.
+    Invited,
+    /// The leader has said that it sleeps, and this follower needs it awake.
+    Prompting,
+}
+
+impl Rest {
+    /// Whether this leader's heartbeats say that it sleeps.
+    pub fn is_announced(&self) -> bool {
+        matches!(self.state, State::Announced)
+    }
+
+    /// Something has happened that the leader may have to know.
+    pub fn on_event(&mut self) {
+        if let State::Invited = self.state {
+            self.state = State::Prompting;
+        }
+    }
+
+    /// The leader of the current term, or of a later one, has sent a heartbeat.
+    pub fn on_heartbeat(&mut self, is_asleep: bool) {
+        self.state = if is_asleep { State::Invited } else { State::Busy };
+    }
+
+    /// Whether the leader may be asleep, although this follower is not.
+    pub fn must_prompt(&self) -> bool {
+        matches!(self.state, State::Invited | State::Prompting) && !is_on(Bug::LetTheLeaderSleep)
+    }
+
+    /// Whether other members may be asleep, and rely on this one.
+    pub fn has_sleepers(&self, term: Term) -> bool {
+        self.must_prompt() || self.announced_in == term && term > 0
+    }
+}
+
+impl<C> Diagnosis<'_, C> {
+    /// Whether ticks would change nothing in this replica, until its next timer.
+    pub(super) fn is_idle(&self) -> bool {
+        let Some(roster) = self.roster().filter(|_| self.phase.is_running()) else { return false };
+        let (consensus, health, outbox) = (roster.consensus, self.health, &self.cx.outbox);
+        // A follower's `can_stop` and its links depend on heartbeats that are yet to come.
+        let is_informed = || {
+            roster.leader_report().is_some_and(|report| report.unlinked.is_empty())
+                && roster.peers().has_heartbeat_after_loss()
+        };
+        self.machine.applied() == consensus.last_index()
+            && self.calls.is_idle()
+            && consensus.is_idle(outbox)
+            && self.changes.is_empty()
+            && !roster.membership().is_joint()
+            && self.members.is_durable(outbox)
+            && self.snapshots.is_idle(self.cx.now())
+            && !self.machine.comparisons().is_hashing()
+            && health.handover.is_idle()
+            && health.turns.is_idle()
+            && health.symptoms.short_since.is_none()
+            && !outbox.space().refuses_entries()
+            && !self.cx.meta.is_contested
+            && (roster.leads() || is_informed())
+            && !needs_introduction(self.cx, &roster)
+            && self.impairment().is_none()
+            && !self.condition_key().has_problems()
+    }
+
+    /// Whether a message only answers this sleeping leader's last heartbeats, and has no news.
+    pub fn is_echo(&self, message: &Message) -> bool {
+        let Some(roster) = self.roster().filter(|_| self.health.rest.is_announced()) else {
+            return false;
+        };
+        let timeless = |report| MemberReport { outlook: SnapshotOutlook::default(), ..report };
+        let known = roster.report_of_peer(RaftId::new(message.from));
+        message.get_msg_type() == MessageType::MsgHeartbeatResponse
+            && message.term == roster.consensus.term()
+            && message.context.is_empty()
+            && known.map(timeless) == Some(timeless(MemberReport::read(message)))
+    }
+
+    /// The nodes of the members that sleep with this leader, unless one of them keeps it awake.
+    /// Only the reports after the first `report_count` count.
+    fn sleeping_followers(
+        &self,
+        report_count: u64,
+        nodes: &dyn Fn(NodeId) -> Liveness,
+    ) -> Option<Box<[NodeId]>> {
+        let (reports, quorum) = self.reports().zip(self.quorum())?;
+        let (mut partners, mut lacks_voter, mut has_standby) = (Vec::new(), false, false);
+        for member in &reports.membership().members {
+            let (id, is_voter) = (member.raft_id(), member.role() == ConfiguredRole::Voter);
+            if id == reports.own_id {
+                continue;
+            }
+            match nodes(member.node_id).state {
+                NodeState::Live(incarnation) if incarnation == member.incarnation() => {
+                    let is_new = reports.peers().has_reported_after(id, report_count);
+                    let is_linked = quorum.unlinked_from(id).is_empty();
+                    (is_new && is_linked && may_sleep(&reports, member)).then_some(())?;
+                    partners.push(member.node_id);
+                    has_standby |= !is_voter;
+                }
+                NodeState::Absent if !reports.answers(id) => lacks_voter |= is_voter,
+                _ => return None,
+            }
+        }
+        let awaits_standby =
+            lacks_voter && has_standby && self.cx.options.group.standby_after_ms > 0;
+        let is_settled =
+            quorum.spare_voters(None).is_some() && reports.is_membership_confirmed(None);
+        (is_settled && !awaits_standby).then(|| partners.into())
+    }
+
+    /// The ticks until a snapshot or a comparison may be due.
+    fn alarm_ticks(&self, roster: &Roster<'_>) -> Option<u64> {
+        let (cx, machine) = (self.cx, self.machine);
+        let timers = [
+            self.snapshots.next_timer(cx, machine.submitted()),
+            machine.comparisons().next_timer(cx, roster, machine.last_user_index()),
+        ];
+        let next =
+            timers.into_iter().flatten().min().filter(|_| !is_on(Bug::SleepThroughTimers))?;
+        Some(next.saturating_sub(cx.now()))
+    }
+}
+
+/// Whether a member has everything, and is not waiting for the leadership.
+fn may_sleep(reports: &Reports<'_>, member: &Member) -> bool {
+    let (id, last_index) = (member.raft_id(), reports.consensus.last_index());
+    let is_voter = member.role() == ConfiguredRole::Voter;
+    reports.consensus.matched(id) == Some(last_index)
+        && reports.report_of_peer(id).is_some_and(|report| {
+            report.is_idle
+                && report.applied_index == last_index
+                && !(is_voter && report.priority > reports.own.priority)
+        })
+}
+
+impl<C> HealthHandler<'_, C> {
+    /// See [`Replica::try_sleep`](crate::replica::Replica::try_sleep).
+    pub fn try_sleep(&mut self, nodes: &dyn Fn(NodeId) -> Liveness) -> Option<Sleep> {
+        let partners = match self.phase.leads() {
+            true => self.check_followers(nodes)?,
+            false => self.check_leader(nodes)?,
+        };
+        let roster = self.diagnosis().roster()?;
+        let alarm_ticks = self.diagnosis().alarm_ticks(&roster);
+        if alarm_ticks.is_some_and(|ticks| ticks <= roster.clock.heartbeat_ticks()) {
+            return None;
+        }
+        let (term, last_index) = (roster.consensus.term(), roster.consensus.last_index());
+        let formation = u128::from_be_bytes(self.cx.meta.formation.0) as u64;
+        let fingerprint = mix(mix(mix(formation) ^ term) ^ last_index);
+        if let Some(consensus) = self.phase.consensus_mut().filter(|raft| raft.leads()) {
+            self.health.rest = Rest { state: State::Announced, announced_in: term };
+            consensus.ping();
+        }
+        Some(Sleep { partners, fingerprint, alarm_ticks })
+    }
+
+    fn check_followers(&mut self, nodes: &dyn Fn(NodeId) -> Liveness) -> Option<Box<[NodeId]>> {
+        let (clock, index) = (self.cx.clock, self.phase.consensus()?.last_index());
+        match self.health.rest.state {
+            State::Quiet { since, last_index, report_count } if last_index == index => {
+                let is_due = clock.since(since) >= QUIET_HEARTBEATS * clock.heartbeat_ticks();
+                (is_due && self.diagnosis().is_idle()).then_some(())?;
+                self.diagnosis().sleeping_followers(report_count, nodes)
+            }
+            _ => {
+                self.restart_quiet_period();
+                None
+            }
+        }
+    }
+
+    fn check_leader(&self, nodes: &dyn Fn(NodeId) -> Liveness) -> Option<Box<[NodeId]>> {
+        matches!(self.health.rest.state, State::Invited).then_some(())?;
+        let roster = self.diagnosis().roster()?;
+        let leader = roster.membership().get(roster.consensus.leader())?;
+        let may_sleep = nodes(leader.node_id).state == NodeState::Live(leader.incarnation())
+            && roster.leader_report()?.commit_index == roster.consensus.last_index()
+            && self.diagnosis().is_idle();
+        may_sleep.then(|| [leader.node_id].into())
+    }
+
+    /// A leader stays awake while it serves reads, too.
+    pub fn restart_quiet_period(&mut self) {
+        if let Some(consensus) = self.phase.consensus().filter(|raft| raft.leads()) {
+            let (since, report_count) = (self.cx.now(), self.members.peers().report_count());
+            let last_index = consensus.last_index();
+            self.health.rest.state = State::Quiet { since, last_index, report_count };
+        }
+    }
+
+    /// The replica has woken, and its clock is up to date. The leader, which may be this replica,
+    /// counts as heard for `credit_ticks` longer than it was.
+    pub fn on_woken(&mut self, credit_ticks: u64) {
+        self.health.symptoms.led_at += credit_ticks;
+        self.health.rivals.credit_leader(credit_ticks);
+        self.health.rest.on_event();
+        self.restart_quiet_period();
+    }
+}

@@ -1,0 +1,240 @@
+//! What this node knows of the others from their heartbeats: one for each pair of nodes, however
+//! many groups they share. CockroachDB's store liveness is the model.
+//!
+//! A heartbeat also has a digest of the groups that sleep on both nodes. If a replica sleeps and its
+//! partner does not, whatever the cause, the digests differ. They also do for a moment whenever a
+//! group falls asleep or wakes. So they are divided into buckets, and only a bucket that has not
+//! matched once for a long time counts.
+
+use std::collections::BTreeMap;
+
+use crate::deliberate::{is_on, Bug};
+use crate::replica::{Liveness, NodeState, Sleep};
+use crate::types::ids::NodeId;
+use crate::types::message::{NodeHeartbeat, PeerIdentity, DIGEST_BUCKETS};
+
+/// The groups of a bucket wake when it has differed for this many election timeouts.
+const MISMATCH_ELECTIONS: u64 = 3;
+
+pub(super) struct Nodes {
+    nodes: BTreeMap<NodeId, Node>,
+    election_ticks: u64,
+    mismatches_max: u32,
+    /// The ticks since the node was opened.
+    now: u64,
+    /// The disk of this node is sick.
+    is_sick: bool,
+}
+
+#[derive(Default)]
+struct Node {
+    /// The incarnation to which messages can be sent.
+    connected: Option<PeerIdentity>,
+    last: Option<Heard>,
+    /// This node's side of the digest.
+    digest: [u32; DIGEST_BUCKETS],
+    sleepers: u64,
+    /// For each bucket, how many heartbeats in a row have had another value.
+    mismatches: [u32; DIGEST_BUCKETS],
+}
+
+#[derive(Clone, Copy)]
+struct Heard {
+    peer: PeerIdentity,
+    boot_counter: u64,
+    is_sick: bool,
+    at: u64,
+}
+
+/// A set of buckets.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) struct Buckets(u32);
+
+const _: () = assert!(DIGEST_BUCKETS <= u32::BITS as usize);
+
+impl Buckets {
+    pub(super) fn is_empty(self) -> bool {
+        self.0 == 0
+    }
+
+    pub(super) fn contains(self, sleep: &Sleep) -> bool {
+        self.0 >> bucket_of(sleep) & 1 != 0
+    }
+}
+
+fn bucket_of(sleep: &Sleep) -> usize {
+    (sleep.fingerprint >> u32::BITS) as usize % DIGEST_BUCKETS
+}
+
+impl Nodes {
+    pub(super) fn new(election_ticks: u64, heartbeat_ticks: u64) -> Nodes {
+        let mismatches_max = (MISMATCH_ELECTIONS * election_ticks / heartbeat_ticks) as u32;
+        Nodes { nodes: BTreeMap::new(), election_ticks, mismatches_max, now: 0, is_sick: false }
+    }
+
+    pub(super) fn liveness(&self, node_id: NodeId) -> Liveness {
+        let node = self.nodes.get(&node_id);
+        let (connected, last) = node.map_or((None, None), |node| (node.connected, node.last));
+        let silent_ticks = last.map_or(u64::MAX, |last| self.now - last.at);
+        let state = match (connected, last.filter(|_| silent_ticks < self.election_ticks)) {
+            _ if self.is_sick => NodeState::Uncertain,
+            (None, None) => NodeState::Absent,
+            (Some(peer), Some(last)) if last.peer == peer && !last.is_sick => {
+                NodeState::Live(peer.incarnation)
+            }
+            _ => NodeState::Uncertain,
+        };
+        Liveness { state, silent_ticks }
+    }
+
+    /// Counts a tick. Returns the nodes that have just been silent for an election timeout.
+    pub(super) fn tick(
+        &mut self,
+        is_sick: bool,
+        connected: impl Iterator<Item = PeerIdentity>,
+    ) -> Vec<NodeId> {
+        (self.now, self.is_sick) = (self.now + 1, is_sick);
+        self.nodes.values_mut().for_each(|node| node.connected = None);
+        connected
+            .for_each(|peer| self.nodes.entry(peer.node_id).or_default().connected = Some(peer));
+        let (mut silent, now, election_ticks) = (Vec::new(), self.now, self.election_ticks);
+        self.nodes.retain(|node_id, node| {
+            let silent_ticks = node.last.map_or(u64::MAX, |last| now - last.at);
+            if silent_ticks == election_ticks && !is_on(Bug::SleepThroughSilence) {
+                silent.push(*node_id);
+            }
+            node.connected.is_some() || node.sleepers > 0 || silent_ticks <= election_ticks
+        });
+        silent
+    }
+
+    /// Messages can be sent to this incarnation of a node, or to none.
+    pub(super) fn set_connected(&mut self, node_id: NodeId, peer: Option<PeerIdentity>) {
+        self.nodes.entry(node_id).or_default().connected = peer;
+    }
+
+    /// Whether a heartbeat shows that its node has returned, restarted or fallen sick. Its groups
+    /// must then wake before the heartbeat is recorded, which would vouch for the time in between.
+    pub(super) fn is_news(&self, peer: PeerIdentity, heartbeat: &NodeHeartbeat) -> bool {
+        let last = self.nodes.get(&peer.node_id).and_then(|node| node.last);
+        let Some(last) = last.filter(|last| self.now - last.at < self.election_ticks) else {
+            return true;
+        };
+        (last.peer, last.boot_counter) != (peer, heartbeat.boot_counter)
+            || heartbeat.is_sick && !last.is_sick
+    }
+
+    /// Records a heartbeat. Returns the buckets on which the nodes have long disagreed.
+    pub(super) fn on_heartbeat(
+        &mut self,
+        peer: PeerIdentity,
+        heartbeat: &NodeHeartbeat,
+    ) -> Buckets {
+        let NodeHeartbeat { boot_counter, is_sick, digest } = *heartbeat;
+        let (node, mut wrong) = (self.nodes.entry(peer.node_id).or_default(), 0);
+        node.last = Some(Heard { peer, boot_counter, is_sick, at: self.now });
+        for (bucket, count) in node.mismatches.iter_mut().enumerate() {
+            *count = if node.digest[bucket] == digest[bucket] { 0 } else { *count + 1 };
+            if *count > self.mismatches_max && !is_on(Bug::IgnoreTheDigest) {
+                (*count, wrong) = (0, wrong | 1 << bucket);
+            }
+        }
+        Buckets(wrong)
+    }
+
+    pub(super) fn heartbeat_for(&self, node_id: NodeId, boot_counter: u64) -> NodeHeartbeat {
+        let digest = self.nodes.get(&node_id).map(|node| node.digest).unwrap_or_default();
+        NodeHeartbeat { boot_counter, is_sick: self.is_sick, digest }
+    }
+
+    pub(super) fn add_sleeper(&mut self, sleep: &Sleep) {
+        self.toggle(sleep, |sleepers| sleepers + 1);
+    }
+
+    pub(super) fn remove_sleeper(&mut self, sleep: &Sleep) {
+        self.toggle(sleep, |sleepers| sleepers - 1);
+    }
+
+    fn toggle(&mut self, sleep: &Sleep, count: fn(u64) -> u64) {
+        for node_id in &sleep.partners {
+            let node = self.nodes.entry(*node_id).or_default();
+            node.digest[bucket_of(sleep)] ^= sleep.fingerprint as u32;
+            node.sleepers = count(node.sleepers);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::types::ids::Uuid;
+
+    const ELECTION_TICKS: u64 = 10;
+
+    fn peer(node_id: NodeId) -> PeerIdentity {
+        PeerIdentity { node_id, incarnation: Uuid([node_id as u8; 16]) }
+    }
+
+    fn sleep(partner: NodeId, bucket: u64) -> Sleep {
+        Sleep { partners: [partner].into(), fingerprint: bucket << 32 | 7, alarm_ticks: None }
+    }
+
+    /// Nodes 1 and 2.
+    fn pair() -> [Nodes; 2] {
+        [(); 2].map(|()| Nodes::new(ELECTION_TICKS, 1))
+    }
+
+    /// A tick of node 1, and a heartbeat to it from node 2.
+    fn beat([one, two]: &mut [Nodes; 2]) -> Buckets {
+        assert_eq!(one.tick(false, [peer(2)].into_iter()), []);
+        one.on_heartbeat(peer(2), &two.heartbeat_for(1, 1))
+    }
+
+    #[test]
+    fn a_group_that_sleeps_on_only_one_of_two_nodes_is_woken() {
+        let mut nodes = pair();
+        nodes[0].add_sleeper(&sleep(2, 3));
+        nodes[1].add_sleeper(&sleep(1, 3));
+        nodes[0].add_sleeper(&sleep(2, 5));
+        let wrong = (0..4 * ELECTION_TICKS).map(|_| beat(&mut nodes)).find(|it| !it.is_empty());
+        assert!(wrong.is_some_and(|it| it.contains(&sleep(2, 5)) && !it.contains(&sleep(2, 3))));
+    }
+
+    #[test]
+    fn groups_that_keep_waking_and_falling_asleep_wake_no_others() {
+        let mut nodes = pair();
+        for _ in 0..10 * ELECTION_TICKS {
+            nodes[1].add_sleeper(&sleep(1, 3));
+            assert!(beat(&mut nodes).is_empty());
+            nodes[1].remove_sleeper(&sleep(1, 3));
+            assert!(beat(&mut nodes).is_empty());
+        }
+    }
+
+    #[test]
+    fn a_node_is_silent_after_an_election_timeout_and_its_return_is_news() {
+        let mut nodes = pair();
+        beat(&mut nodes);
+        let heartbeat = nodes[1].heartbeat_for(1, 1);
+        let tick = |one: &mut Nodes| one.tick(false, [peer(2)].into_iter());
+        for _ in 1..ELECTION_TICKS {
+            assert_eq!(tick(&mut nodes[0]), []);
+            assert_eq!(nodes[0].liveness(2).state, NodeState::Live(peer(2).incarnation));
+            assert!(!nodes[0].is_news(peer(2), &heartbeat));
+        }
+        assert_eq!(tick(&mut nodes[0]), [2]);
+        assert_eq!(nodes[0].liveness(2).state, NodeState::Uncertain);
+        assert!(nodes[0].is_news(peer(2), &heartbeat));
+    }
+
+    #[test]
+    fn a_restart_and_a_sick_disk_are_news() {
+        let mut nodes = pair();
+        beat(&mut nodes);
+        assert!(nodes[0].is_news(peer(2), &nodes[1].heartbeat_for(1, 2)));
+        nodes[1].tick(true, [peer(1)].into_iter());
+        assert!(nodes[0].is_news(peer(2), &nodes[1].heartbeat_for(1, 1)));
+        beat(&mut nodes);
+        assert_eq!(nodes[0].liveness(2).state, NodeState::Uncertain);
+    }
+}

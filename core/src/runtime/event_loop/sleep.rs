@@ -1,0 +1,201 @@
+//! Lets idle groups sleep, and wakes them: see `replica/health/sleep.rs`.
+//!
+//! A sleeping group gets no ticks, so it costs no time. It wakes before any event that concerns it,
+//! at its own alarm, and when the liveness of one of its nodes changes.
+
+use std::collections::BTreeSet;
+
+use super::super::calls::completions::{Call, Delivered};
+use super::super::calls::{Done, GroupKey};
+use super::groups::Stage;
+use super::liveness::Nodes;
+use super::EventLoop;
+use crate::options::NodeOptions;
+use crate::replica::{Event, Sleep};
+use crate::types::ids::{NodeId, FEATURE_LEVEL_NODE_HEARTBEATS};
+use crate::types::message::{Envelope, NodeHeartbeat, PeerIdentity};
+
+pub(super) struct Sleepers {
+    /// The groups that get ticks: all that do not sleep.
+    pub(super) awake: BTreeSet<GroupKey>,
+    pub(super) nodes: Nodes,
+    /// The sleeping groups that have a timer, with its tick.
+    alarms: BTreeSet<(u64, GroupKey)>,
+    refreshes: Vec<Refresh>,
+}
+
+/// A group's sleep.
+pub(super) struct Asleep {
+    terms: Sleep,
+    /// The first tick that it has missed.
+    since: u64,
+}
+
+/// A call that has woken all groups, and waits until what they know of their members is fresh.
+struct Refresh {
+    /// Those that have not fallen asleep again, which needs an answer from each member.
+    groups: Vec<GroupKey>,
+    /// By this tick, what a group knew before it woke has expired.
+    deadline: u64,
+    done: Done,
+}
+
+impl Sleepers {
+    pub(super) fn new(options: &NodeOptions) -> Sleepers {
+        Sleepers {
+            awake: BTreeSet::new(),
+            nodes: Nodes::new(options.election_ticks, options.heartbeat_ticks),
+            alarms: BTreeSet::new(),
+            refreshes: Vec::new(),
+        }
+    }
+}
+
+impl Asleep {
+    fn alarm(&self) -> Option<u64> {
+        // It wakes at the end of a tick, and must not miss the one at which its timer is due.
+        self.terms.alarm_ticks.map(|ticks| self.since + ticks.saturating_sub(2))
+    }
+}
+
+impl EventLoop {
+    /// Records that a replica has fallen asleep in place of the current tick.
+    pub(super) fn fall_asleep(&mut self, key: GroupKey, terms: Sleep) {
+        let Some(hosted) = self.groups.get_mut(&key) else { return };
+        let asleep = Asleep { terms, since: self.ticks.count() };
+        self.sleepers.awake.remove(&key);
+        self.sleepers.nodes.add_sleeper(&asleep.terms);
+        self.sleepers.alarms.extend(asleep.alarm().map(|at| (at, key)));
+        hosted.asleep = Some(asleep);
+        // Its status stays as it is published now.
+        hosted.published = None;
+        hosted.mark_dirty(&mut self.dirty);
+    }
+
+    /// Does nothing if the group is awake.
+    pub(super) fn wake(&mut self, key: GroupKey) {
+        let Some(hosted) = self.groups.get_mut(&key) else { return };
+        let Some(asleep) = hosted.asleep.take() else { return };
+        let Sleepers { awake, nodes, alarms, .. } = &mut self.sleepers;
+        awake.insert(key);
+        if let Some(at) = asleep.alarm() {
+            alarms.remove(&(at, key));
+        }
+        if let Stage::Running(replica) = &mut hosted.stage {
+            let slept_ticks = self.ticks.count() + 1 - asleep.since;
+            replica.wake(&asleep.terms, slept_ticks, &|node_id| nodes.liveness(node_id));
+        }
+        nodes.remove_sleeper(&asleep.terms);
+        hosted.mark_dirty(&mut self.dirty);
+    }
+
+    /// Prepares a sleeping group for an event. Returns whether the event is still to be stepped.
+    pub(super) fn wake_for(&mut self, key: GroupKey, event: &Event<Call>) -> bool {
+        let Some(hosted) = self.groups.get(&key) else { return true };
+        let (Stage::Running(replica), Some(asleep)) = (&hosted.stage, &hosted.asleep) else {
+            return true;
+        };
+        match event {
+            Event::Message { envelope, .. } if replica.sleeps_through(envelope) => return false,
+            // The last heartbeat could not be sent to a member that is known to be absent.
+            Event::Unreachable { node_id } if !asleep.terms.partners.contains(node_id) => {
+                return false
+            }
+            // `report_dial_failures` wakes the groups for which more than a text has changed.
+            Event::Persisted { .. } | Event::DialFailures { .. } => {}
+            _ => self.wake(key),
+        }
+        true
+    }
+
+    pub(super) fn wake_groups_with(&mut self, node_id: NodeId) {
+        self.wake_where(|_, peers| peers.iter().any(|(peer, _)| peer.node_id == node_id));
+    }
+
+    /// Returns the groups that it has woken.
+    fn wake_where(
+        &mut self,
+        is_meant: impl Fn(&Sleep, &[(PeerIdentity, String)]) -> bool,
+    ) -> Vec<GroupKey> {
+        let meant = self.groups.iter().filter(|(_, hosted)| {
+            hosted.asleep.as_ref().is_some_and(|asleep| is_meant(&asleep.terms, &hosted.peers))
+        });
+        let keys: Vec<GroupKey> = meant.map(|(key, _)| *key).collect();
+        keys.iter().for_each(|key| self.wake(*key));
+        keys
+    }
+
+    /// Messages can be sent to a node again.
+    pub(super) fn on_connected(&mut self, peer: PeerIdentity) {
+        if !self.network.lists(PeerIdentity { incarnation: Default::default(), ..peer }) {
+            return;
+        }
+        self.sleepers.nodes.set_connected(peer.node_id, Some(peer));
+        self.wake_groups_with(peer.node_id);
+    }
+
+    pub(super) fn on_node_heartbeat(&mut self, peer: PeerIdentity, heartbeat: &NodeHeartbeat) {
+        // Any other node could make this one remember it, and search its groups.
+        if !self.network.lists(peer) {
+            return;
+        }
+        if self.sleepers.nodes.is_news(peer, heartbeat) {
+            self.wake_groups_with(peer.node_id);
+        }
+        let wrong = self.sleepers.nodes.on_heartbeat(peer, heartbeat);
+        if !wrong.is_empty() {
+            let is_meant = |it: &Sleep| it.partners.contains(&peer.node_id) && wrong.contains(it);
+            let groups = self.wake_where(|sleep, _| is_meant(sleep)).len();
+            tracing::debug!(
+                peer = peer.node_id,
+                groups,
+                "the nodes disagree on which groups sleep"
+            );
+        }
+    }
+
+    /// Called at every tick, after the groups have had theirs.
+    pub(super) fn tick_sleepers(&mut self) {
+        let (now, is_sick) =
+            (self.ticks.count(), self.failure.is_some() || self.disk_hangs_for().is_some());
+        let connected: Vec<(PeerIdentity, u32)> = self.network.connected_nodes().collect();
+        for node_id in self.sleepers.nodes.tick(is_sick, connected.iter().map(|(peer, _)| *peer)) {
+            self.wake_groups_with(node_id);
+        }
+        while let Some((_, key)) = self.sleepers.alarms.first().filter(|(at, _)| *at <= now) {
+            self.wake(*key);
+        }
+        if now % self.node.options.heartbeat_ticks == 0 {
+            for (peer, _) in connected.iter().filter(|it| it.1 >= FEATURE_LEVEL_NODE_HEARTBEATS) {
+                let boot_counter = self.node.identity.boot_counter;
+                let heartbeat = self.sleepers.nodes.heartbeat_for(peer.node_id, boot_counter);
+                self.network.send(peer.node_id, &Envelope::to_node(*peer, heartbeat));
+            }
+        }
+        self.finish_refreshes();
+    }
+
+    /// Wakes all groups, and calls `done` when their statuses rest only on answers from after that.
+    pub(super) fn refresh_groups(&mut self, done: Done) {
+        let NodeOptions { election_ticks, heartbeat_ticks, .. } = self.node.options;
+        let deadline = self.ticks.count() + election_ticks + 2 * heartbeat_ticks + 2;
+        let groups = self.wake_where(|_, _| true);
+        self.sleepers.refreshes.push(Refresh { groups, deadline, done });
+    }
+
+    fn finish_refreshes(&mut self) {
+        for mut refresh in std::mem::take(&mut self.sleepers.refreshes) {
+            refresh.groups.retain(|key| self.sleepers.awake.contains(key));
+            if refresh.groups.is_empty() || refresh.deadline <= self.ticks.count() {
+                self.deliveries.push(Delivered::Run(Box::new(move || (refresh.done)(Ok(())))));
+            } else {
+                self.sleepers.refreshes.push(refresh);
+            }
+        }
+    }
+
+    /// Ends them without an answer, because the node closes.
+    pub(super) fn drop_refreshes(&mut self) {
+        self.sleepers.refreshes.clear();
+    }
+}

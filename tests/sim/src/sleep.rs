@@ -1,0 +1,167 @@
+//! Requirements for groups that sleep. No client makes a call, which would wake them and hide a
+//! defect.
+
+use libraft::ids::{GroupId, NodeId};
+use libraft::Role;
+
+use crate::event::{Event, Time, MS, SECOND};
+use crate::node::Running;
+use crate::observation::{Judge, Violation};
+use crate::world::World;
+
+/// An election with a few split votes ends within this many election timeouts.
+const ELECTS_WITHIN_ELECTIONS: u64 = 10;
+
+/// A sleeping group with at least three voters.
+struct Sleeper {
+    group: usize,
+    group_id: GroupId,
+    leader: usize,
+    /// The other voters.
+    followers: Vec<usize>,
+}
+
+impl World {
+    /// Every group must fall asleep. One of them then meets a fault, and all must sleep again.
+    pub fn disturb_sleepers(&mut self, judge: &mut dyn Judge) {
+        self.wait_until_equal(judge);
+        self.wait_for(&|world| world.not_asleep(), judge);
+        let group = self.random.below(self.groups.len() as u64) as usize;
+        let Some(sleeper) = self.sleeper(group).filter(|_| !self.is_broken()) else { return };
+        match self.random.below(4) {
+            0 => self.kill_sleeping_leader(&sleeper, judge),
+            1 => self.pause_sleeping_leader(&sleeper, judge),
+            2 => self.stop_sleeping_leader(&sleeper, judge),
+            _ => self.wake_follower(&sleeper, judge),
+        }
+        self.wait_until_equal(judge);
+        self.wait_for(&|world| world.not_asleep(), judge);
+    }
+
+    fn sleeper(&self, group: usize) -> Option<Sleeper> {
+        let (leader, mut followers) =
+            (self.led(group)?.status.leader?.node_id as usize - 1, self.voters(group));
+        followers.retain(|node| *node != leader);
+        let group_id = self.groups[group].options.group_id;
+        (followers.len() >= 2).then_some(Sleeper { group, group_id, leader, followers })
+    }
+
+    /// Whether an emptied founder, which is no member any more, keeps asking to form the group.
+    fn is_kept_awake(&self, group_id: GroupId) -> bool {
+        let forms =
+            |node| self.status_on(node, group_id).is_some_and(|it| it.role == Role::Forming);
+        (0..self.nodes.len()).any(forms)
+    }
+
+    fn not_asleep(&self) -> Option<String> {
+        self.groups.iter().find_map(|plan| self.awake_member(plan.options.group_id))
+    }
+
+    /// Reports a running member that is awake.
+    fn awake_member(&self, group_id: GroupId) -> Option<String> {
+        let members = match self.member_nodes(group_id) {
+            _ if self.is_kept_awake(group_id) => return None,
+            Ok(members) => members,
+            Err(what) => return Some(what),
+        };
+        let is_awake = |it: &Running| !it.stepped.is_asleep(group_id);
+        let awake = members.into_iter().find(|node| node.running.as_ref().is_some_and(is_awake))?;
+        Some(format!("group {group_id} does not sleep on node {}", awake.index + 1))
+    }
+
+    /// The host closes the connections at once, and refuses new ones. No follower may wait for its
+    /// election timeout.
+    fn kill_sleeping_leader(&mut self, sleeper: &Sleeper, judge: &mut dyn Judge) {
+        self.hub.count("leaders killed in their sleep");
+        for follower in &sleeper.followers {
+            let mut core = self.hub.core();
+            for connection in core.connections_between(sleeper.leader, *follower) {
+                core.close(connection, MS);
+            }
+        }
+        self.crash(sleeper.leader, false, 3600 * SECOND);
+        let within = self.election_timeout() / 2;
+        self.require_within(within, &|world| world.lacks_successor(sleeper), judge);
+        // A standby learner would have to replace the voter first.
+        if self.groups[sleeper.group].options.standby_after_ms == 0 {
+            let awake = |world: &mut World| world.awake_member(sleeper.group_id);
+            self.wait_for(&awake, judge);
+        }
+        self.hub.core().after(0, Event::Open { node: sleeper.leader });
+    }
+
+    /// The connections stay open. The followers must time out as early as if they had been awake.
+    fn pause_sleeping_leader(&mut self, sleeper: &Sleeper, judge: &mut dyn Judge) {
+        self.hub.count("leaders paused in their sleep");
+        let (election, tick) = (self.election_timeout(), self.nodes[0].options.tick_ms * MS);
+        let lasts = (ELECTS_WITHIN_ELECTIONS + 3) * election;
+        self.pause(sleeper.leader, lasts);
+        let trusts = |world: &World| {
+            let leader = Some(sleeper.leader as NodeId + 1);
+            let node = world.leaders_known(sleeper).position(|known| known == leader)?;
+            Some(format!("node {} trusts a silent leader", sleeper.followers[node] + 1))
+        };
+        self.require_within(2 * election + 2 * tick, &trusts, judge);
+        let within = ELECTS_WITHIN_ELECTIONS * election;
+        self.require_within(within, &|world| world.lacks_successor(sleeper), judge);
+    }
+
+    /// The leader's node stays alive.
+    fn stop_sleeping_leader(&mut self, sleeper: &Sleeper, judge: &mut dyn Judge) {
+        self.hub.count("leaders stopped in their sleep");
+        let within = ELECTS_WITHIN_ELECTIONS * self.election_timeout();
+        self.stop_group(sleeper.leader, sleeper.group_id, within);
+        self.require_within(within, &|world| world.lacks_successor(sleeper), judge);
+        self.run_for(within + SECOND, judge);
+    }
+
+    /// A follower that wakes by itself must not lose its leader.
+    fn wake_follower(&mut self, sleeper: &Sleeper, judge: &mut dyn Judge) {
+        self.hub.count("followers woken");
+        self.take_snapshot(sleeper.group, sleeper.followers[0]);
+        let until = self.now() + 3 * self.election_timeout();
+        while self.now() < until && !self.is_broken() {
+            self.drive(1, judge);
+            let is_led = |node: usize| {
+                self.status_on(node, sleeper.group_id)
+                    .is_some_and(|it| it.role != Role::PreCandidate)
+            };
+            if !is_led(sleeper.followers[0]) {
+                let (group_id, node) = (sleeper.group_id, sleeper.followers[0] + 1);
+                let what = format!("node {node} has lost the leader of group {group_id}");
+                self.hub.break_rule(Violation { rule: "sleep", what });
+            }
+        }
+    }
+
+    fn leaders_known<'a>(
+        &'a self,
+        sleeper: &'a Sleeper,
+    ) -> impl Iterator<Item = Option<NodeId>> + 'a {
+        let known = |node: &usize| Some(self.status_on(*node, sleeper.group_id)?.leader?.node_id);
+        sleeper.followers.iter().map(known)
+    }
+
+    fn lacks_successor(&self, sleeper: &Sleeper) -> Option<String> {
+        let is_new = |leader: NodeId| leader != sleeper.leader as NodeId + 1;
+        let has_one = self.leaders_known(sleeper).flatten().any(is_new);
+        (!has_one).then(|| format!("group {} has no new leader", sleeper.group_id))
+    }
+
+    /// Checks a condition after every event.
+    fn require_within(
+        &mut self,
+        within: Time,
+        missing: &dyn Fn(&World) -> Option<String>,
+        judge: &mut dyn Judge,
+    ) {
+        let until = self.now() + within;
+        while let Some(what) = missing(self).filter(|_| !self.is_broken()) {
+            if self.now() > until {
+                let what = format!("after {} ms: {what}", within / MS);
+                return self.hub.break_rule(Violation { rule: "sleep", what });
+            }
+            self.drive(1, judge);
+        }
+    }
+}
