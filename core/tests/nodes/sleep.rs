@@ -43,6 +43,18 @@ fn a_group_sleeps_without_a_member_that_is_down_and_updates_it_when_it_returns()
 }
 
 #[test]
+fn a_leader_does_not_count_on_a_follower_that_has_stopped_the_group() {
+    let folder = Folder::new();
+    folder.expect_elections();
+    let mut members = cluster(&folder, 3, |_| Behaviour::default());
+    wait_until_asleep(&members);
+    let stopped = members.remove((leader(&members) + 1) % 3);
+    stopped.group.stop().wait().unwrap();
+    let is_needed = |member: &Member| !status(&member.group).can_stop;
+    eventually("the news of the stop", || members.iter().all(is_needed).then_some(()));
+}
+
+#[test]
 fn sleeping_followers_replace_a_leader_whose_node_falls_silent() {
     let folder = Folder::new();
     folder.expect_elections();

@@ -306,14 +306,6 @@ impl Consensus {
         }
     }
 
-    /// Asks again, if this replica is asking for pre-votes.
-    pub fn repeat_pre_vote(&mut self) {
-        if self.node.raft.state == StateRole::PreCandidate {
-            self.step_down();
-            self.campaign();
-        }
-    }
-
     /// raft-rs ignores requests for votes while it knows a leader that it has heard recently.
     pub fn forget_leader(&mut self) {
         if !self.leads() {

@@ -313,11 +313,15 @@ impl<C> Replica<C> {
         self.health_handler().on_woken(leader_ticks);
     }
 
-    /// Wakes the members that sleep because they rely on this replica, which is about to stop.
+    /// Keeps the members awake that would rely on this replica in their sleep. It is about to stop.
+    /// The report in such a message never says that it is idle.
     fn take_leave(&mut self) {
-        let has_sleepers = |raft: &Consensus| self.health.rest().has_sleepers(raft.term());
-        if self.phase.consensus().is_some_and(has_sleepers) {
+        let Some(consensus) = self.phase.consensus() else { return };
+        let leader = consensus.leader();
+        if self.health.rest().has_announced_in(consensus.term()) {
             self.with_reports(|cx, _, reports, _| removal::ask_all(cx, reports));
+        } else if !consensus.leads() && leader != RaftId::NONE {
+            self.with_reports(|cx, _, reports, _| removal::ask(cx, reports, leader));
         }
     }
 }

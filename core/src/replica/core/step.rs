@@ -184,6 +184,7 @@ impl<C> Replica<C> {
             self.on_stream_waits(wait);
         }
         self.health_handler().check();
+        self.health_handler().tick_contest();
         self.members.peers_mut().note_leadership(self.cx.now(), self.phase.leads());
         if self.cx.clock.is_election_tick() {
             if !self.phase.is_removed() {

@@ -18,6 +18,10 @@ use crate::types::ids::{Index, NodeId, RaftId, Term};
 /// The term and the index of a voter's last entry, and a tiebreaker. The highest should win.
 type Rank = (Term, Index, u64);
 
+/// For this many ticks, the best contender repeats its request. A voter that saw the refusal later
+/// has ignored the first, and may not campaign itself.
+const REPEATED_TICKS: u64 = 3;
+
 /// The contest for the place of a leader that is gone. It lasts for at most an election timeout.
 pub struct Contest {
     /// The term of that leader.
@@ -25,6 +29,8 @@ pub struct Contest {
     since: Tick,
     /// The best contender so far.
     best: Rank,
+    /// That is this replica.
+    is_best: bool,
     /// The worse contenders to which this replica has repeated its request.
     answered: Vec<RaftId>,
 }
@@ -32,52 +38,82 @@ pub struct Contest {
 impl<C> HealthHandler<'_, C> {
     /// The connections to a node have ended, and its host refuses a new one.
     pub fn on_connection_refused(&mut self, node_id: NodeId) {
-        let may_campaign = self.diagnosis().may_campaign() && self.phase.is_running();
+        let may_contend = self.may_contend();
         let Some(consensus) = self.phase.consensus_mut() else { return };
         let is_leaders = self.members.node_of(consensus.leader()) == Some(node_id);
         if !is_leaders || is_on(Bug::TrustALeaderThatIsGone) {
             return;
         }
         consensus.forget_leader();
-        if !may_campaign || !consensus.is_voter() {
+        if !may_contend {
             return;
         }
         let (term, end) = (consensus.term(), (consensus.last_term(), consensus.last_index()));
         consensus.campaign();
         let (since, best) = (self.cx.now(), self.rank(term, self.cx.raft_id(), end));
-        self.health.contest = Some(Box::new(Contest { term, since, best, answered: Vec::new() }));
+        self.health.contest =
+            Some(Box::new(Contest { term, since, best, is_best: true, answered: Vec::new() }));
+    }
+
+    /// Called at every tick.
+    pub fn tick_contest(&mut self) {
+        self.end_contest_if_over();
+        let is_early = |contest: &Contest| self.cx.clock.since(contest.since) <= REPEATED_TICKS;
+        if self.health.contest.as_deref().is_some_and(|it| it.is_best && is_early(it)) {
+            self.contend_again();
+        }
     }
 
     /// Whether raft-rs may see a message. A request for a pre-vote is withheld if a better
     /// contender is known.
     pub fn admit_pre_vote(&mut self, message: &Message) -> bool {
-        let (Some(consensus), MessageType::MsgRequestPreVote) =
-            (self.phase.consensus(), message.get_msg_type())
+        if message.get_msg_type() != MessageType::MsgRequestPreVote {
+            return true;
+        }
+        self.end_contest_if_over();
+        let Some(term) = self.phase.consensus().map(|raft| raft.term()) else { return true };
+        let from = RaftId::new(message.from);
+        let rank = self.rank(term, from, (message.log_term, message.index));
+        let Some(contest) = self.health.contest.as_mut().filter(|_| message.term == term + 1)
         else {
             return true;
         };
-        let (term, clock, from) = (consensus.term(), self.cx.clock, RaftId::new(message.from));
-        let is_over = |contest: &mut Box<Contest>| {
-            contest.term != term
-                || consensus.leader() != RaftId::NONE
-                || clock.has_lasted(contest.since)
-        };
-        self.health.contest.take_if(is_over);
-        let rank = self.rank(term, from, (message.log_term, message.index));
-        let contest = self.health.contest.as_mut().filter(|_| message.term == term + 1);
-        let (Some(contest), Some(consensus)) = (contest, self.phase.consensus_mut()) else {
-            return true;
-        };
         if rank >= contest.best {
-            contest.best = rank;
-            consensus.step_down();
-            return true;
-        }
-        if !contest.answered.contains(&from) {
+            (contest.best, contest.is_best) = (rank, false);
+            self.phase.consensus_mut().into_iter().for_each(|raft| raft.step_down());
+        } else if contest.is_best && !contest.answered.contains(&from) {
             contest.answered.push(from);
-            consensus.repeat_pre_vote();
+            self.contend_again();
         }
-        false
+        self.health.contest.as_ref().is_none_or(|contest| rank >= contest.best)
+    }
+
+    fn may_contend(&self) -> bool {
+        let diagnosis = self.diagnosis();
+        let is_voter = self.phase.consensus().is_some_and(|raft| raft.is_voter());
+        is_voter && self.phase.is_running() && diagnosis.may_campaign() && !diagnosis.is_paused()
+    }
+
+    /// Repeats the request for pre-votes. A replica that cannot must not stand in the others' way.
+    fn contend_again(&mut self) {
+        let may_contend = self.may_contend();
+        let Some(consensus) = self.phase.consensus_mut() else { return };
+        consensus.step_down();
+        if may_contend {
+            consensus.campaign();
+        }
+        if !consensus.is_campaigning() {
+            self.health.contest = None;
+        }
+    }
+
+    fn end_contest_if_over(&mut self) {
+        let (consensus, clock) = (self.phase.consensus(), self.cx.clock);
+        self.health.contest.take_if(|contest| {
+            consensus
+                .is_none_or(|raft| raft.term() != contest.term || raft.leader() != RaftId::NONE)
+                || clock.has_lasted(contest.since)
+        });
     }
 
     /// The tiebreaker differs between groups, so that the survivors share the leadership.

@@ -70,9 +70,9 @@ impl Rest {
         matches!(self.state, State::Invited | State::Prompting) && !is_on(Bug::LetTheLeaderSleep)
     }
 
-    /// Whether other members may be asleep, and rely on this one.
-    pub fn has_sleepers(&self, term: Term) -> bool {
-        self.must_prompt() || self.announced_in == term && term > 0
+    /// Whether this replica has told its followers to sleep in a term.
+    pub fn has_announced_in(&self, term: Term) -> bool {
+        self.announced_in == term && term > 0
     }
 }
 
@@ -133,6 +133,8 @@ impl<C> Diagnosis<'_, C> {
                 continue;
             }
             match nodes(member.node_id).state {
+                // This node's earlier incarnation is yet to be removed.
+                _ if member.node_id == self.cx.node_id() => return None,
                 NodeState::Live(incarnation) if incarnation == member.incarnation() => {
                     let is_new = reports.peers().has_reported_after(id, report_count);
                     let is_linked = quorum.unlinked_from(id).is_empty();

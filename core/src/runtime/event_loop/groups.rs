@@ -338,8 +338,8 @@ impl EventLoop {
         }
         self.replica_opened(key, replica);
         let next = self.keys.get(&group_id).copied().filter(|next| *next != key);
-        let waits = |hosted: &Box<HostedGroup>| matches!(hosted.stage, Stage::WaitingForDisk);
-        if let Some(next) = next.filter(|next| self.groups.get(next).is_some_and(waits)) {
+        let waits = |hosted: &HostedGroup| matches!(hosted.stage, Stage::WaitingForDisk);
+        if let Some(next) = next.filter(|next| self.groups.get(next).is_some_and(|it| waits(it))) {
             self.open_replica(next);
         }
     }
@@ -490,9 +490,8 @@ impl EventLoop {
     }
 
     pub(super) fn keys_of_running_groups(&self) -> Vec<GroupKey> {
-        let running = |hosted: &&Box<HostedGroup>| matches!(hosted.stage, Stage::Running(_));
-        let mut keys: Vec<GroupKey> =
-            self.groups.values().filter(running).map(|hosted| hosted.group.key).collect();
+        let running = self.groups.values().filter(|it| matches!(it.stage, Stage::Running(_)));
+        let mut keys: Vec<GroupKey> = running.map(|hosted| hosted.group.key).collect();
         keys.sort_unstable();
         keys
     }

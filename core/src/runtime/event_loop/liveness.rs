@@ -4,7 +4,7 @@
 //! A heartbeat also has a digest of the groups that sleep on both nodes. If a replica sleeps and its
 //! partner does not, whatever the cause, the digests differ. They also do for a moment whenever a
 //! group falls asleep or wakes. So they are divided into buckets, and only a bucket that has not
-//! matched once for a long time counts.
+//! changed its difference for a long time counts, or has not matched once for much longer.
 
 use std::collections::BTreeMap;
 
@@ -13,8 +13,10 @@ use crate::replica::{Liveness, NodeState, Sleep};
 use crate::types::ids::NodeId;
 use crate::types::message::{NodeHeartbeat, PeerIdentity, DIGEST_BUCKETS};
 
-/// The groups of a bucket wake when it has differed for this many election timeouts.
+/// The groups of a bucket wake when it has had the same difference for this many election timeouts.
 const MISMATCH_ELECTIONS: u64 = 3;
+/// Or any difference for this many times as long. On a busy node, other groups keep changing it.
+const CHANGING_MISMATCH_FACTOR: u32 = 20;
 
 pub(super) struct Nodes {
     nodes: BTreeMap<NodeId, Node>,
@@ -34,8 +36,16 @@ struct Node {
     /// This node's side of the digest.
     digest: [u32; DIGEST_BUCKETS],
     sleepers: u64,
-    /// For each bucket, how many heartbeats in a row have had another value.
-    mismatches: [u32; DIGEST_BUCKETS],
+    mismatches: [Mismatch; DIGEST_BUCKETS],
+}
+
+/// How the two sides of a bucket differ.
+#[derive(Clone, Copy, Default)]
+struct Mismatch {
+    difference: u32,
+    /// How many heartbeats in a row have had this difference, and any.
+    same: u32,
+    any: u32,
 }
 
 #[derive(Clone, Copy)]
@@ -133,11 +143,16 @@ impl Nodes {
         let NodeHeartbeat { boot_counter, is_sick, digest } = *heartbeat;
         let (node, mut wrong) = (self.nodes.entry(peer.node_id).or_default(), 0);
         node.last = Some(Heard { peer, boot_counter, is_sick, at: self.now });
-        for (bucket, count) in node.mismatches.iter_mut().enumerate() {
-            *count = if node.digest[bucket] == digest[bucket] { 0 } else { *count + 1 };
-            if *count > self.mismatches_max && !is_on(Bug::IgnoreTheDigest) {
-                (*count, wrong) = (0, wrong | 1 << bucket);
+        for (bucket, known) in node.mismatches.iter_mut().enumerate() {
+            let difference = node.digest[bucket] ^ digest[bucket];
+            let same = if difference == known.difference { known.same + 1 } else { 1 };
+            *known = Mismatch { difference, same, any: known.any + 1 };
+            let has_lasted = same.max(known.any / CHANGING_MISMATCH_FACTOR) > self.mismatches_max;
+            if difference == 0 || has_lasted {
+                *known = Mismatch::default();
             }
+            wrong |=
+                u32::from(difference != 0 && has_lasted && !is_on(Bug::IgnoreTheDigest)) << bucket;
         }
         Buckets(wrong)
     }
@@ -203,11 +218,11 @@ mod tests {
     #[test]
     fn groups_that_keep_waking_and_falling_asleep_wake_no_others() {
         let mut nodes = pair();
-        for _ in 0..10 * ELECTION_TICKS {
-            nodes[1].add_sleeper(&sleep(1, 3));
+        for fingerprint in 1..10 * ELECTION_TICKS {
+            let early = Sleep { fingerprint, ..sleep(1, 0) };
+            nodes[1].add_sleeper(&early);
             assert!(beat(&mut nodes).is_empty());
-            nodes[1].remove_sleeper(&sleep(1, 3));
-            assert!(beat(&mut nodes).is_empty());
+            nodes[1].remove_sleeper(&early);
         }
     }
 

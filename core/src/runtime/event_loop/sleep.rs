@@ -22,6 +22,8 @@ pub(super) struct Sleepers {
     /// The sleeping groups that have a timer, with its tick.
     alarms: BTreeSet<(u64, GroupKey)>,
     refreshes: Vec<Refresh>,
+    /// The last tick at which a group woke.
+    woken_at: Option<u64>,
 }
 
 /// A group's sleep.
@@ -47,6 +49,7 @@ impl Sleepers {
             nodes: Nodes::new(options.election_ticks, options.heartbeat_ticks),
             alarms: BTreeSet::new(),
             refreshes: Vec::new(),
+            woken_at: None,
         }
     }
 }
@@ -76,7 +79,8 @@ impl EventLoop {
     pub(super) fn wake(&mut self, key: GroupKey) {
         let Some(hosted) = self.groups.get_mut(&key) else { return };
         let Some(asleep) = hosted.asleep.take() else { return };
-        let Sleepers { awake, nodes, alarms, .. } = &mut self.sleepers;
+        let Sleepers { awake, nodes, alarms, woken_at, .. } = &mut self.sleepers;
+        *woken_at = Some(self.ticks.count());
         awake.insert(key);
         if let Some(at) = asleep.alarm() {
             alarms.remove(&(at, key));
@@ -178,8 +182,11 @@ impl EventLoop {
     /// Wakes all groups, and calls `done` when their statuses rest only on answers from after that.
     pub(super) fn refresh_groups(&mut self, done: Done) {
         let NodeOptions { election_ticks, heartbeat_ticks, .. } = self.node.options;
-        let deadline = self.ticks.count() + election_ticks + 2 * heartbeat_ticks + 2;
-        let groups = self.wake_where(|_, _| true);
+        self.wake_where(|_, _| true);
+        // A group that has just woken for another reason has no fresh answers either.
+        let deadline =
+            self.sleepers.woken_at.map_or(0, |at| at + election_ticks + 2 * heartbeat_ticks + 2);
+        let groups = self.sleepers.awake.iter().copied().collect();
         self.sleepers.refreshes.push(Refresh { groups, deadline, done });
     }
 

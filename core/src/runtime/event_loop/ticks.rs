@@ -60,8 +60,11 @@ impl EventLoop {
     /// Runs the per-tick work, if a tick is due.
     pub(super) fn tick(&mut self) {
         let now = self.now();
-        let is_postponed = self.network.has_backlog() && now < self.ticks.next + self.delay_max();
-        if is_postponed || !self.ticks.take(now, Duration::from_millis(self.node.options.tick_ms)) {
+        if self.network.has_backlog() && now < self.ticks.next + self.delay_max() {
+            // The loop is busy, not stuck.
+            return self.node.note_tick(now);
+        }
+        if !self.ticks.take(now, Duration::from_millis(self.node.options.tick_ms)) {
             return;
         }
         self.tick_space();
