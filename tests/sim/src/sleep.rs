@@ -5,6 +5,7 @@ use libraft::ids::{GroupId, NodeId};
 use libraft::Role;
 
 use crate::event::{Event, Time, MS, SECOND};
+use crate::heal::SETTLED_AFTER;
 use crate::node::Running;
 use crate::observation::{Judge, Violation};
 use crate::world::World;
@@ -95,6 +96,7 @@ impl World {
         self.hub.count("leaders paused in their sleep");
         let (election, tick) = (self.election_timeout(), self.nodes[0].options.tick_ms * MS);
         let lasts = (ELECTS_WITHIN_ELECTIONS + 3) * election;
+        let resumes_at = self.now() + lasts;
         self.pause(sleeper.leader, lasts);
         let trusts = |world: &World| {
             let leader = Some(sleeper.leader as NodeId + 1);
@@ -104,6 +106,8 @@ impl World {
         self.require_within(2 * election + 2 * tick, &trusts, judge);
         let within = ELECTS_WITHIN_ELECTIONS * election;
         self.require_within(within, &|world| world.lacks_successor(sleeper), judge);
+        // Its peers have dropped its connections meanwhile.
+        self.run_for(resumes_at.saturating_sub(self.now()) + SETTLED_AFTER, judge);
     }
 
     /// The leader's node stays alive.
