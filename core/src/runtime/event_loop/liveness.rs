@@ -1,10 +1,10 @@
 //! What this node knows of the others from their heartbeats: one for each pair of nodes, however
 //! many groups they share. CockroachDB's store liveness is the model.
 //!
-//! A heartbeat also has a digest of the groups that sleep on both nodes. If a replica sleeps and its
-//! partner does not, whatever the cause, the digests differ. They also do for a moment whenever a
-//! group falls asleep or wakes. So they are divided into buckets, and only a bucket that has not
-//! changed its difference for a long time counts, or has not matched once for much longer.
+//! A heartbeat also has a digest of the groups that sleep on both nodes. If a replica sleeps and
+//! its partner does not, whatever the cause, the digests differ. They also do for a moment whenever
+//! a group falls asleep or wakes. So they are divided into buckets. A bucket counts only if its
+//! difference has not changed for a long time, or if it has not matched once for much longer.
 
 use std::collections::BTreeMap;
 
