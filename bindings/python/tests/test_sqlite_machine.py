@@ -545,6 +545,14 @@ def test_the_last_rowids_of_a_sequence_are_refused(open_machine: OpenMachine, sq
     machine.run("INSERT INTO rides(name) VALUES ('bob')")
 
 
+@pytest.mark.parametrize("column", ['"without rowid"', "_rowid_"])
+def test_no_column_name_hides_the_end_of_a_sequence(machine: Machine, column: str) -> None:
+    machine.run(f"CREATE TABLE odd(id INTEGER PRIMARY KEY AUTOINCREMENT, {column})")
+    machine.run(f"INSERT INTO odd({column}) VALUES ('text')")
+    with pytest.raises(CommandError, match="AUTOINCREMENT"):
+        machine.run(f"UPDATE odd SET id = {2**63 - 1}")
+
+
 def test_a_table_that_refers_to_itself_is_dropped_only_by_a_migration(machine: Machine) -> None:
     machine.run(
         "CREATE TABLE folders(id INTEGER PRIMARY KEY, up REFERENCES folders ON DELETE CASCADE)"

@@ -5,7 +5,7 @@ import re
 import sqlite3
 
 from libraft.sqlite.connection import Connection, quoted
-from libraft.sqlite.rules import without_literals
+from libraft.sqlite.rules import without_quotes
 
 _PAGE_BYTES = 512
 # No command inserts enough rows to get from here to the largest rowid.
@@ -13,7 +13,8 @@ _SEQUENCE_LIMIT = 2**63 - 2**32
 # SQLite allows 500 in a compound query.
 _TERMS_MAX = 100
 _AUTOINCREMENT = re.compile(r"\bautoincrement\b", re.IGNORECASE)
-_WITHOUT_ROWID = re.compile(r"\bwithout\s+rowid\b", re.IGNORECASE)
+# FTS5 accepts any prefix of an option's name.
+_CONTENT_OPTION = re.compile(r"[(,]\s*(c|co|con|cont|conte|conten|content)\s*=", re.IGNORECASE)
 _STORED_TABLES = "FROM main.sqlite_master WHERE type = 'table' AND rootpage > 0"
 
 
@@ -79,11 +80,11 @@ def _sequence_checks(writer: Connection) -> list[str]:
     """A few queries that return the names of the tables whose rowids are used up."""
     queries = []
     for name, sql in writer.own(f"SELECT name, sql {_STORED_TABLES} ORDER BY name"):
-        code = without_literals(sql)
-        if _AUTOINCREMENT.search(code) and not _WITHOUT_ROWID.search(code):
+        if _AUTOINCREMENT.search(without_quotes(sql)):
+            [key] = (row[1] for row in writer.own(f"PRAGMA table_info({quoted(name)})") if row[5])
             literal = "'{}'".format(name.replace("'", "''"))
             # With old statistics, a comparison of each rowid would be planned as a scan.
-            last = f"(SELECT max(_rowid_) FROM {quoted(name)})"
+            last = f"(SELECT max({quoted(key)}) FROM {quoted(name)})"
             queries.append(f"SELECT {literal} WHERE {last} >= {_SEQUENCE_LIMIT}")
         elif name == "sqlite_sequence":
             is_used_up = f"CAST(seq AS INTEGER) >= {_SEQUENCE_LIMIT}"
@@ -126,13 +127,13 @@ def _virtual_tables(writer: Connection) -> list[tuple[str, bool, bool, bool]]:
     # Not with LIKE, whose meaning `configure` can change.
     rows = writer.own("SELECT name, rootpage, sql FROM main.sqlite_master WHERE type = 'table'")
     stored = {name for name, _, _ in rows}
-    virtual = ((name, "".join(sql.lower().split())) for name, page, sql in rows if page == 0)
+    virtual = ((name, sql.lower()) for name, page, sql in rows if page == 0)
     return [
         (
             name,
             "rtree" in sql and f"{name}_node" in stored,
             "fts" in sql and not stored.isdisjoint([f"{name}_idx", f"{name}_segdir"]),
-            "content=" in sql or f"{name}_content" not in stored,
+            bool(_CONTENT_OPTION.search(without_quotes(sql))) or f"{name}_content" not in stored,
         )
         for name, sql in virtual
     ]

@@ -95,6 +95,11 @@ def without_literals(sql: str) -> str:
     return _QUOTED_OR_COMMENT.sub(lambda match: match[1] or " ", sql)
 
 
+def without_quotes(sql: str) -> str:
+    """Like `without_literals`, and replaces quoted names too."""
+    return _QUOTED_OR_COMMENT.sub(" ", sql)
+
+
 def check_command_text(sql: str, code: str) -> None:
     """Refuses what the authorizer does not see. `code` is `sql` without literals."""
     if name := RESERVED.search(code):
