@@ -52,7 +52,7 @@ pub struct Deliveries {
 #[derive(Default)]
 struct Chunk {
     bytes: Vec<u8>,
-    /// The token of each `RESULT`, and where that delivery is in `bytes`.
+    /// The token of each `RESULT` that may be given up, and where that delivery is in `bytes`.
     results: Vec<(i32, Range<usize>)>,
 }
 
@@ -150,12 +150,12 @@ impl Deliveries {
     }
 
     /// Reports the end of a store's call that was announced, with its encoded result.
-    pub fn done_with(&self, token: i32, result: Result<Vec<u8>>) {
+    pub fn done_with(&self, token: i32, result: Result<Vec<u8>>, is_expendable: bool) {
         let data = match result {
             Ok(data) => data,
             Err(error) => return self.done(token, Err(error)),
         };
-        self.push_result(Some((token, data.len())), |writer| {
+        self.push_result(is_expendable.then_some((token, data.len())), |writer| {
             writer.byte(RESULT);
             writer.int(token);
             writer.bytes(&data);
@@ -191,7 +191,8 @@ impl Deliveries {
         self.push_result(None, write);
     }
 
-    /// `result` has the token and the size of a `RESULT`. One that fills a chunk gets its own.
+    /// `result` has the token and the size of a `RESULT` that may be given up. One that fills a
+    /// chunk gets its own.
     fn push_result(&self, result: Option<(i32, usize)>, write: impl FnOnce(&mut Writer)) {
         let bytes = result.map_or(0, |(_, bytes)| bytes);
         self.chunks.merge(|newest| {
