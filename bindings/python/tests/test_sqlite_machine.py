@@ -553,6 +553,12 @@ def test_no_column_name_hides_the_end_of_a_sequence(machine: Machine, column: st
         machine.run(f"UPDATE odd SET id = {2**63 - 1}")
 
 
+@pytest.mark.parametrize("column", ["a$autoincrement", "a\u20acautoincrement", '"autoincrement"'])
+def test_a_column_name_makes_no_sequence(machine: Machine, column: str) -> None:
+    machine.run(f"CREATE TABLE odd({column} TEXT PRIMARY KEY)")
+    machine.run("INSERT INTO odd VALUES ('text')")
+
+
 def test_a_table_that_refers_to_itself_is_dropped_only_by_a_migration(machine: Machine) -> None:
     machine.run(
         "CREATE TABLE folders(id INTEGER PRIMARY KEY, up REFERENCES folders ON DELETE CASCADE)"

@@ -12,9 +12,13 @@ _PAGE_BYTES = 512
 _SEQUENCE_LIMIT = 2**63 - 2**32
 # SQLite allows 500 in a compound query.
 _TERMS_MAX = 100
-_AUTOINCREMENT = re.compile(r"\bautoincrement\b", re.IGNORECASE)
+# SQLite's names may contain these. A byte order mark before a word is white space.
+_IN_NAME = r"[\w$\x80-\U0010ffff]"
+_AUTOINCREMENT = re.compile(
+    rf"(?<!{_IN_NAME})\ufeff*autoincrement(?!{_IN_NAME})", re.IGNORECASE | re.ASCII
+)
 # FTS5 accepts any prefix of an option's name.
-_CONTENT_OPTION = re.compile(r"[(,]\s*(c|co|con|cont|conte|conten|content)\s*=", re.IGNORECASE)
+_CONTENT_OPTION = re.compile(r"[(,][\s\ufeff]*(c|co|con|cont|conte|conten|content)[\s\ufeff]*=")
 _STORED_TABLES = "FROM main.sqlite_master WHERE type = 'table' AND rootpage > 0"
 
 
