@@ -3,14 +3,16 @@
 //!
 //! The queue is bounded: the Java half limits the pending calls, and counts a call until its future
 //! is completed. [`crate::events`] limits the events.
+//!
+//! Java reads the deliveries in place, so they need no room in its heap while they wait. Each
+//! follows its length in bytes, so that Java can repeat or skip one.
 
-use std::ops::Range;
 use std::sync::Arc;
 
-use jni::objects::{JByteArray, JClass};
+use jni::objects::{JByteBuffer, JClass};
 use jni::EnvUnowned;
 use libraft::lock::Mutex;
-use libraft::{Backup, Completion, Result};
+use libraft::{Backup, Completion, Error, Result};
 use libraft_delivery::Queue;
 
 use crate::backups;
@@ -19,51 +21,27 @@ use crate::error;
 use crate::flat::Writer;
 
 // The kinds of deliveries, as in `Deliveries.java`.
-const APPLIED: u8 = 0;
+const RESULT: u8 = 0;
 const FAILED: u8 = 1;
-const BATCH: u8 = 2;
-const DONE: u8 = 3;
-const EVENT: u8 = 4;
-const RESULT: u8 = 5;
-const OUT_OF_MEMORY: u8 = 6;
+const EVENT: u8 = 2;
 
 /// A chunk that has this size takes no more deliveries. Java gets chunks, and never part of a
 /// delivery.
 const CHUNK_BYTES: usize = 1 << 20;
-/// The results in a chunk are given up after this many attempts to allocate it in Java. The
-/// deliveries behind it may be what frees the memory.
-const ATTEMPTS_MAX: u32 = 20;
-/// The same for the chunks that have waited behind such a chunk.
-const ATTEMPTS_IN_SHORTAGE_MAX: u32 = 2;
-/// Results that are smaller are given up last.
-const LARGE_RESULT_BYTES: usize = 1 << 10;
-/// A larger buffer is not kept for the next chunk.
-const SPARE_BYTES: usize = 2 << 20;
+/// The capacity of a new chunk.
+const FIRST_BYTES: usize = 1 << 10;
 
 #[derive(Default)]
 pub struct Deliveries {
-    chunks: Queue<Chunk>,
-    /// An empty buffer for the next chunk. Locked inside the lock of `chunks`.
-    spare: Mutex<Vec<u8>>,
+    chunks: Queue<Vec<u8>>,
     /// Locked outside the lock of `chunks`.
     state: Mutex<State>,
 }
 
 #[derive(Default)]
-struct Chunk {
-    bytes: Vec<u8>,
-    /// The token of each `RESULT` that may be given up, and where that delivery is in `bytes`.
-    results: Vec<(i32, Range<usize>)>,
-}
-
-#[derive(Default)]
 struct State {
     /// A chunk that Java could not take. It comes before all others.
-    retry: Option<Chunk>,
-    /// How often in a row it could not.
-    failed_attempts: u32,
-    /// Results were given up, and the queue has not been empty since.
-    is_short: bool,
+    retry: Option<Vec<u8>>,
     /// How many closes, stops and calls of stores will still report their end.
     expected: usize,
     /// The node is closed: only what is expected will follow.
@@ -75,27 +53,12 @@ struct State {
 impl Deliveries {
     /// Reports that a call is done.
     pub fn complete(&self, token: i32, result: Result<Completion>) {
-        self.push(|writer| match &result {
-            Ok(completion) => {
-                writer.byte(APPLIED);
-                writer.int(token);
-                write_completion(writer, completion);
-            }
-            Err(error) => {
-                writer.byte(FAILED);
-                writer.int(token);
-                error::write(writer, error);
-            }
-        });
+        self.report(token, result.as_ref(), write_completion);
     }
 
     /// Reports that all proposals of a batch are done.
     pub fn complete_batch(&self, token: i32, results: &[Result<Completion>]) {
-        self.push(|writer| {
-            writer.byte(BATCH);
-            writer.int(token);
-            let length_at = writer.len();
-            writer.int(0);
+        self.report(token, Ok(results), |writer, results| {
             for result in results {
                 writer.byte(u8::from(result.is_ok()));
                 match result {
@@ -103,25 +66,12 @@ impl Deliveries {
                     Err(error) => error::write(writer, error),
                 }
             }
-            let length = writer.len() - length_at - 4;
-            writer.set_int(length_at, length as i32);
         });
     }
 
     /// Reports that a backup is done.
     pub fn complete_backup(&self, token: i32, result: Result<Backup>) {
-        self.push(|writer| match &result {
-            Ok(backup) => {
-                writer.byte(DONE);
-                writer.int(token);
-                backups::write(writer, backup);
-            }
-            Err(error) => {
-                writer.byte(FAILED);
-                writer.int(token);
-                error::write(writer, error);
-            }
-        });
+        self.report(token, result.as_ref(), backups::write);
     }
 
     /// Announces that a close, a stop or a call of a store will report its end. Returns false if it
@@ -134,32 +84,12 @@ impl Deliveries {
 
     /// Reports the end of a close or a stop that was announced.
     pub fn done(&self, token: i32, result: Result<()>) {
-        let mut state = self.state.lock();
-        state.expected -= 1;
-        self.push(|writer| match &result {
-            Ok(()) => {
-                writer.byte(DONE);
-                writer.int(token);
-            }
-            Err(error) => {
-                writer.byte(FAILED);
-                writer.int(token);
-                error::write(writer, error);
-            }
-        });
+        self.done_with(token, result.map(|()| Vec::new()));
     }
 
     /// Reports the end of a store's call that was announced, with its encoded result.
-    pub fn done_with(&self, token: i32, result: Result<Vec<u8>>, is_expendable: bool) {
-        let data = match result {
-            Ok(data) => data,
-            Err(error) => return self.done(token, Err(error)),
-        };
-        self.push_result(is_expendable.then_some((token, data.len())), |writer| {
-            writer.byte(RESULT);
-            writer.int(token);
-            writer.bytes(&data);
-        });
+    pub fn done_with(&self, token: i32, result: Result<Vec<u8>>) {
+        self.report(token, result.as_deref(), Writer::raw);
         self.withdraw();
     }
 
@@ -169,109 +99,73 @@ impl Deliveries {
         state.expected -= 1;
         if state.ended {
             // The delivery thread may be waiting for nothing else.
-            self.push(|_| ());
+            self.wake();
         }
     }
 
     pub fn event(&self, write: impl FnOnce(&mut Writer)) {
-        self.push(|writer| {
-            writer.byte(EVENT);
-            write(writer);
-        });
+        self.push(EVENT, write);
     }
 
     /// Ends the queue after the deliveries that are expected.
     pub fn end(&self) {
         self.state.lock().ended = true;
-        // An empty chunk wakes the delivery thread.
-        self.push(|_| ());
+        self.wake();
     }
 
-    fn push(&self, write: impl FnOnce(&mut Writer)) {
-        self.push_result(None, write);
+    fn wake(&self) {
+        self.chunks.merge(|newest| newest.is_none().then(Vec::new));
     }
 
-    /// `result` has the token and the size of a `RESULT` that may be given up. One that fills a
-    /// chunk gets its own.
-    fn push_result(&self, result: Option<(i32, usize)>, write: impl FnOnce(&mut Writer)) {
-        let bytes = result.map_or(0, |(_, bytes)| bytes);
+    fn report<T>(&self, token: i32, result: Result<T, &Error>, write: impl FnOnce(&mut Writer, T)) {
+        self.push(if result.is_ok() { RESULT } else { FAILED }, |writer| {
+            writer.int(token);
+            match result {
+                Ok(value) => write(writer, value),
+                Err(error) => error::write(writer, error),
+            }
+        });
+    }
+
+    fn push(&self, kind: u8, write: impl FnOnce(&mut Writer)) {
         self.chunks.merge(|newest| {
             let mut fresh = None;
             let chunk = match newest {
-                Some(chunk) if chunk.bytes.len().max(bytes) < CHUNK_BYTES => chunk,
-                _ => fresh.insert(Chunk {
-                    bytes: std::mem::take(&mut *self.spare.lock()),
-                    results: Vec::new(),
-                }),
+                Some(chunk) if chunk.len() < CHUNK_BYTES => chunk,
+                _ => fresh.insert(Vec::with_capacity(FIRST_BYTES)),
             };
-            let start = chunk.bytes.len();
-            let mut writer = Writer::append_to(std::mem::take(&mut chunk.bytes));
+            let mut writer = Writer::append_to(std::mem::take(chunk));
+            let length_at = writer.len();
+            writer.int(0);
+            writer.byte(kind);
             write(&mut writer);
-            chunk.bytes = writer.finish();
-            chunk.results.extend(result.map(|(token, _)| (token, start..chunk.bytes.len())));
+            let length = writer.len() - length_at - size_of::<i32>();
+            writer.set_int(length_at, length as i32);
+            *chunk = writer.finish();
             fresh
         });
     }
 
+    fn has_ended(&self) -> bool {
+        self.state.lock().gone
+    }
+
     /// Waits for the next chunk. Returns `None` when there will be no more.
-    fn take(&self) -> Option<Chunk> {
+    fn take(&self) -> Option<Vec<u8>> {
         loop {
             let mut state = self.state.lock();
             match state.retry.take().or_else(|| self.chunks.pop()) {
-                Some(chunk) if chunk.bytes.is_empty() => continue,
+                Some(chunk) if chunk.is_empty() => continue,
                 Some(chunk) => return Some(chunk),
                 None if state.ended && state.expected == 0 => {
                     state.gone = true;
                     return None;
                 }
-                None => state.is_short = false,
+                None => {}
             }
             drop(state);
             self.chunks.wait(None);
         }
-    }
-
-    /// Puts back a chunk that Java could not take.
-    fn put_back(&self, mut chunk: Chunk) {
-        let mut state = self.state.lock();
-        state.failed_attempts += 1;
-        let attempts_max = if state.is_short { ATTEMPTS_IN_SHORTAGE_MAX } else { ATTEMPTS_MAX };
-        if state.failed_attempts >= attempts_max {
-            (chunk, state.failed_attempts, state.is_short) = (chunk.without_results(), 0, true);
-        }
-        state.retry = Some(chunk);
-    }
-
-    /// Keeps the buffer of a chunk that Java has taken, for later use.
-    fn recycle(&self, mut chunk: Vec<u8>) {
-        self.state.lock().failed_attempts = 0;
-        if chunk.capacity() <= SPARE_BYTES {
-            chunk.clear();
-            *self.spare.lock() = chunk;
-        }
-    }
-}
-
-impl Chunk {
-    /// Replaces the large results by `OUT_OF_MEMORY`, or all results if none is large.
-    fn without_results(self) -> Chunk {
-        let has_large = self.results.iter().any(|(_, at)| at.len() >= LARGE_RESULT_BYTES);
-        let (mut rest, mut copied) = (Chunk::default(), 0);
-        for (token, at) in self.results {
-            rest.bytes.extend_from_slice(&self.bytes[copied..at.start]);
-            copied = at.end;
-            if has_large && at.len() < LARGE_RESULT_BYTES {
-                rest.results.push((token, rest.bytes.len()..rest.bytes.len() + at.len()));
-                rest.bytes.extend_from_slice(&self.bytes[at]);
-            } else {
-                let mut writer = Writer::append_to(rest.bytes);
-                writer.byte(OUT_OF_MEMORY);
-                writer.int(token);
-                rest.bytes = writer.finish();
-            }
-        }
-        rest.bytes.extend_from_slice(&self.bytes[copied..]);
-        rest
     }
 }
 
@@ -281,29 +175,54 @@ fn write_completion(writer: &mut Writer, completion: &Completion) {
     writer.bytes(&completion.result);
 }
 
-/// Blocks until there is something to deliver. Returns null when there will be nothing more.
+/// Blocks until there is something to deliver. Returns null when there will be nothing more, or if
+/// Java has no memory for the buffer object. Java owns the chunk until it calls `release`.
 #[no_mangle]
 pub extern "system" fn Java_io_libraft_Deliveries_take<'local>(
     env: EnvUnowned<'local>,
     _class: JClass<'local>,
     pointer: i64,
-) -> JByteArray<'local> {
+) -> JByteBuffer<'local> {
     boundary::run(env, |env| {
         // SAFETY: the delivery thread owns the pointer until it has called `free`.
         let deliveries: &Arc<Deliveries> = unsafe { boundary::borrow(pointer) };
-        let Some(chunk) = deliveries.take() else { return Ok(JByteArray::default()) };
-        match boundary::new_array(env, &chunk.bytes) {
-            Ok(array) => {
-                deliveries.recycle(chunk.bytes);
-                Ok(array)
-            }
-            Err(error) => {
-                // Java has no memory for the chunk now. The calls in it must complete later.
-                deliveries.put_back(chunk);
-                Err(error)
-            }
-        }
+        let Some(chunk) = deliveries.take() else { return Ok(JByteBuffer::default()) };
+        let chunk = Box::into_raw(chunk.into_boxed_slice());
+        // SAFETY: the memory stays valid until `release`, and only Java uses it.
+        let buffer = unsafe { env.new_direct_byte_buffer(chunk.cast(), chunk.len()) };
+        Ok(buffer.unwrap_or_else(|_| {
+            // SAFETY: there is no buffer, so the box is still ours.
+            deliveries.state.lock().retry = Some(unsafe { Box::from_raw(chunk) }.into_vec());
+            JByteBuffer::default()
+        }))
     })
+}
+
+/// Whether `take` has returned null because there will be nothing more.
+#[no_mangle]
+pub extern "system" fn Java_io_libraft_Deliveries_hasEnded<'local>(
+    env: EnvUnowned<'local>,
+    _class: JClass<'local>,
+    pointer: i64,
+) -> bool {
+    // SAFETY: as in `take`.
+    boundary::run(env, |_| Ok(unsafe { boundary::borrow::<Arc<Deliveries>>(pointer) }.has_ended()))
+}
+
+/// Frees a chunk that `take` returned.
+#[no_mangle]
+pub extern "system" fn Java_io_libraft_Deliveries_release<'local>(
+    env: EnvUnowned<'local>,
+    _class: JClass<'local>,
+    chunk: JByteBuffer<'local>,
+) {
+    boundary::run(env, |env| {
+        let start = env.get_direct_buffer_address(&chunk)?;
+        let length = env.get_direct_buffer_capacity(&chunk)?;
+        // SAFETY: this is the box that `take` gave up. Java calls this once, and reads no more.
+        drop(unsafe { Box::from_raw(std::ptr::slice_from_raw_parts_mut(start, length)) });
+        Ok(())
+    });
 }
 
 /// Releases the delivery thread's reference to the queue.

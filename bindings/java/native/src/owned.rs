@@ -28,8 +28,8 @@ struct Owned {
 }
 
 /// Makes a Java object the owner of the object behind the pointer. The native methods of the owner
-/// may borrow it, because `this` is not collected while they run. If this function fails, the
-/// object is dropped.
+/// may borrow it, because `this` is not collected while they run. If the JVM runs out of memory,
+/// this has no effect.
 ///
 /// # Safety
 /// The same as for [`boundary::take_back`], except that `owner` may still use the pointer.
@@ -38,9 +38,9 @@ pub unsafe fn give<T: Any + Send>(
     owner: &JObject,
     pointer: i64,
 ) -> jni::errors::Result<()> {
+    let owner = env.new_weak_ref(owner)?;
     // SAFETY: the caller guarantees it. Moving the box does not move the object in it.
     let object: Box<T> = unsafe { boundary::take_back(pointer) };
-    let owner = env.new_weak_ref(owner)?;
     let mut owned = lock();
     owned.objects.push((owner, object));
     let is_time = owned.objects.len() >= owned.look_at;

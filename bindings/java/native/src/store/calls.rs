@@ -34,9 +34,7 @@ const METRICS: u8 = 19;
 /// A request is its kind, the number of its wait or 0, and its arguments.
 pub fn begin(java: &JavaStore, token: i32, request: &mut Reader) -> Result<()> {
     let (kind, wait) = (request.byte()?, request.long()?);
-    // These pass ownership to Java. Without their result, nobody could release the lease.
-    let is_expendable = !matches!(kind, LEASE | LOCK | TRY_LOCK);
-    let reply = Reply { is_expendable, ..Reply::new(&java.deliveries, token) };
+    let reply = Reply::new(&java.deliveries, token);
     if wait == 0 {
         return dispatch(&java.store, kind, request, reply);
     }
@@ -166,19 +164,12 @@ pub fn nothing(_: &mut Writer, (): ()) {}
 pub struct Reply {
     deliveries: Arc<Deliveries>,
     token: i32,
-    /// The result may be given up if Java's heap has no room for it.
-    is_expendable: bool,
     on_end: Box<dyn FnOnce() + Send>,
 }
 
 impl Reply {
     pub fn new(deliveries: &Arc<Deliveries>, token: i32) -> Reply {
-        Reply {
-            deliveries: deliveries.clone(),
-            token,
-            is_expendable: false,
-            on_end: Box::new(|| ()),
-        }
+        Reply { deliveries: deliveries.clone(), token, on_end: Box::new(|| ()) }
     }
 
     /// Submits `call`, and delivers what `write` makes of its result.
@@ -198,7 +189,7 @@ impl Reply {
         call: Pending<'_, T>,
         write: impl FnOnce(&mut Writer, T) -> Result<()> + Send + 'static,
     ) -> Result<()> {
-        let Reply { deliveries, token, is_expendable, on_end } = self;
+        let Reply { deliveries, token, on_end } = self;
         // A call may complete after the close, so the delivery thread must wait for it.
         if !deliveries.expect_done() {
             return Err(Error::rejected(Code::Closed, "the store is closed"));
@@ -208,7 +199,7 @@ impl Reply {
             on_end();
             let mut data = Writer::default();
             let written = result.and_then(|value| write(&mut data, value));
-            delivering.done_with(token, written.map(|()| data.finish()), is_expendable);
+            delivering.done_with(token, written.map(|()| data.finish()));
         });
         submitted.inspect_err(|_| deliveries.withdraw())
     }

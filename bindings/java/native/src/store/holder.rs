@@ -42,8 +42,7 @@ pub extern "system" fn Java_io_libraft_NativeHolder_own<'local>(
     this: JObject<'local>,
     pointer: i64,
 ) {
-    // SAFETY: the object calls this once, in its constructor, before any other code knows the
-    // pointer.
+    // SAFETY: the object calls this until it succeeds, before any other code uses the pointer.
     boundary::run(env, |env| unsafe { owned::give::<Held>(env, &this, pointer) });
 }
 

@@ -13,7 +13,6 @@ public final class BatchCompletion {
     }
 
     static BatchCompletion read(FlatReader reader, int count, MachineBridge machine) {
-        reader.readInt(); // the length of all
         Object[] results = new Object[count];
         for (int i = 0; i < count; i++) {
             results[i] =

@@ -2,30 +2,25 @@ package io.libraft;
 
 import java.lang.System.Logger.Level;
 import java.lang.ref.Cleaner;
+import java.nio.ByteBuffer;
+import java.nio.ByteOrder;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
-import java.util.concurrent.TimeUnit;
-import java.util.concurrent.locks.LockSupport;
 
 /**
  * The delivery thread of a node. It takes completions and events from the native half, many at
  * once, and then completes futures and calls listeners, or lets the program's executor do that. It
  * ends when its node is closed. It does not refer to the {@link Node}, so a node that the program
  * forgets can be garbage-collected. A {@link Store} without a node of the program has one too.
+ *
+ * <p>No delivery is lost when the heap is full: see {@link Shortage}. They wait in native memory.
  */
 final class Deliveries implements Runnable {
     // The kinds of deliveries, as in `deliveries.rs`.
-    private static final byte APPLIED = 0;
+    private static final byte RESULT = 0;
     private static final byte FAILED = 1;
-    private static final byte BATCH = 2;
-    private static final byte DONE = 3;
-    private static final byte EVENT = 4;
-    private static final byte RESULT = 5;
-    private static final byte OUT_OF_MEMORY = 6;
-
-    /** How long the thread waits when there is no memory. */
-    private static final long PAUSE_NANOS = TimeUnit.MILLISECONDS.toNanos(50);
+    private static final byte EVENT = 2;
 
     private final long pointer;
     private final Cleaner.Cleanable collected;
@@ -87,18 +82,18 @@ final class Deliveries implements Runnable {
     @Override
     public void run() {
         while (true) {
-            byte[] chunk;
             try {
-                chunk = take(pointer);
-            } catch (OutOfMemoryError e) {
-                // The native half keeps the chunk, or gives up a large result in the end.
-                LockSupport.parkNanos(PAUSE_NANOS);
-                continue;
+                Chunk chunk = new Chunk();
+                if (chunk.fill()) {
+                    handOver(chunk);
+                } else if (hasEnded(pointer)) {
+                    break;
+                } else {
+                    Shortage.pause();
+                }
+            } catch (Error e) {
+                Shortage.pauseAfter(e);
             }
-            if (chunk == null) {
-                break;
-            }
-            handOver(chunk);
         }
         end();
     }
@@ -108,62 +103,44 @@ final class Deliveries implements Runnable {
      * memory.
      */
     private void end() {
-        free(pointer);
         try {
+            free(pointer);
             collected.clean();
         } finally {
             OpenNodes.leave();
         }
     }
 
-    private void handOver(byte[] chunk) {
-        if (executor != null) {
-            try {
-                executor.execute(() -> deliver(chunk));
-                return;
-            } catch (Throwable e) {
-                // Every call must complete, even if the executor refuses the task.
-                LogThread.log(
-                        Level.WARNING,
-                        "the executor refused completions; this thread makes them",
-                        e);
-            }
+    private void handOver(Chunk chunk) {
+        if (executor == null) {
+            chunk.run();
+            return;
         }
-        deliver(chunk);
-    }
-
-    private void deliver(byte[] chunk) {
         try {
-            FlatReader reader = new FlatReader(chunk);
-            while (reader.hasMore()) {
-                byte kind = reader.readByte();
-                if (kind == EVENT) {
-                    event(reader);
-                } else {
-                    complete(kind, reader);
-                }
-            }
+            executor.execute(chunk);
         } catch (Throwable e) {
-            // Futures catch what continuations throw, so this is a bug, or there is no memory. The
-            // thread must continue.
-            LogThread.log(Level.ERROR, "completions were lost", e);
+            // Every call must complete, even if the executor refuses the task.
+            chunk.run();
+            LogThread.log(
+                    Level.WARNING, "the executor refused completions; this thread made them", e);
         }
     }
 
-    private void complete(byte kind, FlatReader reader) {
-        PendingCall<?> call = calls.take(reader.readInt());
+    /** Makes one delivery. If this runs out of memory, it has had no effect. */
+    private void deliver(FlatReader reader) {
+        byte kind = reader.readByte();
+        if (kind == EVENT) {
+            event(reader);
+            return;
+        }
+        int token = reader.readInt();
+        PendingCall<?> call = calls.get(token);
         switch (kind) {
-            case APPLIED, DONE, BATCH -> call.succeed(reader);
-            case RESULT -> {
-                // Even if the result cannot be decoded, the next delivery must be found.
-                int end = reader.readInt() + reader.position();
-                call.succeed(reader);
-                reader.advance(end - reader.position());
-            }
-            case OUT_OF_MEMORY -> call.fail(new OutOfMemoryError());
+            case RESULT -> call.succeed(reader);
             case FAILED -> call.fail(reader);
             default -> throw new AssertionError("there is no delivery of kind " + kind);
         }
+        calls.remove(token);
     }
 
     private void event(FlatReader reader) {
@@ -176,7 +153,62 @@ final class Deliveries implements Runnable {
         }
     }
 
-    private static native byte[] take(long pointer);
+    /** Deliveries in native memory, each behind its length. Running it makes and frees them. */
+    private final class Chunk implements Runnable {
+        private ByteBuffer bytes;
+
+        /** Waits for deliveries. Returns false at the end, or if there is no memory. */
+        synchronized boolean fill() {
+            bytes = take(pointer);
+            return bytes != null;
+        }
+
+        /** An executor that has refused a task may run it nevertheless. */
+        private synchronized ByteBuffer claim() {
+            ByteBuffer claimed = bytes;
+            bytes = null;
+            return claimed;
+        }
+
+        @Override
+        public void run() {
+            ByteBuffer claimed = claim();
+            int position = 0;
+            while (claimed != null) {
+                try {
+                    if (position == claimed.capacity()) {
+                        // A reader that outlived its delivery would fail, and not read freed memory.
+                        release(claimed.limit(0));
+                        return;
+                    }
+                    int start = position + Integer.BYTES;
+                    int end = start + claimed.order(ByteOrder.LITTLE_ENDIAN).getInt(position);
+                    deliverOrLog(new FlatReader(claimed, start, end));
+                    position = end;
+                } catch (Error e) {
+                    Shortage.pauseAfter(e);
+                }
+            }
+        }
+
+        private void deliverOrLog(FlatReader reader) {
+            try {
+                deliver(reader);
+            } catch (Throwable e) {
+                if (Shortage.caused(e)) {
+                    throw e;
+                }
+                // Futures catch what continuations throw, so this is a bug.
+                LogThread.log(Level.ERROR, "a completion or an event was lost", e);
+            }
+        }
+    }
+
+    private static native ByteBuffer take(long pointer);
+
+    private static native boolean hasEnded(long pointer);
+
+    private static native void release(ByteBuffer chunk);
 
     private static native void free(long pointer);
 }

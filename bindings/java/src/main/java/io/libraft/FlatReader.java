@@ -2,11 +2,11 @@ package io.libraft;
 
 import java.lang.invoke.MethodHandles;
 import java.lang.invoke.VarHandle;
+import java.nio.ByteBuffer;
 import java.nio.ByteOrder;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.ArrayList;
-import java.util.Arrays;
 import java.util.Collections;
 import java.util.List;
 import java.util.Optional;
@@ -23,20 +23,33 @@ final class FlatReader {
     private static final byte[] EMPTY = new byte[0];
     private static final int FAILED = 1;
 
-    private final byte[] bytes;
+    /** Little-endian. Its own position is not used. */
+    private final ByteBuffer bytes;
 
     /** Holds the exceptions that callbacks threw, which are the causes of errors. May be null. */
     private final MachineBridge machine;
 
+    private final int end;
     private int position;
 
     FlatReader(byte[] bytes) {
         this(bytes, null);
     }
 
+    /** Reads a part of a little-endian buffer. */
+    FlatReader(ByteBuffer bytes, int start, int end) {
+        this(bytes, start, end, null);
+    }
+
     private FlatReader(byte[] bytes, MachineBridge machine) {
+        this(ByteBuffer.wrap(bytes).order(ByteOrder.LITTLE_ENDIAN), 0, bytes.length, machine);
+    }
+
+    private FlatReader(ByteBuffer bytes, int start, int end, MachineBridge machine) {
         this.bytes = bytes;
+        this.end = end;
         this.machine = machine;
+        position = start;
     }
 
     /**
@@ -70,7 +83,7 @@ final class FlatReader {
     }
 
     boolean hasMore() {
-        return position < bytes.length;
+        return position < end;
     }
 
     int position() {
@@ -81,8 +94,12 @@ final class FlatReader {
         position += count;
     }
 
+    int remaining() {
+        return end - position;
+    }
+
     byte readByte() {
-        return bytes[position++];
+        return bytes.get(position++);
     }
 
     boolean readBoolean() {
@@ -90,13 +107,13 @@ final class FlatReader {
     }
 
     int readInt() {
-        int value = intAt(bytes, position);
+        int value = bytes.getInt(position);
         position += 4;
         return value;
     }
 
     long readLong() {
-        long value = longAt(bytes, position);
+        long value = bytes.getLong(position);
         position += 8;
         return value;
     }
@@ -107,20 +124,21 @@ final class FlatReader {
 
     /** Reads bytes whose length is known. */
     byte[] readRaw(int length) {
-        int start = position;
+        if (length == 0) {
+            return EMPTY;
+        }
+        byte[] raw = new byte[length];
+        bytes.get(position, raw);
         position += length;
-        return length == 0 ? EMPTY : Arrays.copyOfRange(bytes, start, position);
+        return raw;
     }
 
     byte[] readRest() {
-        return readRaw(bytes.length - position);
+        return readRaw(remaining());
     }
 
     String readText() {
-        int length = readInt();
-        int start = position;
-        position += length;
-        return new String(bytes, start, length, StandardCharsets.UTF_8);
+        return new String(readBytes(), StandardCharsets.UTF_8);
     }
 
     Duration readDuration() {

@@ -409,14 +409,10 @@ public final class Group {
 
     /** The index of a completion. */
     private static Long index(FlatReader reader) {
-        long index = reader.readLong();
-        reader.readLong();
-        reader.readBytes();
-        return index;
+        return reader.readLong();
     }
 
     private static Void nothing(FlatReader reader) {
-        index(reader);
         return null;
     }
 

@@ -1,7 +1,8 @@
 package io.libraft;
 
 import java.lang.System.Logger.Level;
-import java.util.ArrayDeque;
+import java.util.Iterator;
+import java.util.LinkedList;
 import java.util.List;
 import java.util.Queue;
 import java.util.concurrent.CopyOnWriteArrayList;
@@ -16,7 +17,10 @@ final class GroupEvents {
 
     private final NativeGroup group;
     private final List<GroupListener> listeners = new CopyOnWriteArrayList<>();
-    private final Queue<Event> waiting = new ArrayDeque<>();
+
+    /** Not an {@code ArrayDeque}, which loses its elements if it has no memory to grow. */
+    private final Queue<Event> waiting = new LinkedList<>();
+
     private boolean delivering;
 
     GroupEvents(NativeGroup group) {
@@ -45,6 +49,8 @@ final class GroupEvents {
     /**
      * Calls the listeners, for one event after the other, even if the executor has several threads.
      * If another thread is calling listeners already, this leaves the event to it.
+     *
+     * @throws OutOfMemoryError if the event was not accepted
      */
     void deliver(Event event) {
         synchronized (waiting) {
@@ -63,18 +69,32 @@ final class GroupEvents {
                     return;
                 }
             }
-            callListeners(next);
-            group.eventHandled();
+            handle(next);
         }
     }
 
-    private void callListeners(Event event) {
-        for (GroupListener listener : listeners) {
+    /** Calls each listener once, and waits for memory if need be. */
+    private void handle(Event event) {
+        Iterator<GroupListener> left = null;
+        while (true) {
             try {
-                event.call(listener);
-            } catch (Throwable e) {
-                LogThread.log(Level.WARNING, "a listener of a group failed", e);
+                left = left == null ? listeners.iterator() : left;
+                while (left.hasNext()) {
+                    call(event, left.next());
+                }
+                group.eventHandled();
+                return;
+            } catch (Error e) {
+                Shortage.pauseAfter(e);
             }
+        }
+    }
+
+    private static void call(Event event, GroupListener listener) {
+        try {
+            event.call(listener);
+        } catch (Throwable e) {
+            LogThread.log(Level.WARNING, "a listener of a group failed", e);
         }
     }
 }

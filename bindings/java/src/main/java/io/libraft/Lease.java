@@ -20,6 +20,10 @@ public final class Lease implements AutoCloseable {
         holder = new NativeHolder(reader.readLong(), calls);
     }
 
+    NativeHolder holder() {
+        return holder;
+    }
+
     /**
      * The lease's id. Ids are never reused.
      *

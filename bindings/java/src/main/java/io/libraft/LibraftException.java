@@ -9,7 +9,8 @@ import java.util.Optional;
  * <p>Methods that return a {@code CompletableFuture} never throw. Instead, their futures fail, with
  * this exception as the cause of the {@code ExecutionException} or {@code CompletionException}. All
  * other methods throw it. It is unchecked, because most programs get it from a future, which cannot
- * throw checked exceptions. For the calls of a {@link Store}, {@link Pending#await} throws it.
+ * throw checked exceptions. For the calls of a {@link Store}, {@link Pending#await} throws it. Any
+ * method may throw {@link OutOfMemoryError}; one that returns a future has then made no call.
  *
  * <p>If a callback of the state machine threw an exception, that is the {@linkplain #getCause()
  * cause}.

@@ -26,6 +26,10 @@ public final class Lock implements AutoCloseable {
         holder = new NativeHolder(reader.readLong(), calls);
     }
 
+    NativeHolder holder() {
+        return holder;
+    }
+
     /**
      * The fencing token. Every later holder of this lock has a higher one.
      *

@@ -2,8 +2,6 @@ package io.libraft;
 
 import java.lang.System.Logger;
 import java.lang.System.Logger.Level;
-import java.util.concurrent.TimeUnit;
-import java.util.concurrent.locks.LockSupport;
 
 /**
  * Passes the library's log records to the {@link Logger} named {@code io.libraft}, while nodes are
@@ -11,7 +9,6 @@ import java.util.concurrent.locks.LockSupport;
  */
 final class LogThread implements Runnable {
     private static final Logger LOGGER = System.getLogger("io.libraft");
-    private static final long PAUSE_NANOS = TimeUnit.MILLISECONDS.toNanos(50);
 
     /** How long closing a node waits for log handlers that block. */
     private static final long WAIT_MS = 1_000;
@@ -26,6 +23,7 @@ final class LogThread implements Runnable {
 
     /** Starts to receive log records. */
     LogThread() {
+        Shortage.prepare();
         pointer = FlatReader.answer(NativeLog.open()).readLong();
         thread = OpenNodes.thread(this, "libraft-log");
         try {
@@ -83,8 +81,8 @@ final class LogThread implements Runnable {
                     break;
                 }
                 logAll(new FlatReader(records));
-            } catch (OutOfMemoryError e) {
-                LockSupport.parkNanos(PAUSE_NANOS);
+            } catch (Error e) {
+                Shortage.pauseAfter(e);
             }
         }
         NativeLog.free(pointer);

@@ -25,11 +25,20 @@ final class NativeHolder {
     private final long pointer;
     private final StoreCalls calls;
     private final CompletableFuture<Void> lost = new CompletableFuture<>();
+    private boolean isOwner;
 
+    /** Has no effect, so that a result can be decoded again. {@link #adopt} must follow. */
     NativeHolder(long pointer, StoreCalls calls) {
         this.pointer = pointer;
         this.calls = calls;
-        own(pointer);
+    }
+
+    /** Takes ownership of the pointer. May be repeated if it runs out of memory. */
+    void adopt() {
+        if (!isOwner) {
+            own(pointer);
+            isOwner = true;
+        }
         // The call fails only if the store is closed, which is a loss too.
         call(LOST, done -> null).whenComplete((done, error) -> lost.complete(null));
     }

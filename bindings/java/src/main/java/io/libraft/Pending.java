@@ -50,8 +50,8 @@ public final class Pending<T> extends CompletableFuture<T> {
         GRANT
     }
 
+    final Effect effect;
     private final Deliveries deliveries;
-    private final Effect effect;
 
     /** The {@code GRANT} call that this future depends on, or null. */
     private final Pending<?> grant;
@@ -235,7 +235,7 @@ public final class Pending<T> extends CompletableFuture<T> {
         stage.whenComplete(
                 (result, error) -> {
                     if (error == null) {
-                        complete(result);
+                        succeed(result);
                     } else {
                         fail(error);
                     }
@@ -243,9 +243,36 @@ public final class Pending<T> extends CompletableFuture<T> {
         return this;
     }
 
+    /**
+     * Completes with the call's result, and waits for memory if need be. For a lock or a lease,
+     * returns whether the program gets it.
+     */
+    boolean succeed(T result) {
+        if (effect == Effect.GRANT && !decide()) {
+            return false;
+        }
+        while (true) {
+            try {
+                // A repetition runs the continuations that are left.
+                super.complete(result);
+                return !isCompletedExceptionally() && getNow(null) == result;
+            } catch (Error e) {
+                Shortage.pauseAfter(e);
+            }
+        }
+    }
+
+    /** Completes with the call's error, and waits for memory if need be. */
     void fail(Throwable error) {
-        boolean isWrapped = error instanceof CompletionException && error.getCause() != null;
-        completeExceptionally(isWrapped ? error.getCause() : error);
+        while (true) {
+            try {
+                boolean isWrapped = error instanceof CompletionException && error.getCause() != null;
+                super.completeExceptionally(isWrapped ? error.getCause() : error);
+                return;
+            } catch (Error e) {
+                Shortage.pauseAfter(e);
+            }
+        }
     }
 
     static LibraftException deadlock(Outcome outcome) {

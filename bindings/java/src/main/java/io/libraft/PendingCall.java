@@ -4,7 +4,10 @@ import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
 
 /** The future of a call that the native half has not completed yet. */
-final class PendingCall<T> extends CompletableFuture<T> {
+class PendingCall<T> extends CompletableFuture<T> {
+    /** A smaller result needs less memory than the error that would replace it. */
+    private static final int LARGE_RESULT_BYTES = 1 << 10;
+
     private final CallLimit limit;
     private final int count;
     private final Function<FlatReader, T> decode;
@@ -25,35 +28,70 @@ final class PendingCall<T> extends CompletableFuture<T> {
         }
     }
 
-    /** Completes the call. The program's continuations run in here. */
-    void succeed(FlatReader reader) {
+    /**
+     * Completes the call. The program's continuations run in here. A large result for which the heap
+     * has no room fails the call, because the deliveries behind it may be what releases memory.
+     *
+     * @throws OutOfMemoryError if the call is still pending
+     */
+    final void succeed(FlatReader reader) {
+        boolean isLarge = reader.remaining() >= LARGE_RESULT_BYTES;
         T result;
         try {
             result = decode.apply(reader);
         } catch (Throwable error) {
+            if (Shortage.caused(error) && (!isLarge || isGrant())) {
+                throw error;
+            }
             fail(error);
             return;
         }
-        leave();
-        complete(result);
+        end(result, null);
     }
 
-    void fail(FlatReader reader) {
+    /** Like {@link #succeed}, for an error. */
+    final void fail(FlatReader reader) {
         fail(LibraftException.readOfCall(reader, machine()));
     }
 
-    void fail(Throwable error) {
-        leave();
-        completeExceptionally(error);
+    final void fail(Throwable error) {
+        end(null, error);
     }
 
-    MachineBridge machine() {
+    final MachineBridge machine() {
         return limit == null ? null : limit.machine();
     }
 
-    private void leave() {
+    /** Stops counting against the limit. */
+    final void leave() {
         if (limit != null) {
             limit.leave(count);
+        }
+    }
+
+    /** Whether the result is a lock or a lease, which nobody could release without it. */
+    boolean isGrant() {
+        return false;
+    }
+
+    /** Reports the result, or an error that is not null. Repeated if it runs out of memory. */
+    void report(T result, Throwable error) {
+        if (error == null) {
+            complete(result);
+        } else {
+            completeExceptionally(error);
+        }
+    }
+
+    private void end(T result, Throwable error) {
+        leave();
+        while (true) {
+            try {
+                report(result, error);
+                return;
+            } catch (Error e) {
+                Shortage.pauseAfter(e);
+            }
         }
     }
 }

@@ -9,29 +9,39 @@ import java.util.function.IntFunction;
  * this table.
  */
 final class PendingCalls {
+    private static final int NO_TOKEN = -1;
+
     private PendingCall<?>[] calls = new PendingCall<?>[256];
 
-    /** The slots below {@code used} that are free again. */
+    /** The slots below {@code used} that are free again. Has room for all slots. */
     private int[] free = new int[256];
 
     private int freeCount;
     private int used;
 
     /**
-     * Makes a native call that completes later. Never throws: if something fails, the future fails.
+     * Makes a native call that completes later. If something fails, the future fails.
      *
      * @param make makes the call with a token; an answer that is not null is its error
+     * @throws OutOfMemoryError if the call could not be made
      */
     <T> CompletableFuture<T> begin(PendingCall<T> call, IntFunction<byte[]> make) {
-        int token = add(call);
+        int token = NO_TOKEN;
         try {
+            token = add(call);
             byte[] answer = make.apply(token);
             if (answer != null) {
                 FlatReader.answer(answer, call.machine());
             }
         } catch (Throwable error) {
             // The native half completes a call only if it accepted it.
-            take(token);
+            if (token != NO_TOKEN) {
+                remove(token);
+            }
+            if (Shortage.caused(error)) {
+                call.leave();
+                throw error;
+            }
             call.fail(error);
         }
         return call;
@@ -46,7 +56,7 @@ final class PendingCalls {
         int token = add(call);
         byte[] answer = make.apply(token);
         if (answer != null) {
-            take(token);
+            remove(token);
             try {
                 FlatReader.answer(answer);
                 now.run();
@@ -64,6 +74,7 @@ final class PendingCalls {
             token = free[--freeCount];
         } else {
             if (used == calls.length) {
+                free = new int[2 * used];
                 calls = Arrays.copyOf(calls, 2 * used);
             }
             token = used++;
@@ -72,13 +83,13 @@ final class PendingCalls {
         return token;
     }
 
-    synchronized PendingCall<?> take(int token) {
-        PendingCall<?> call = calls[token];
+    synchronized PendingCall<?> get(int token) {
+        return calls[token];
+    }
+
+    /** Does not allocate. */
+    synchronized void remove(int token) {
         calls[token] = null;
-        if (freeCount == free.length) {
-            free = Arrays.copyOf(free, 2 * freeCount);
-        }
         free[freeCount++] = token;
-        return call;
     }
 }

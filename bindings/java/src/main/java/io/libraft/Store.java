@@ -177,7 +177,7 @@ public final class Store extends StoreKeys implements AutoCloseable {
                                 .writeTimeout(timeout)
                                 .writeLong(RESULT_BYTES_MAX),
                 Changes::read,
-                late -> {});
+                null);
     }
 
     /**
@@ -216,7 +216,7 @@ public final class Store extends StoreKeys implements AutoCloseable {
                 Kind.LEASE,
                 request -> request.writeDuration(ttl, "ttl").writeInt(autoRenew ? 1 : 0),
                 reader -> new Lease(reader, calls),
-                Lease::revoke);
+                Lease::holder);
     }
 
     /**
@@ -440,7 +440,7 @@ public final class Store extends StoreKeys implements AutoCloseable {
     }
 
     private Pending<Lock> lock(Consumer<FlatWriter> request) {
-        return calls.cancellable(Kind.LOCK, request, this::readLock, Lock::unlock);
+        return calls.cancellable(Kind.LOCK, request, this::readLock, Lock::holder);
     }
 
     private Pending<Optional<Lock>> tryLock(Consumer<FlatWriter> request) {
@@ -448,7 +448,7 @@ public final class Store extends StoreKeys implements AutoCloseable {
                 Kind.TRY_LOCK,
                 request,
                 reader -> reader.readOptional(this::readLock),
-                late -> late.ifPresent(Lock::unlock));
+                lock -> lock.map(Lock::holder).orElse(null));
     }
 
     private Lock readLock(FlatReader reader) {

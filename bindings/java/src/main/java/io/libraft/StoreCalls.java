@@ -91,26 +91,28 @@ final class StoreCalls {
         return call(kind, request -> {}, decode);
     }
 
-    /** Never throws: if {@code arguments} does, the call fails. */
+    /** If {@code arguments} throws an exception, the call fails. */
     <T> Pending<T> call(Kind kind, Consumer<FlatWriter> arguments, Function<FlatReader, T> decode) {
         IntFunction<byte[]> make = token -> request(token, kind, 0, arguments);
-        return begin(limit, kind.effect, make, decode, null);
+        return begin(pending(kind.effect), limit, make, decode, null);
     }
 
     /**
-     * Makes a call that the program can cancel. {@code discard} gets a result that comes after the
-     * cancellation.
+     * Makes a call that the program can cancel. {@code holder} finds the lock or the lease in the
+     * result, if it has one, and is null for other calls. What is granted after the cancellation is
+     * released.
      */
     <T> Pending<T> cancellable(
             Kind kind,
             Consumer<FlatWriter> arguments,
             Function<FlatReader, T> decode,
-            Consumer<T> discard) {
+            Function<T, NativeHolder> holder) {
         long wait = lastWait.incrementAndGet();
         IntFunction<byte[]> make = token -> request(token, kind, wait, arguments);
-        Pending<T> call = begin(limit, kind.effect, make, decode, discard);
-        call.whenComplete((result, error) -> handle.cancel(wait));
-        return call;
+        Pending<T> pending = pending(kind.effect);
+        // Nothing may fail once the call is made, or nobody would receive its lock.
+        pending.whenComplete((result, error) -> handle.cancel(wait));
+        return begin(pending, limit, make, decode, holder);
     }
 
     /**
@@ -118,7 +120,7 @@ final class StoreCalls {
      * prevents a renewal or a release.
      */
     <T> Pending<T> urgent(IntFunction<byte[]> make, Function<FlatReader, T> decode) {
-        return begin(null, Effect.WRITE, make, decode, null);
+        return begin(pending(Effect.WRITE), null, make, decode, null);
     }
 
     /** A future that the Java half completes itself. */
@@ -173,36 +175,59 @@ final class StoreCalls {
         return handle.call(token, request.finish());
     }
 
-    /**
-     * {@code counted} is null for an urgent call, {@code discard} for one that cannot be cancelled.
-     */
+    /** {@code counted} is null for an urgent call, {@code holder} for one that grants nothing. */
     private <T> Pending<T> begin(
+            Pending<T> pending,
             CallLimit counted,
-            Effect effect,
             IntFunction<byte[]> make,
             Function<FlatReader, T> decode,
-            Consumer<T> discard) {
-        Pending<T> pending = pending(effect);
-        PendingCall<T> call;
+            Function<T, NativeHolder> holder) {
         try {
-            call = new PendingCall<>(counted, 1, decode);
+            deliveries.calls().begin(new Call<>(pending, counted, decode, holder), make);
         } catch (LibraftException error) {
             pending.fail(error);
-            return pending;
         }
-        call.whenComplete(
-                (result, error) -> {
-                    if (error instanceof OutOfMemoryError) {
-                        pending.fail(tooLarge(effect));
-                    } else if (error != null) {
-                        pending.fail(error);
-                    } else if (!pending.complete(result) && discard != null) {
-                        discard.accept(result);
-                    }
-                    // The garbage collector must not close a store that has a call in flight.
-                    Reference.reachabilityFence(this);
-                });
-        deliveries.calls().begin(call, make);
         return pending;
+    }
+
+    /**
+     * A call that reports to a {@link Pending}. A dependent stage would not do: the JDK drops one
+     * that runs out of memory.
+     */
+    private final class Call<T> extends PendingCall<T> {
+        private final Pending<T> pending;
+        private final Function<T, NativeHolder> holder;
+
+        Call(
+                Pending<T> pending,
+                CallLimit counted,
+                Function<FlatReader, T> decode,
+                Function<T, NativeHolder> holder) {
+            super(counted, 1, decode);
+            this.pending = pending;
+            this.holder = holder;
+        }
+
+        @Override
+        boolean isGrant() {
+            return holder != null;
+        }
+
+        @Override
+        void report(T result, Throwable error) {
+            if (error != null) {
+                pending.fail(Shortage.caused(error) ? tooLarge(pending.effect) : error);
+            } else {
+                NativeHolder granted = isGrant() ? holder.apply(result) : null;
+                if (granted != null) {
+                    granted.adopt();
+                }
+                if (!pending.succeed(result) && granted != null) {
+                    granted.release(done -> null);
+                }
+            }
+            // The garbage collector must not close a store that has a call in flight.
+            Reference.reachabilityFence(StoreCalls.this);
+        }
     }
 }

@@ -9,7 +9,7 @@ import java.util.function.Supplier;
 abstract class StoreKeys {
     private static final WriteOptions PLAIN = new WriteOptions();
 
-    /** A result is in the heap twice while it is decoded, and must fit into one array. */
+    /** A decoded result is larger than its encoding, which must fit into one buffer. */
     static final long RESULT_BYTES_MAX =
             Math.min(Runtime.getRuntime().maxMemory() / 3, Integer.MAX_VALUE - (16 << 20));
 

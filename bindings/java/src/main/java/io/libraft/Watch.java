@@ -9,6 +9,7 @@ import java.util.Queue;
 import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
+import java.util.function.BiConsumer;
 import java.util.function.Consumer;
 
 /**
@@ -42,7 +43,7 @@ public final class Watch implements Iterable<Event>, AutoCloseable {
     /** Guards the fields below. No code of the program runs while it is held. */
     private final Object state = new Object();
 
-    private final Queue<Event> events = new ArrayDeque<>();
+    private Queue<Event> events = new ArrayDeque<>();
 
     /** The events through this revision have been received. */
     private long received;
@@ -152,15 +153,15 @@ public final class Watch implements Iterable<Event>, AutoCloseable {
         try {
             LibraftException.required(listener, "listener");
             LibraftException.required(executor, "executor");
+            Feed feed = new Feed(listener, executor, end);
             synchronized (state) {
                 if (fed != null && !fed.isDone()) {
                     throw anotherReader();
                 }
+                end.whenComplete((done, error) -> feed.onEnd());
                 fed = end;
             }
-            Feed feed = new Feed(listener, executor, end);
-            end.whenComplete((done, error) -> feed.onEnd());
-            feed.runAfter(CompletableFuture.completedFuture(null));
+            feed.schedule();
         } catch (LibraftException error) {
             end.fail(error);
         }
@@ -231,7 +232,8 @@ public final class Watch implements Iterable<Event>, AutoCloseable {
         synchronized (state) {
             waiting = null;
             if (changes != null) {
-                events.addAll(changes.events());
+                // The queue is empty. If there is no memory, it stays so.
+                events = new ArrayDeque<>(changes.events());
                 received = changes.revision();
             }
         }
@@ -260,8 +262,12 @@ public final class Watch implements Iterable<Event>, AutoCloseable {
         return "Watch[" + range + ", revision=" + revision() + "]";
     }
 
-    /** Passes events to a listener until the watch is closed or fails. */
+    /**
+     * Passes events to a listener until the watch is closed or fails. It catches its own errors:
+     * the JDK drops a stage that runs out of memory, and {@code end} would never complete.
+     */
     private final class Feed implements Runnable {
+        private final BiConsumer<Changes, Throwable> resume = this::resume;
         private final Consumer<? super Event> listener;
         private final Executor executor;
         private final Pending<Void> end;
@@ -275,6 +281,35 @@ public final class Watch implements Iterable<Event>, AutoCloseable {
 
         @Override
         public void run() {
+            try {
+                passOn();
+            } catch (Throwable error) {
+                onError(error);
+            }
+        }
+
+        void schedule() {
+            try {
+                executor.execute(this);
+            } catch (Throwable error) {
+                onError(error);
+            }
+        }
+
+        private void resume(Changes changes, Throwable failure) {
+            try {
+                receive(changes);
+                if (failure == null) {
+                    schedule();
+                } else {
+                    onError(failure);
+                }
+            } catch (Throwable error) {
+                onError(error);
+            }
+        }
+
+        private void passOn() {
             for (Event event = peek(); event != null; event = peek()) {
                 listener.accept(event);
                 synchronized (state) {
@@ -286,14 +321,10 @@ public final class Watch implements Iterable<Event>, AutoCloseable {
             }
             Pending<Changes> call = request(FOREVER);
             if (call == null) {
-                end.complete(null);
+                end.succeed(null);
             } else {
-                runAfter(call.whenComplete((changes, error) -> receive(changes)));
+                call.whenComplete(resume);
             }
-        }
-
-        void runAfter(CompletableFuture<?> ready) {
-            ready.thenRunAsync(this, executor).exceptionally(this::onError);
         }
 
         /** The program may have cancelled {@code end}. */
@@ -303,14 +334,13 @@ public final class Watch implements Iterable<Event>, AutoCloseable {
             }
         }
 
-        private Void onError(Throwable error) {
-            if (error.getCause() instanceof CancellationException && isClosed()) {
-                end.complete(null);
+        private void onError(Throwable error) {
+            if (isClosed() && error instanceof CancellationException) {
+                end.succeed(null);
             } else {
                 hasFailed = true;
                 end.fail(error);
             }
-            return null;
         }
     }
 }

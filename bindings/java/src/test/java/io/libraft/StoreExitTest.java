@@ -12,6 +12,8 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
+import java.util.Optional;
+import java.util.concurrent.CountDownLatch;
 
 /** Stores in processes of their own: how these end, and what a small heap can take. */
 @Timeout(120)
@@ -53,6 +55,13 @@ class StoreExitTest {
         assertEquals(List.of("TOO_LARGE", "TOO_LARGE", "6"), ended.lines(), ended.err());
     }
 
+    @Test
+    void resultsOutlastAHeapThatIsFullToTheLastByte() throws Exception {
+        Programs.Ended ended = run(OneNode.folder(), "exhaustion");
+        List<String> expected = List.of("v", "FUTURE_REVISION", "unlocked true", "leases []");
+        assertEquals(expected, ended.lines(), ended.err());
+    }
+
     private static Programs.Ended run(Path folder, String how) throws Exception {
         String classes =
                 Programs.binding() + ":" + Programs.ROOT.resolve("target/java/test-classes");
@@ -69,6 +78,11 @@ class StoreExitTest {
     }
 
     static final class Program {
+        /** A linked list that fills the heap. */
+        private static volatile Object[] ballast;
+
+        private static volatile boolean isFull;
+
         public static void main(String[] arguments) throws Exception {
             NodeOptions node =
                     new NodeOptions("test", 1, Path.of("data")).tick(Duration.ofMillis(20));
@@ -79,6 +93,10 @@ class StoreExitTest {
             }
             if (arguments[0].equals("shortage")) {
                 readWithoutRoom(store);
+                return;
+            }
+            if (arguments[0].equals("exhaustion")) {
+                exhaust(store);
                 return;
             }
             if (arguments[0].equals("hook")) {
@@ -119,14 +137,14 @@ class StoreExitTest {
                 store.put("k" + i, new byte[1 << 20]).await();
             }
             store.put("small", new byte[1_000_000]).await();
-            List<byte[]> ballast = new ArrayList<>(1_000);
+            List<byte[]> blocks = new ArrayList<>(1_000);
             try {
                 while (true) {
-                    ballast.add(new byte[64 << 10]);
+                    blocks.add(new byte[64 << 10]);
                 }
             } catch (OutOfMemoryError e) {
                 for (int i = 0; i < 48; i++) {
-                    ballast.set(i, null);
+                    blocks.set(i, null);
                 }
             }
             try {
@@ -145,8 +163,85 @@ class StoreExitTest {
                 System.out.println(e.code());
             }
             gets.clear();
-            ballast.clear();
+            blocks.clear();
             System.out.println(store.range(KeyRange.all()).await().items().size());
+        }
+
+        /**
+         * Fills the heap on the delivery thread, and releases a little whenever that thread pauses.
+         * So it runs out of memory at many points of the deliveries that follow.
+         */
+        private static void exhaust(Store store) throws InterruptedException {
+            store.put("k", "v").await();
+            Thread[] delivering = new Thread[1];
+            CountDownLatch asked = new CountDownLatch(1);
+            Pending<Changes> trigger =
+                    store.changes(KeyRange.key("go"), store.revision().await(), Duration.ofHours(1));
+            trigger.thenRun(
+                    () -> {
+                        while (asked.getCount() > 0) {
+                            Thread.yield();
+                        }
+                        fillHeap();
+                        delivering[0] = Thread.currentThread();
+                        isFull = true;
+                    });
+            store.put("go", "");
+            while (!trigger.isDone()) {
+                Thread.yield();
+            }
+            Pending<Optional<Item>> get = store.get("k");
+            Pending<?> refused = store.compact(1_000);
+            Pending<Optional<Lock>> lock = store.tryLock("l".repeat(1_010));
+            Thread.State paused = Thread.State.TIMED_WAITING;
+            // A first call may allocate.
+            Thread.currentThread().getState();
+            Thread.currentThread().isAlive();
+            Thread.sleep(0);
+            lock.isDone();
+            asked.countDown();
+            while (!isFull) {
+                Thread.yield();
+            }
+            int links = 1;
+            while (!(lock.isDone() && get.isDone() && refused.isDone())) {
+                if (!delivering[0].isAlive()) {
+                    ballast = null;
+                    throw new AssertionError("the delivery thread has died");
+                }
+                if (delivering[0].getState() == paused) {
+                    links += 1 + links / 8;
+                    for (int i = 0; i < links && ballast != null; i++) {
+                        ballast = (Object[]) ballast[0];
+                    }
+                }
+                Thread.sleep(50);
+            }
+            ballast = null;
+            System.out.println(get.await().orElseThrow().valueText());
+            try {
+                refused.await();
+            } catch (LibraftException e) {
+                System.out.println(e.code());
+            }
+            // A second owner of the lock would free it now.
+            System.gc();
+            System.out.println("unlocked " + lock.await().orElseThrow().unlock().await());
+            System.out.println("leases " + store.leases().await());
+        }
+
+        private static void fillHeap() {
+            for (int length = 4_096; length > 0; length /= 4) {
+                try {
+                    while (true) {
+                        Object[] link = new Object[length];
+                        link[0] = ballast;
+                        ballast = link;
+                    }
+                } catch (OutOfMemoryError e) {
+                    // Smaller links fill what is left.
+                }
+            }
         }
 
         private static void fill(Store store) throws InterruptedException {
@@ -160,12 +255,12 @@ class StoreExitTest {
             }
             // The heap would not hold what these calls refer to.
             for (int i = 0; i < 100; i++) {
-                byte[] ballast = new byte[1 << 20];
+                byte[] block = new byte[1 << 20];
                 Watch watch = store.watch(KeyRange.key("k")).await();
-                watch.forEachAsync(event -> Arrays.fill(ballast, (byte) 2));
+                watch.forEachAsync(event -> Arrays.fill(block, (byte) 2));
                 watch.close();
                 try (Lock lock = store.lock("x").await()) {
-                    lock.lost().thenRun(() -> Arrays.fill(ballast, (byte) 1));
+                    lock.lost().thenRun(() -> Arrays.fill(block, (byte) 1));
                 }
             }
             Page keys = store.range(KeyRange.all(), new RangeOptions().keysOnly(true)).await();
