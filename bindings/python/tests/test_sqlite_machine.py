@@ -571,3 +571,49 @@ def test_a_migration_leaves_no_reference_to_a_missing_table(open_machine: OpenMa
     rename = "DELETE FROM payments; ALTER TABLE rides RENAME TO old; DROP TABLE old"
     with pytest.raises(CommandError, match="payments refers to old"):
         open_machine(kind=Rides).run(f"-- migration\n{rename}")
+
+
+@pytest.mark.parametrize("value", [2**64, [], "\ud800"])
+def test_a_value_that_cannot_be_bound_fails_alike_whatever_came_before(
+    machine: Machine, value: object
+) -> None:
+    update = "UPDATE t SET a = ?"
+    machine.run("INSERT INTO t(a) VALUES (1), (2), (3)")
+
+    def alone(connection: sqlite3.Connection) -> None:
+        connection.execute(update, [value])
+
+    def during_select(connection: sqlite3.Connection) -> None:
+        for _ in connection.execute("SELECT id FROM t"):
+            alone(connection)
+
+    def after_error(connection: sqlite3.Connection) -> None:
+        with contextlib.suppress(sqlite3.IntegrityError):
+            connection.execute("INSERT INTO t(id) VALUES (1)")
+        alone(connection)
+
+    errors = set()
+    for body in (alone, during_select, after_error):
+        with pytest.raises(CommandError) as raised:
+            machine.run(body)
+        errors.add(str(raised.value))
+    assert len(errors) == 1
+
+
+def test_deleting_a_row_that_a_join_reads_fails_only_the_command(machine: Machine) -> None:
+    def delete(connection: sqlite3.Connection) -> None:
+        connection.executescript("""
+            CREATE TABLE o(id INTEGER PRIMARY KEY, status, price); CREATE INDEX os ON o(status);
+            CREATE TABLE l(id INTEGER PRIMARY KEY, o INTEGER, price); CREATE INDEX lo ON l(o);
+            INSERT INTO o VALUES (1, 'x', 5);
+            INSERT INTO l VALUES (1, 1, 1), (2, 1, 2), (3, 1, NULL)
+        """)
+        join = "FROM o JOIN l ON l.o = o.id WHERE o.status = 'x'"
+        for order, _ in connection.execute(f"SELECT o.id, coalesce(l.price, o.price) {join}"):
+            connection.execute("DELETE FROM o WHERE id = ?", [order])
+
+    with contextlib.suppress(CommandError):  # whether SQLite notices depends on its version
+        machine.run(delete)
+    machine.run("CREATE TABLE checked(a CHECK (a > 0))")
+    with pytest.raises(CommandError, match="CHECK"):
+        machine.run("INSERT INTO checked VALUES (0)")

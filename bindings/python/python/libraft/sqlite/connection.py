@@ -69,8 +69,8 @@ class Connection(sqlite3.Connection):
         """
         self.local_error: BaseException | None = None
         """The first error of this transaction that other members may not have had."""
-        self.virtual_table_error: BaseException | None = None
-        """The first SQLITE_CORRUPT_VTAB of this transaction."""
+        self.suspect_error: BaseException | None = None
+        """The first error of this transaction that may be damage or misuse."""
         self.has_created_virtual_table = False
         """Whether this transaction has tried to."""
         self.sequence_checks: list[str] | None = None
@@ -78,7 +78,7 @@ class Connection(sqlite3.Connection):
         self.writes = 0
         """How many statements of the program have changed rows, or failed."""
         self.has_stale_search = False
-        """Whether another statement wrote while that of `virtual_table_error` was unfinished."""
+        """Whether another statement wrote while that of `suspect_error` was unfinished."""
         self.virtual_tables: set[str] = set()
         """Their names, in lower case."""
         self.is_reusable = True
@@ -122,7 +122,7 @@ class Connection(sqlite3.Connection):
         """Lets the program use the open transaction. Nothing of that use outlasts the block."""
         factories = (self.row_factory, self.text_factory)
         self._borrower, self._last_error, self.local_error = threading.get_ident(), None, None
-        self.virtual_table_error, self.has_created_virtual_table = None, False
+        self.suspect_error, self.has_created_virtual_table = None, False
         self.has_stale_search = False
         self._set_limits(self._program_limits)
         self._is_lent = self._is_restricted = True
@@ -229,7 +229,7 @@ class Connection(sqlite3.Connection):
 
     def note_failure(self, error: sqlite3.Error, writes_before: int | None) -> None:
         """A statement has failed, which began when `writes` had that value."""
-        if error is self.virtual_table_error:
+        if error is self.suspect_error:
             self.has_stale_search |= writes_before != self.writes
         self.writes += 1
 
@@ -247,8 +247,8 @@ class Connection(sqlite3.Connection):
     def record(self, error: BaseException) -> None:
         if self._is_writer:
             self.local_error = self.local_error or rules.local_cause(error)
-            if rules.is_corrupt_virtual_table(error):
-                self.virtual_table_error = self.virtual_table_error or error
+            if rules.may_be_misuse(error):
+                self.suspect_error = self.suspect_error or error
 
     def _watch(self, function: Any) -> Any:
         """Records the errors of a callback, which `sqlite3` replaces with one of its own."""

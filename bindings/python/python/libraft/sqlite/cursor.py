@@ -4,8 +4,11 @@ import collections
 import functools
 import re
 import sqlite3
+import sys
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any
+
+from libraft.sqlite import rules
 
 # `total_changes` does not count these, or not yet.
 _MAY_WRITE = re.compile(r"\b(returning|rollback)\b", re.IGNORECASE)
@@ -22,6 +25,35 @@ def _guarded(method: Callable[..., Any]) -> Any:
             raise
 
     return call
+
+
+def _fetching(method: Callable[..., Any]) -> Any:
+    @functools.wraps(method)
+    def fetch(cursor: Any, *arguments: Any, **options: Any) -> Any:
+        try:
+            return method(cursor, *arguments, **options)
+        except sqlite3.Error as error:
+            if cursor._writes_before != cursor.connection.writes:
+                rules.note_stale_cursor(error)
+            raise
+
+    return _guarded(fetch)
+
+
+def _with_true_error(execute: Callable[[str, Any], object], sql: str, parameters: Any) -> None:
+    """If a parameter cannot be bound, `sqlite3` raises the connection's previous result, with the
+    true error as its context. That result depends on the statement cache, so on the member.
+    """
+    handled = sys.exc_info()[1]
+    try:
+        execute(sql, parameters)
+        return
+    except sqlite3.Error as error:
+        is_from_module = error.__traceback__ is not None and error.__traceback__.tb_next is None
+        cause = error.__context__
+        if cause is None or cause is handled or not is_from_module:
+            raise
+    raise cause
 
 
 class Cursor(sqlite3.Cursor):
@@ -61,7 +93,7 @@ class Cursor(sqlite3.Cursor):
         connection = self.connection
         self._rows, self._writes_before, changes = None, connection.writes, connection.total_changes
         text, code = connection.admit(sql)
-        execute(text, parameters)
+        _with_true_error(execute, text, parameters)
         if connection.total_changes != changes or _MAY_WRITE.search(code):
             connection.writes += 1
         return str(code)
@@ -77,22 +109,22 @@ class Cursor(sqlite3.Cursor):
         self.execute(statement).fetchall()
         return self
 
-    @_guarded
+    @_fetching
     def fetchone(self) -> Any:
         if self._rows is None:
             return super().fetchone()
         return next(iter(self._take(1)), None)
 
-    @_guarded
+    @_fetching
     def fetchmany(self, size: int | None = None) -> list[Any]:
         size = self.arraysize if size is None else size
         return super().fetchmany(size) if self._rows is None else self._take(size)
 
-    @_guarded
+    @_fetching
     def fetchall(self) -> list[Any]:
         return super().fetchall() if self._rows is None else self._take(len(self._rows))
 
-    @_guarded
+    @_fetching
     def __next__(self) -> Any:
         return super().__next__() if self._rows is None else next(iter(self._take(1)))
 

@@ -68,7 +68,8 @@ class Functions:
         [result] = self._original.execute(f"SELECT {name}({marks})", values).fetchone()
         return result
 
-    def _randomblob(self, length: int) -> bytes:
+    def _randomblob(self, argument: object) -> bytes:
+        [length] = self._original.execute("SELECT ifnull(CAST(? AS INT), 0)", [argument]).fetchone()
         if length > self._blob_bytes_max:
             raise OverflowError("the blob is too big")
         return self.random.randbytes(max(length, 1))

@@ -5,7 +5,7 @@ import re
 import sqlite3
 
 from libraft.sqlite.connection import Connection, quoted
-from libraft.sqlite.rules import without_quotes
+from libraft.sqlite.rules import is_of_stale_cursor, without_quotes
 
 _PAGE_BYTES = 512
 # No command inserts enough rows to get from here to the largest rowid.
@@ -98,12 +98,17 @@ def _sequence_checks(writer: Connection) -> list[str]:
 
 
 def is_misuse(writer: Connection) -> bool:
-    """Whether all members got the SQLITE_CORRUPT_VTAB of a command, which has been rolled back.
+    """Whether all members got the `suspect_error` of a command, which has been rolled back.
 
-    A full-text index reports the program's mistakes with that code: an index that disagrees with
+    A full-text index reports the program's mistakes as corruption: an index that disagrees with
     its external content, or the deletion of a row that an open search has yet to return. An
     integrity check misses some damage, so one of these must have been possible too.
     """
+    if writer.suspect_error is not None and is_of_stale_cursor(writer.suspect_error):
+        # A CHECK may use the time, and so fail later for an intact row.
+        writer.is_reusable = False
+        writer.own("PRAGMA ignore_check_constraints = ON")
+        return writer.own("PRAGMA integrity_check(1)") == [("ok",)]
     tables = _virtual_tables(writer)
     is_possible = any(
         is_text and (is_external or writer.has_stale_search)

@@ -203,8 +203,8 @@ class SqliteStateMachine(OnDiskStateMachine[View]):
                     result = encoding.encode_value(self.execute(writer, command))
             if is_migration:
                 result = self.__migrate(entry, proposal, command)
-            if writer.virtual_table_error is not None:
-                raise writer.virtual_table_error  # only a rollback lets us find its cause
+            if writer.suspect_error is not None:
+                raise writer.suspect_error  # only a rollback lets us find its cause
             if writer.local_error is None:
                 if not writer.is_reusable:
                     self.__tables.check_schema()
@@ -218,9 +218,9 @@ class SqliteStateMachine(OnDiskStateMachine[View]):
                 _log.debug("the command of entry %d failed", entry.index, exc_info=True)
                 _roll_back(writer)
                 writer.note_rollback()
-                if writer.virtual_table_error is None or integrity.is_misuse(writer):
+                if writer.suspect_error is None or integrity.is_misuse(writer):
                     return encoding.encode_exception(error)
-                writer.local_error = writer.virtual_table_error
+                writer.local_error = writer.suspect_error
         # The other members have probably executed the command. This one does so after a restart.
         raise writer.local_error
 

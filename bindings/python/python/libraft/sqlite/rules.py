@@ -8,6 +8,8 @@ import sqlite3
 OWN_PREFIX = "/* libraft_internal */ "
 RESERVED = re.compile("libraft_(applied|formations|keys|state)", re.IGNORECASE)
 
+_OF_STALE_CURSOR = "libraft_of_stale_cursor"
+
 # Every member gets these errors for the same statement. Any other may affect a single member.
 _DETERMINISTIC = {
     sqlite3.SQLITE_ABORT,
@@ -72,9 +74,20 @@ def local_cause(error: BaseException | None) -> BaseException | None:
     return None
 
 
-def is_corrupt_virtual_table(error: BaseException) -> bool:
+def note_stale_cursor(error: BaseException) -> None:
+    """A SELECT has failed after a write. A join reports a row that was deleted as damage."""
+    if getattr(error, "sqlite_errorcode", None) == sqlite3.SQLITE_CORRUPT:
+        vars(error)[_OF_STALE_CURSOR] = True
+
+
+def is_of_stale_cursor(error: BaseException) -> bool:
+    return _OF_STALE_CURSOR in vars(error)
+
+
+def may_be_misuse(error: BaseException) -> bool:
     """Either damage or misuse: `integrity.is_misuse` decides."""
-    return getattr(error, "sqlite_errorcode", None) == sqlite3.SQLITE_CORRUPT_VTAB
+    code = getattr(error, "sqlite_errorcode", None)
+    return code == sqlite3.SQLITE_CORRUPT_VTAB or is_of_stale_cursor(error)
 
 
 def _is_local(error: BaseException) -> bool:
@@ -83,7 +96,7 @@ def _is_local(error: BaseException) -> bool:
         if code == sqlite3.SQLITE_BUSY:
             # SQLite has one code for another connection's lock and for a misplaced savepoint.
             return "SQL statements in progress" not in str(error)
-        return not is_corrupt_virtual_table(error) and code & 0xFF not in _DETERMINISTIC
+        return not may_be_misuse(error) and code & 0xFF not in _DETERMINISTIC
     if isinstance(error, OSError):
         # Without a number, it is the program's own: `raise PermissionError("alice", "may not")`.
         return isinstance(error.errno, int)
