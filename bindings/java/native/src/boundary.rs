@@ -7,8 +7,8 @@
 use std::panic::{catch_unwind, AssertUnwindSafe};
 
 use jni::errors::{JniError, ThrowRuntimeExAndDefault};
-use jni::objects::JByteArray;
-use jni::{jni_str, Env, EnvUnowned};
+use jni::objects::{JByteArray, JByteBuffer};
+use jni::{Env, EnvUnowned};
 use libraft::{Code, Error};
 
 use crate::error;
@@ -77,20 +77,40 @@ pub fn run<'local, T: Default>(
     env.with_env(body).resolve::<ThrowRuntimeExAndDefault>()
 }
 
+/// Leaves the JVM's `OutOfMemoryError` pending. The `jni` crate would load classes to identify it,
+/// which fails in the same way, and recurses until the stack overflows.
 pub fn new_array<'local>(
     env: &mut Env<'local>,
     bytes: &[u8],
 ) -> jni::errors::Result<JByteArray<'local>> {
-    let array = JByteArray::new(env, bytes.len());
-    if let Err(jni::errors::Error::JniCall(JniError::NoMemory)) = array {
-        // The `jni` crate has cleared the JVM's error, and Java retries only after that one.
-        env.throw_new(jni_str!("java/lang/OutOfMemoryError"), jni_str!("Java heap space"))?;
+    let length = i32::try_from(bytes.len()).map_err(|_| JniError::InvalidArguments);
+    let (raw, length) = (env.get_raw(), length.map_err(jni::errors::Error::JniCall)?);
+    // SAFETY: `raw` is this thread's environment, and the result is a local reference or null.
+    let array = unsafe { JByteArray::from_raw(env, ((**raw).v1_1.NewByteArray)(raw, length)) };
+    if array.is_null() {
+        return Err(jni::errors::Error::JavaException);
     }
-    let array = array?;
     // SAFETY: i8 and u8 have the same size and alignment, and every bit pattern is a value of both.
     let bytes = unsafe { std::slice::from_raw_parts(bytes.as_ptr().cast::<i8>(), bytes.len()) };
     array.set_region(env, 0, bytes)?;
     Ok(array)
+}
+
+/// Like [`new_array`], for a buffer over native memory.
+///
+/// # Safety
+/// The memory stays valid for as long as Java uses the buffer.
+pub unsafe fn new_buffer<'local>(
+    env: &mut Env<'local>,
+    memory: *mut [u8],
+) -> jni::errors::Result<JByteBuffer<'local>> {
+    let raw = env.get_raw();
+    // SAFETY: as in `new_array`. The crate requires JNI 1.4.
+    let buffer = unsafe {
+        let buffer = ((**raw).v1_4.NewDirectByteBuffer)(raw, memory.cast(), memory.len() as i64);
+        JByteBuffer::from_raw(env, buffer)
+    };
+    (!buffer.is_null()).then_some(buffer).ok_or(jni::errors::Error::JavaException)
 }
 
 /// Fills `buffer` from the array, beginning at `start`.

@@ -146,10 +146,6 @@ impl Deliveries {
         });
     }
 
-    fn has_ended(&self) -> bool {
-        self.state.lock().gone
-    }
-
     /// Waits for the next chunk. Returns `None` when there will be no more.
     fn take(&self) -> Option<Vec<u8>> {
         loop {
@@ -175,8 +171,8 @@ fn write_completion(writer: &mut Writer, completion: &Completion) {
     writer.bytes(&completion.result);
 }
 
-/// Blocks until there is something to deliver. Returns null when there will be nothing more, or if
-/// Java has no memory for the buffer object. Java owns the chunk until it calls `release`.
+/// Blocks until there is something to deliver. Returns null when there will be nothing more.
+/// Java owns the chunk until it calls `release`.
 #[no_mangle]
 pub extern "system" fn Java_io_libraft_Deliveries_take<'local>(
     env: EnvUnowned<'local>,
@@ -189,24 +185,11 @@ pub extern "system" fn Java_io_libraft_Deliveries_take<'local>(
         let Some(chunk) = deliveries.take() else { return Ok(JByteBuffer::default()) };
         let chunk = Box::into_raw(chunk.into_boxed_slice());
         // SAFETY: the memory stays valid until `release`, and only Java uses it.
-        let buffer = unsafe { env.new_direct_byte_buffer(chunk.cast(), chunk.len()) };
-        Ok(buffer.unwrap_or_else(|_| {
+        unsafe { boundary::new_buffer(env, chunk) }.inspect_err(|_| {
             // SAFETY: there is no buffer, so the box is still ours.
             deliveries.state.lock().retry = Some(unsafe { Box::from_raw(chunk) }.into_vec());
-            JByteBuffer::default()
-        }))
+        })
     })
-}
-
-/// Whether `take` has returned null because there will be nothing more.
-#[no_mangle]
-pub extern "system" fn Java_io_libraft_Deliveries_hasEnded<'local>(
-    env: EnvUnowned<'local>,
-    _class: JClass<'local>,
-    pointer: i64,
-) -> bool {
-    // SAFETY: as in `take`.
-    boundary::run(env, |_| Ok(unsafe { boundary::borrow::<Arc<Deliveries>>(pointer) }.has_ended()))
 }
 
 /// Frees a chunk that `take` returned.

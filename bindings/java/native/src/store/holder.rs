@@ -14,6 +14,8 @@ use crate::owned;
 const LOST: u8 = 0;
 const RELEASE: u8 = 1;
 const RENEW: u8 = 2;
+/// A release without a completion.
+const ABANDON: u8 = 3;
 
 enum Held {
     Lease(Lease),
@@ -86,6 +88,8 @@ pub extern "system" fn Java_io_libraft_NativeHolder_call<'local>(
             (Held::Lock(lock), RELEASE) => {
                 reply.send(lock.unlock(), |data, was_valid| data.byte(was_valid.into()))
             }
+            (Held::Lease(lease), ABANDON) => lease.revoke().on_complete_quick(drop),
+            (Held::Lock(lock), ABANDON) => lock.unlock().on_complete_quick(drop),
             (_, other) => Err(unknown("call of a lease or a lock", other)),
         }?;
         Ok(None)

@@ -84,13 +84,10 @@ final class Deliveries implements Runnable {
         while (true) {
             try {
                 Chunk chunk = new Chunk();
-                if (chunk.fill()) {
-                    handOver(chunk);
-                } else if (hasEnded(pointer)) {
+                if (!chunk.fill()) {
                     break;
-                } else {
-                    Shortage.pause();
                 }
+                handOver(chunk);
             } catch (Error e) {
                 Shortage.pauseAfter(e);
             }
@@ -157,7 +154,7 @@ final class Deliveries implements Runnable {
     private final class Chunk implements Runnable {
         private ByteBuffer bytes;
 
-        /** Waits for deliveries. Returns false at the end, or if there is no memory. */
+        /** Waits for deliveries. Returns false if there will be no more. */
         synchronized boolean fill() {
             bytes = take(pointer);
             return bytes != null;
@@ -205,8 +202,6 @@ final class Deliveries implements Runnable {
     }
 
     private static native ByteBuffer take(long pointer);
-
-    private static native boolean hasEnded(long pointer);
 
     private static native void release(ByteBuffer chunk);
 

@@ -18,6 +18,7 @@ final class NativeHolder {
     private static final int LOST = 0;
     private static final int RELEASE = 1;
     private static final int RENEW = 2;
+    private static final int ABANDON = 3;
 
     /** How late {@link #awaitLost} may notice a loss that is not delivered. */
     private static final long POLL_NANOS = TimeUnit.MILLISECONDS.toNanos(50);
@@ -85,6 +86,18 @@ final class NativeHolder {
 
     /** Releases, and waits for that where it can. A failure is harmless: the lease expires. */
     void close() {
+        try {
+            releaseAndWait();
+        } catch (Error e) {
+            // This needs no heap. Without it, the lease would be renewed forever.
+            call(pointer, calls.handle.pointer(), 0, ABANDON);
+            if (!Shortage.caused(e)) {
+                throw e;
+            }
+        }
+    }
+
+    private void releaseAndWait() {
         // After a loss, the group may be out of reach for the whole timeout of the call.
         boolean isValid = !validFor().isZero();
         Pending<Void> release = release(done -> null);

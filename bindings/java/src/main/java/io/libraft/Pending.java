@@ -59,6 +59,9 @@ public final class Pending<T> extends CompletableFuture<T> {
     /** Of a {@code GRANT} call: set by its result or by a dependent that gives up, never both. */
     private final AtomicBoolean isDecided;
 
+    /** Of a {@code GRANT} call: the error that has ended the wait for it. */
+    private volatile Error abandonedBy;
+
     Pending(Deliveries deliveries, Effect effect) {
         this(deliveries, effect, null);
     }
@@ -103,8 +106,14 @@ public final class Pending<T> extends CompletableFuture<T> {
      */
     @Override
     public T join() {
-        refuseDeadlock(CompletionException::new);
-        return super.join();
+        while (true) {
+            try {
+                refuseDeadlock(CompletionException::new);
+                return super.join();
+            } catch (Error e) {
+                abandon(e);
+            }
+        }
     }
 
     /**
@@ -117,11 +126,17 @@ public final class Pending<T> extends CompletableFuture<T> {
      */
     @Override
     public T get() throws InterruptedException, ExecutionException {
-        refuseDeadlock(ExecutionException::new);
-        try {
-            return super.get();
-        } catch (InterruptedException e) {
-            return giveUp(e);
+        while (true) {
+            try {
+                refuseDeadlock(ExecutionException::new);
+                try {
+                    return super.get();
+                } catch (InterruptedException e) {
+                    return giveUp(e);
+                }
+            } catch (Error e) {
+                abandon(e);
+            }
         }
     }
 
@@ -139,15 +154,20 @@ public final class Pending<T> extends CompletableFuture<T> {
     @Override
     public T get(long timeout, TimeUnit unit)
             throws InterruptedException, ExecutionException, TimeoutException {
-        if (timeout > 0) {
-            refuseDeadlock(ExecutionException::new);
-        }
         try {
-            return super.get(timeout, unit);
-        } catch (InterruptedException e) {
-            return giveUp(e);
-        } catch (TimeoutException e) {
-            return giveUp(e);
+            if (timeout > 0) {
+                refuseDeadlock(ExecutionException::new);
+            }
+            try {
+                return super.get(timeout, unit);
+            } catch (InterruptedException e) {
+                return giveUp(e);
+            } catch (TimeoutException e) {
+                return giveUp(e);
+            }
+        } catch (Error e) {
+            abandon(e);
+            return get();
         }
     }
 
@@ -197,6 +217,25 @@ public final class Pending<T> extends CompletableFuture<T> {
         return isDecided.compareAndSet(false, true);
     }
 
+    /**
+     * Throws the error that has ended a wait, unless a lock or a lease came first, which the caller
+     * must get. One that comes later is released. This does not allocate.
+     */
+    private void abandon(Error error) {
+        Pending<?> call = effect == Effect.GRANT ? this : grant;
+        if (call == null || call.abandonedBy != null || call.isCompletedExceptionally()) {
+            throw error;
+        }
+        if (call.decide()) {
+            call.abandonedBy = error;
+            throw error;
+        }
+        if (call != this) {
+            throw error;
+        }
+        Shortage.pauseAfter(error);
+    }
+
     private boolean cancelGrant() {
         return grant != null && grant.cancel(false);
     }
@@ -244,11 +283,34 @@ public final class Pending<T> extends CompletableFuture<T> {
     }
 
     /**
+     * Completes with what {@code next} makes of the result of {@code first}. The JDK would drop a
+     * stage of {@code thenCompose} that runs out of memory.
+     */
+    <U> Pending<T> follow(Pending<U> first, Function<U, Pending<T>> next) {
+        first.whenComplete(
+                (result, error) -> {
+                    try {
+                        if (error == null) {
+                            follow(next.apply(result));
+                        } else {
+                            fail(error);
+                        }
+                    } catch (Throwable e) {
+                        fail(e);
+                    }
+                });
+        return this;
+    }
+
+    /**
      * Completes with the call's result, and waits for memory if need be. For a lock or a lease,
      * returns whether the program gets it.
      */
     boolean succeed(T result) {
         if (effect == Effect.GRANT && !decide()) {
+            if (abandonedBy != null) {
+                fail(abandonedBy);
+            }
             return false;
         }
         while (true) {

@@ -74,6 +74,11 @@ class PendingCall<T> extends CompletableFuture<T> {
         return false;
     }
 
+    /** Whether the call has had no effect. */
+    boolean isRead() {
+        return false;
+    }
+
     /** Reports the result, or an error that is not null. Repeated if it runs out of memory. */
     void report(T result, Throwable error) {
         if (error == null) {
@@ -83,11 +88,18 @@ class PendingCall<T> extends CompletableFuture<T> {
         }
     }
 
+    private LibraftException tooLarge() {
+        String message = "the heap has no room for the result: read less at a time, or raise -Xmx";
+        Outcome outcome = isRead() ? Outcome.REJECTED : Outcome.UNKNOWN;
+        ErrorCode code = ErrorCode.TOO_LARGE;
+        return code.exception(new ErrorDetails(code, outcome, false, message, null, null));
+    }
+
     private void end(T result, Throwable error) {
         leave();
         while (true) {
             try {
-                report(result, error);
+                report(result, Shortage.caused(error) ? tooLarge() : error);
                 return;
             } catch (Error e) {
                 Shortage.pauseAfter(e);

@@ -2,6 +2,7 @@ package io.libraft;
 
 import java.lang.invoke.MethodHandles;
 import java.util.List;
+import java.util.OptionalLong;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.LockSupport;
 
@@ -24,6 +25,7 @@ final class Shortage {
                         EventKind.class,
                         MemberRole.class,
                         NativeHolder.class,
+                        OptionalLong.class,
                         Role.class,
                         Watch.class)) {
             try {
@@ -45,11 +47,6 @@ final class Shortage {
         if (!caused(error)) {
             throw error;
         }
-        pause();
-    }
-
-    /** Waits for the program to release memory. */
-    static void pause() {
         LockSupport.parkNanos(PAUSE_NANOS);
     }
 }

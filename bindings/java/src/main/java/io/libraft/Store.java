@@ -7,7 +7,6 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
-import java.util.concurrent.CompletableFuture;
 import java.util.function.Consumer;
 import java.util.function.Function;
 import java.util.function.LongFunction;
@@ -388,9 +387,10 @@ public final class Store extends StoreKeys implements AutoCloseable {
      */
     public Pending<Void> setLimits(UnaryOperator<Limits> change) {
         // The linearizable read makes the status current.
-        CompletableFuture<StoreStatus> current = revision().thenCompose(revision -> status());
+        Pending<StoreStatus> current = calls.pending(Effect.READ);
+        current.follow(revision(), revision -> status());
         return calls.<Void>pending(Effect.WRITE)
-                .follow(current.thenCompose(status -> replaceLimits(change, status.limits())));
+                .follow(current, status -> replaceLimits(change, status.limits()));
     }
 
     /**

@@ -154,14 +154,6 @@ final class StoreCalls {
                 .follow(deliveries.calls().beginEnd(call, handle::closeAsync, () -> {}));
     }
 
-    private static LibraftException tooLarge(Effect effect) {
-        String message = "the heap has no room for the result: read less at a time, or raise -Xmx";
-        boolean isRead = effect == Effect.READ || effect == Effect.WAIT;
-        Outcome outcome = isRead ? Outcome.REJECTED : Outcome.UNKNOWN;
-        ErrorCode code = ErrorCode.TOO_LARGE;
-        return code.exception(new ErrorDetails(code, outcome, false, message, null, null));
-    }
-
     private synchronized void forgetGroup() {
         isClosing = true;
         if (group != null) {
@@ -214,9 +206,14 @@ final class StoreCalls {
         }
 
         @Override
+        boolean isRead() {
+            return pending.effect == Effect.READ || pending.effect == Effect.WAIT;
+        }
+
+        @Override
         void report(T result, Throwable error) {
             if (error != null) {
-                pending.fail(Shortage.caused(error) ? tooLarge(pending.effect) : error);
+                pending.fail(error);
             } else {
                 NativeHolder granted = isGrant() ? holder.apply(result) : null;
                 if (granted != null) {

@@ -322,8 +322,14 @@ public final class Watch implements Iterable<Event>, AutoCloseable {
             Pending<Changes> call = request(FOREVER);
             if (call == null) {
                 end.succeed(null);
-            } else {
+                return;
+            }
+            try {
                 call.whenComplete(resume);
+            } catch (Error e) {
+                // The next reader must not wait for this call.
+                receive(null);
+                throw e;
             }
         }
 

@@ -62,6 +62,12 @@ class StoreExitTest {
         assertEquals(expected, ended.lines(), ended.err());
     }
 
+    @Test
+    void aFullHeapLeavesNoLockWithoutAnOwner() throws Exception {
+        Programs.Ended ended = run(OneNode.folder(), "orphans");
+        assertEquals(List.of("free"), ended.lines(), ended.err());
+    }
+
     private static Programs.Ended run(Path folder, String how) throws Exception {
         String classes =
                 Programs.binding() + ":" + Programs.ROOT.resolve("target/java/test-classes");
@@ -97,6 +103,10 @@ class StoreExitTest {
             }
             if (arguments[0].equals("exhaustion")) {
                 exhaust(store);
+                return;
+            }
+            if (arguments[0].equals("orphans")) {
+                abandonLocks(store);
                 return;
             }
             if (arguments[0].equals("hook")) {
@@ -228,6 +238,30 @@ class StoreExitTest {
             System.gc();
             System.out.println("unlocked " + lock.await().orElseThrow().unlock().await());
             System.out.println("leases " + store.leases().await());
+        }
+
+        private static void abandonLocks(Store store) throws InterruptedException {
+            // The first use of a class allocates.
+            Shortage.caused(new OutOfMemoryError());
+            Lock held = store.lock("x").await();
+            Pending<Lock> next = store.lock("x");
+            Group group = store.group();
+            group.status();
+            fillHeap();
+            try {
+                // The native half cannot allocate its answer.
+                group.status();
+            } catch (OutOfMemoryError e) {
+                // The virtual machine has survived.
+            }
+            try {
+                next.await();
+            } catch (OutOfMemoryError e) {
+                held.close();
+            }
+            ballast = null;
+            store.lock("x").await().close();
+            System.out.println("free");
         }
 
         private static void fillHeap() {
