@@ -1298,6 +1298,18 @@ typedef struct {
    * How many of its groups sleep, because they are idle.
    */
   uint64_t sleeping_groups;
+  /**
+   * How many of its groups this node leads.
+   */
+  uint64_t led_groups;
+  /**
+   * Whether the node keeps leadership away from itself: see `drain`. 1 for yes, 0 for no.
+   */
+  int32_t drained;
+  /**
+   * Zero.
+   */
+  int32_t reserved0;
 } libraft_node_status;
 
 /**
@@ -1416,8 +1428,8 @@ typedef struct {
   /**
    * The leader transfers leadership to the member with the highest priority, as soon as that
    * member is healthy and has caught up, and no snapshot is being sent. If it has repeatedly
-   * failed to supply other members, the leader first waits for up to 64 election timeouts. By
-   * default 0.
+   * failed to supply other members, the leader first waits for up to 64 election timeouts. The
+   * target of a requested transfer keeps the leadership, whatever its priority. By default 0.
    */
   int64_t priority;
   /**

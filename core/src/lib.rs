@@ -5,6 +5,7 @@
 
 mod api;
 pub mod backup;
+pub mod catalog;
 #[cfg(feature = "deliberate-bugs")]
 #[doc(hidden)]
 pub mod deliberate;
@@ -26,6 +27,7 @@ pub use api::pending::{InFlight, Pending, PendingFuture};
 pub use api::scheduler::{Completer, Scheduler, Sleep};
 pub use backup::Backup;
 pub use bytes::Bytes;
+pub use catalog::Catalog;
 pub use diagnostics::logging;
 pub use diagnostics::metrics::Metric;
 pub use machine::{ConcurrentStateMachine, Machine, OnDiskStateMachine, StateMachine};

@@ -89,6 +89,10 @@ struct NodeStatus {
   std::uint64_t waiting_snapshots = 0;
   /// How many of its groups sleep, because they are idle.
   std::uint64_t sleeping_groups = 0;
+  /// How many of its groups this node leads.
+  std::uint64_t led_groups = 0;
+  /// Whether the node keeps leadership away from itself: see `drain`.
+  bool drained = false;
 };
 
 /// The status of a group's replica on this node. The term and the indexes are 0 until the group has
@@ -241,6 +245,8 @@ inline NodeStatus node_status(const libraft_node_status &raw) {
   status.sending_snapshots = raw.sending_snapshots;
   status.waiting_snapshots = raw.waiting_snapshots;
   status.sleeping_groups = raw.sleeping_groups;
+  status.led_groups = raw.led_groups;
+  status.drained = raw.drained != 0;
   return status;
 }
 

@@ -4,18 +4,21 @@ use std::iter::once;
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::control::forward_change;
 use super::events::Events;
 use super::pending::{Blocking, Pending};
+use super::scheduler::Scheduler;
 use crate::backup::Backup;
 use crate::options::address::check_dialable;
 use crate::replica::Event;
-use crate::runtime::{Batch, Call, Callback, Command, GroupHandle, NodeHandle};
+use crate::runtime::{Asker, Batch, Call, Callback, Command, GroupHandle, NodeHandle};
 use crate::types::cancellation::Cancellation;
 use crate::types::change::Change;
-use crate::types::error::{Code, Error, Result};
+use crate::types::charter::Generation;
+use crate::types::error::{Code, Error, Leader, Result};
 use crate::types::event::GroupEvent;
 use crate::types::ids::{GroupId, Index, NodeId};
-use crate::types::message::{Completion, PeerIdentity};
+use crate::types::message::Completion;
 use crate::types::status::{GroupStatus, Member};
 use crate::types::storage::Storage;
 
@@ -157,7 +160,8 @@ impl Group {
 
     /// Changes the membership. All steps take effect together, and the call completes when the new
     /// membership has taken effect. Before a node can be added, it must be running, and the group
-    /// must be started on it without `initial_members`.
+    /// must be started on it without `initial_members`. Any member may make the call: a follower
+    /// forwards it to the leader, up to 16 at a time on each node.
     ///
     /// The leader makes the change only when it is safe: the new voters must have caught up, and a
     /// majority of the future voters must respond. The timeout is paused while a new voter makes
@@ -166,36 +170,59 @@ impl Group {
     /// waited for: it gets the state later.
     ///
     /// **Errors**: `InvalidArgument`, `AddressInvalid`; `InitialMembersConflict` if a node is added
-    /// and the leader was started with a list of only itself; `NotLeader` and `NoLeader`, also if
-    /// the leadership moves meanwhile; `Timeout`, whose message says what is missing. After a
+    /// and the leader was started with a list of only itself; `MembershipInvalid` for a group of a
+    /// [`Catalog`](crate::Catalog); `NoLeader`, and `NotLeader` if the leadership moves meanwhile;
+    /// `Unreachable` if the connection to the leader fails; `Timeout`, whose message says what is missing. After a
     /// timeout or a change of leader, nodes that were to become voters may be learners.
     pub fn change_membership(
         &self,
         changes: impl IntoIterator<Item = Change>,
     ) -> Pending<'_, Completion> {
-        self.change_membership_for(changes.into_iter().collect(), None, Cancellation::default())
+        let changes: Vec<Change> = changes.into_iter().collect();
+        Pending::new(move |callback| {
+            self.check_in_service()?;
+            let is_other = |leader: Leader| leader.node_id != self.node.identity.node_id;
+            match self.handle.status().leader.is_some_and(is_other) {
+                true => self.forward_change(changes, callback),
+                false => self.change_here(changes).start(callback),
+            }
+        })
     }
 
-    /// Like [`Group::change_membership`], but [`Group::cancel_change`] can cancel it. `asked_by`
-    /// is the node that has forwarded it.
+    fn change_here(&self, changes: Vec<Change>) -> Pending<'_, Completion> {
+        self.change_membership_for(changes, Asker::Program, Cancellation::default())
+    }
+
+    fn forward_change(&self, changes: Vec<Change>, callback: Callback) -> Result<()> {
+        check_changes(&changes, Asker::Program)?;
+        let (group, scheduler) = (self.clone(), Scheduler::of(self.node.timers.clone()));
+        let forward = {
+            let (group, changes) = (self.clone(), changes.clone());
+            scheduler.spawn_blocking(move || forward_change(&group.node, &group, &changes))
+        };
+        let change = async move {
+            match forward.await? {
+                Some(completion) => Ok(completion),
+                None => group.change_here(changes).await,
+            }
+        };
+        scheduler.spawn(change).start(callback)
+    }
+
+    /// Like [`Group::change_membership`], but [`Group::cancel_change`] can cancel it. The catalog
+    /// may pass no changes, to wait until a majority of the voters has the membership on disk.
     pub(crate) fn change_membership_for(
         &self,
         changes: Vec<Change>,
-        asked_by: Option<PeerIdentity>,
+        asker: Asker,
         cancellation: Cancellation,
     ) -> Pending<'_, Completion> {
         Pending::new(move |callback| {
-            if changes.is_empty() {
-                let message = "the membership change is empty";
-                return Err(Error::rejected(Code::InvalidArgument, message));
-            }
-            for change in changes.iter().filter(|change| change.kind.has_address()) {
-                check_dialable(&change.address)?;
-            }
+            check_changes(&changes, asker)?;
             self.check_in_service()?;
             self.handle.reserve(1, 0)?;
             let (key, timeout_ticks) = (self.handle.key, self.handle.proposal_timeout_ticks);
-            let call = Call::Change { callback, asked_by, cancellation };
+            let call = Call::Change { callback, asker, cancellation };
             self.command(Command::ChangeMembership { key, changes, timeout_ticks, call })
         })
     }
@@ -208,7 +235,8 @@ impl Group {
         let _ = self.node.command(Command::Event { key: self.handle.key, event });
     }
 
-    /// Transfers leadership to another voter. Completes when another member leads the group.
+    /// Transfers leadership to another voter. Completes when another member leads the group. That
+    /// one keeps it, whatever its `priority`, until it fails, stops or is drained.
     ///
     /// **Errors**: `NotLeader`; `Timeout` if the voter does not take over within an election
     /// timeout, or cannot lead for two. The message then says why.
@@ -303,11 +331,25 @@ impl Group {
     ///
     /// **Errors**: only `Forked`.
     pub fn stop(&self) -> Pending<'_, ()> {
+        self.stop_with(Command::StopGroup { key: self.handle.key })
+    }
+
+    /// Like [`Group::stop`], for a group that needs no other leader.
+    pub(crate) fn abandon(&self) -> Pending<'_, ()> {
+        self.stop_with(Command::AbandonGroup { key: self.handle.key })
+    }
+
+    /// The generation with which a catalog has started the group; 0 if the program has.
+    pub(crate) fn generation(&self) -> Generation {
+        self.handle.charter.as_ref().map_or(0, |charter| charter.generation)
+    }
+
+    fn stop_with(&self, command: Command) -> Pending<'_, ()> {
         let stopping = Pending::new(|callback| {
             self.node.check_process()?;
             self.handle.when_ended(callback.deliver);
             // A closing node refuses this command, and stops all of its groups by itself.
-            let _ = self.node.command(Command::StopGroup { key: self.handle.key });
+            let _ = self.node.command(command);
             Ok(())
         });
         stopping.blocking(Blocking::Stop)
@@ -411,6 +453,14 @@ impl Group {
         let milliseconds = u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX);
         crate::runtime::ticks(milliseconds, self.node.options.tick_ms)
     }
+}
+
+fn check_changes(changes: &[Change], asker: Asker) -> Result<()> {
+    if changes.is_empty() && !matches!(asker, Asker::Catalog(_)) {
+        return Err(Error::rejected(Code::InvalidArgument, "the membership change is empty"));
+    }
+    let mut addressed = changes.iter().filter(|change| change.kind.has_address());
+    addressed.try_for_each(|change| check_dialable(&change.address))
 }
 
 fn check_offsets(data: &[u8], offsets: &[usize]) -> Result<()> {

@@ -12,11 +12,11 @@ use crate::api::scheduler::Scheduler;
 use crate::diagnostics::metrics::Metric;
 use crate::machine::Machine;
 use crate::options::{GroupOptions, NodeOptions};
-use crate::runtime::{Handler, NodeHandle, SteppedNode};
+use crate::runtime::{Command, GroupHandle, Handler, NodeHandle, SteppedNode};
 use crate::security::Credentials;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{GroupId, NodeId};
-use crate::types::status::{Health, NodeStatus};
+use crate::types::status::{Health, MemberRole, NodeStatus};
 
 /// An open node. All clones refer to the same node. When the last clone is dropped, the node begins
 /// to close; the drop does not block.
@@ -73,16 +73,48 @@ impl Node {
         options.check()?;
         let handle = &self.inner.handle;
         handle.check_process()?;
-        if !handle.recovered_groups.contains(&options.group_id) {
+        if handle.recovered_generation(options.group_id).is_none() {
             check_named(handle.identity.node_id, &options)?;
         }
-        handle.start_group(options, machine.into().0).map(|group| Group::new(handle.clone(), group))
+        let group = handle.start_group(options, None, machine.into().0)?;
+        Ok(Group::new(handle.clone(), group))
     }
 
     /// The group with this id, if it runs on this node.
     pub fn group(&self, group_id: GroupId) -> Option<Group> {
         let handle = &self.inner.handle;
         handle.group(group_id).map(|group| Group::new(handle.clone(), group))
+    }
+
+    /// All groups that run on this node, sorted by id.
+    ///
+    /// **Errors**: `Forked`.
+    pub fn groups(&self) -> Result<Vec<Group>> {
+        let handle = &self.inner.handle;
+        handle.check_process()?;
+        Ok(handle.groups().into_iter().map(|group| Group::new(handle.clone(), group)).collect())
+    }
+
+    /// Moves the leadership of all groups to other nodes, and keeps it away until [`Node::undrain`]
+    /// or a restart. The node keeps its votes, and leads a group only if no other member can.
+    /// Completes when it leads no group that has another voter.
+    ///
+    /// **Errors**: `Timeout`, which names a group that it still leads; the node stays drained.
+    /// `Closed`; `Forked`.
+    pub fn drain(&self, timeout: Duration) -> Pending<'static, ()> {
+        drain(self.inner.handle.clone(), timeout)
+    }
+
+    /// Lets the node lead again. Returns at once.
+    ///
+    /// **Errors**: `Closed`, `Forked`.
+    pub fn undrain(&self) -> Result<()> {
+        self.inner.handle.check_process()?;
+        self.inner.handle.command(Command::Drain { is_drained: false })
+    }
+
+    pub(crate) fn handle(&self) -> &Arc<NodeHandle> {
+        &self.inner.handle
     }
 
     /// Changes `snapshot_send_bytes_per_second` and `snapshot_receive_bytes_per_second` while the
@@ -193,19 +225,26 @@ impl Node {
         self.register(Handler::Metrics(Arc::new(handler)))
     }
 
-    fn register(&self, handler: Handler) -> Result<Registration> {
+    pub(crate) fn register(&self, handler: Handler) -> Result<Registration> {
         let handle = &self.inner.handle;
         handle.check_process()?;
         Ok(Registration { number: handle.handlers.add(handler)?, node: Arc::downgrade(handle) })
     }
 
-    /// Deletes this node's data of a group that could not form, so that it can be formed again with
-    /// other initial members. Stop the group first. Completes when the deletion is durable.
+    /// Deletes this node's log and snapshots of a group on which no other member relies. Stop the
+    /// group first. Completes when the deletion is durable. The files of an on-disk state machine
+    /// are the program's to delete, afterwards. These groups can be forgotten:
     ///
-    /// **Errors**: `GroupNotFound`; `GroupExists` if the group runs; `MembershipInvalid` if it has
-    /// formed, since its other members may then rely on this node's data; `Closed`; `Forked`.
+    /// - One that could not form. It can then be formed again, with other initial members.
+    /// - One from which this node was removed, if its status had `can_stop` when it was last
+    ///   stopped. The node can be added again.
+    /// - One whose only member is this node. Its id cannot form another group here.
+    ///
+    /// **Errors**: `GroupNotFound`; `GroupExists` if the group runs; `MembershipInvalid` if other
+    /// members may rely on this node's data; `Busy` if a snapshot is still being read: call again;
+    /// `Closed`; `Forked`.
     pub fn forget_group(&self, group_id: GroupId) -> Pending<'_, ()> {
-        Pending::new(move |callback| self.inner.handle.forget(group_id, callback.deliver))
+        Pending::new(move |callback| self.inner.handle.forget(group_id, None, callback.deliver))
     }
 
     /// Closes the node: stops all groups, fails their pending calls with `Closed`, and releases the
@@ -243,6 +282,37 @@ impl Drop for Registration {
             node.handlers.remove(self.number);
         }
     }
+}
+
+/// See [`Node::drain`].
+pub(super) fn drain(node: Arc<NodeHandle>, timeout: Duration) -> Pending<'static, ()> {
+    let scheduler = Scheduler::of(node.timers.clone());
+    scheduler.clone().spawn(async move {
+        node.timers.start()?;
+        node.command(Command::Drain { is_drained: true })?;
+        let begun = scheduler.now();
+        let is_led = |group: &Arc<GroupHandle>| {
+            let voters = || group.members().into_iter().filter(|it| it.role == MemberRole::Voter);
+            let leader = group.status().leader;
+            leader.is_some_and(|it| it.node_id == node.identity.node_id) && voters().count() > 1
+        };
+        loop {
+            scheduler.sleep(Duration::from_millis(node.options.tick_ms)).await?;
+            let led: Vec<_> = node.groups().into_iter().filter(is_led).collect();
+            if led.is_empty() && node.status().drained {
+                return Ok(());
+            }
+            if scheduler.now().saturating_duration_since(begun) >= timeout {
+                let first = led.first().map_or(0, |group| group.options.group_id);
+                let message = format!(
+                    "the node is drained, but still leads {} groups, such as group {first}: their \
+                     other voters are down, unfit or drained too",
+                    led.len()
+                );
+                return Err(Error::unknown(Code::Timeout, message));
+            }
+        }
+    })
 }
 
 /// Refuses a list of one other node. A node that a longer list does not name waits to be added, so

@@ -131,7 +131,7 @@ impl<'a, T: Send + 'static> Pending<'a, T> {
         }
     }
 
-    pub(super) fn new(start: impl FnOnce(Callback<T>) -> Result<()> + Send + 'a) -> Self {
+    pub(crate) fn new(start: impl FnOnce(Callback<T>) -> Result<()> + Send + 'a) -> Self {
         Pending { start: Start::Boxed(Box::new(start)), blocking: Blocking::Plain }
     }
 

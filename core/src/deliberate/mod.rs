@@ -168,6 +168,14 @@ bugs! {
     GrowFromAListOfOne,
     /// A new group starts at state machine version 0, even from a backup of a later version.
     BeginAtVersionZero,
+    /// A founder that has deleted its replica founds the group again when it gets it back.
+    FoundAGroupAgain,
+    /// A replica that waits to be added joins an earlier group with the same id.
+    JoinAnyGeneration,
+    /// A node deletes replicas because of an old state of the catalog, while it replays its log.
+    EvictWhileReplaying,
+    /// A replica that is moved away is deleted before the remaining members have its removal.
+    EvictBeforeTheRemoval,
 
     // The state machine and its snapshots.
     /// After a restart, the state machine receives an entry that it has already applied.

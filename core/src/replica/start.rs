@@ -14,7 +14,7 @@ use super::data::meta::Meta;
 use super::data::snapshot::{SnapshotMeta, FORMATION_INDEX, FORMATION_TERM};
 use super::machine::Machine;
 use super::members::formation::{self, Unformed};
-use super::members::{initial_members, Members};
+use super::members::{founding, initial_members, Members};
 use super::snapshots::Snapshots;
 use crate::deliberate::{is_on, Bug};
 use crate::log::{HardState, Record, RecoveredGroup};
@@ -29,15 +29,24 @@ pub enum Found<'a> {
 
 /// Loads the meta, and begins to form the group if that is due.
 ///
-/// **Errors**: `WrongIdentity`; `InitialMembersConflict`; `Corrupted`.
+/// **Errors**: `WrongIdentity`; `InitialMembersConflict`; `GroupExists`; `Corrupted`.
 pub fn examine<'a, C>(cx: &mut Context<C>, group: Option<&'a RecoveredGroup>) -> Result<Found<'a>> {
+    let charter = cx.options.charter.clone();
+    let begin = |cx: &mut Context<C>| match &charter {
+        Some(charter) => founding::start(cx, charter).map(Found::Unformed),
+        None => Ok(Found::Unformed(formation::start(cx))),
+    };
     let Some(group) = group.filter(|group| !group.meta.is_empty()) else {
         cx.meta.expects_empty_machine = cx.has_on_disk_machine();
-        return Ok(Found::Unformed(formation::start(cx)));
+        return begin(cx);
     };
     cx.meta = Meta::from_bytes(&group.meta)?;
-    if formation::may_restart_formation(cx) {
-        return Ok(Found::Unformed(formation::start(cx)));
+    let begins_anew = match &charter {
+        Some(charter) => founding::supersedes(cx, charter)?,
+        None => formation::may_restart_formation(cx),
+    };
+    if begins_anew {
+        return begin(cx);
     }
     check_identity(cx)?;
     if cx.meta.is_tombstone() {
@@ -53,7 +62,7 @@ pub fn examine<'a, C>(cx: &mut Context<C>, group: Option<&'a RecoveredGroup>) ->
     let has_begun = group.compacted_index > 0 || !group.membership.is_empty();
     match !cx.meta.formation.is_nil() && (has_begun || cx.meta.initial_nodes.is_empty()) {
         true => Ok(Found::Formed(group)),
-        false => Ok(Found::Unformed(formation::start(cx))),
+        false => begin(cx),
     }
 }
 

@@ -1,4 +1,5 @@
-//! The handlers that the program has added to a node, for its control socket and its metrics.
+//! The handlers that the program has added to a node, for its control socket, its metrics and its
+//! health.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -26,8 +27,13 @@ struct Table {
 }
 
 pub(crate) enum Handler {
-    Control { name: String, handler: ControlHandler },
+    Control {
+        name: String,
+        handler: ControlHandler,
+    },
     Metrics(MetricsHandler),
+    /// Returns problems.
+    Health(Arc<dyn Fn() -> Vec<String> + Send + Sync>),
 }
 
 impl Table {
@@ -67,10 +73,19 @@ impl Handlers {
         })
     }
 
+    pub(super) fn problems(&self) -> Vec<String> {
+        let of_health = |handler: &Handler| match handler {
+            Handler::Health(handler) => Some(handler.clone()),
+            _ => None,
+        };
+        let handlers: Vec<_> = self.0.lock().handlers.values().filter_map(of_health).collect();
+        handlers.iter().flat_map(|handler| handler()).collect()
+    }
+
     pub(super) fn metrics(&self) -> Vec<Metric> {
         let of_metrics = |handler: &Handler| match handler {
             Handler::Metrics(handler) => Some(handler.clone()),
-            Handler::Control { .. } => None,
+            _ => None,
         };
         let handlers: Vec<_> = self.0.lock().handlers.values().filter_map(of_metrics).collect();
         handlers.iter().flat_map(|handler| handler()).collect()

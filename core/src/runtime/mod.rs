@@ -40,7 +40,7 @@ mod timers;
 mod watched_store;
 
 pub(crate) use self::connections::ConnectionGuard;
-pub(crate) use calls::completions::{Batch, Call, Callback};
+pub(crate) use calls::completions::{Asker, Batch, Call, Callback};
 pub(crate) use calls::group_handle::{ticks, GroupHandle};
 pub(crate) use calls::inbox::Command;
 pub(crate) use calls::subscriptions::Subscription;

@@ -37,7 +37,7 @@ impl RequestSlots {
             }
             _ if is_forwarded => return Ok(None),
             ["events", .., "follow"] => (&self.followers, "follow the events of this node"),
-            ["change" | "transfer" | "skip" | "snapshot" | "backup", ..] => {
+            ["change" | "transfer" | "skip" | "snapshot" | "backup" | "drain", ..] => {
                 (&self.calls, "wait for a change, a snapshot or a backup on this node")
             }
             _ => return Ok(None),

@@ -319,10 +319,16 @@ impl Catalog {
     }
 
     pub(super) fn mark_group_obsolete(&mut self, group_id: GroupId) {
-        for slot in self.groups.get_mut(&group_id).into_iter().flat_map(BTreeMap::values_mut) {
+        let slots = self.groups.get_mut(&group_id).into_iter().flat_map(BTreeMap::values_mut);
+        for slot in slots.filter(|slot| !matches!(slot.state, State::Deleting)) {
             slot.state = State::Obsolete;
         }
         self.forget_partial(group_id);
+    }
+
+    /// Whether the storage may have a snapshot of a group, or a part of one.
+    pub(super) fn has_group(&self, group_id: GroupId) -> bool {
+        self.groups.contains_key(&group_id) || self.partial.contains_key(&group_id)
     }
 
     /// Marks as obsolete what a newly ready snapshot supersedes: older snapshots, damaged ones, and

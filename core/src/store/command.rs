@@ -156,7 +156,7 @@ fn check_size(bytes: usize) -> Result<()> {
     Err(Error::rejected(Code::TooLarge, message))
 }
 
-pub(super) fn encode(value: &impl Serialize) -> Bytes {
+pub(crate) fn encode(value: &impl Serialize) -> Bytes {
     encode_after(&[], value)
 }
 
@@ -175,7 +175,7 @@ fn encode_after(prefix: &[u8], value: &impl Serialize) -> Bytes {
 }
 
 /// `None` unless `bytes` are exactly one value.
-pub(super) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
+pub(crate) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
     let (value, rest) = postcard::take_from_bytes(bytes).ok()?;
     rest.is_empty().then_some(value)
 }

@@ -42,12 +42,12 @@ mod request;
 mod state;
 
 mod arguments;
-mod command;
+pub(crate) mod command;
 mod item;
 mod range;
 mod status;
 mod txn;
-mod waiting;
+pub(crate) mod waiting;
 
 pub use command::{Command, Response};
 pub use handle::{Canceller, Store};

@@ -19,7 +19,7 @@ const FOREVER: Duration = Duration::from_secs(100 * 365 * 86_400);
 
 /// Something that happens once, and that any number of tasks can wait for.
 #[derive(Default)]
-pub(super) struct Latch {
+pub(crate) struct Latch {
     is_set: AtomicBool,
     waiting: Mutex<Wakers>,
 }
@@ -87,7 +87,7 @@ impl Drop for LatchWait<'_> {
 ///
 /// `work` is boxed, because an `async fn` holds its arguments twice. With each level of nesting the
 /// future would double, and it is built on the stack of the program's thread.
-pub(super) fn unless<T, E>(
+pub(crate) fn unless<T, E>(
     interruption: impl Future<Output = E>,
     work: impl Future<Output = T>,
 ) -> impl Future<Output = Result<T, E>> {
@@ -108,7 +108,7 @@ async fn unless_pinned<T, E>(
 
 /// A time on a scheduler's clock.
 #[derive(Clone, Copy)]
-pub(super) struct Deadline<'a> {
+pub(crate) struct Deadline<'a> {
     scheduler: &'a Scheduler,
     at: Instant,
 }
@@ -141,7 +141,7 @@ impl<'a> Deadline<'a> {
 }
 
 /// Runs a task whose result no one waits for.
-pub(super) fn detach(scheduler: &Scheduler, task: impl Future<Output = ()> + Send + 'static) {
+pub(crate) fn detach(scheduler: &Scheduler, task: impl Future<Output = ()> + Send + 'static) {
     let task = async move {
         task.await;
         Ok(())

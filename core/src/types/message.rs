@@ -9,7 +9,7 @@ use crate::types::error::Code;
 use crate::types::ids::{GroupId, Index, NodeId, RaftId, Term, Uuid};
 
 /// The node at the other end of a connection, as identified by the handshake.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct PeerIdentity {
     pub node_id: NodeId,
     /// Identifies the node's data directory. A directory that was emptied gets a new incarnation.
@@ -147,6 +147,8 @@ pub struct NodeHeartbeat {
     /// For each bucket, the XOR of the fingerprints of the groups that sleep with their leader on
     /// one of the two nodes and a follower on the other.
     pub digest: [u32; DIGEST_BUCKETS],
+    /// How many groups it leads; `None` if it wants no more.
+    pub led_groups: Option<u64>,
 }
 
 /// The result of a successful call.

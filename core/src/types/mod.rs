@@ -3,6 +3,7 @@
 pub mod cancellation;
 pub mod chain;
 pub mod change;
+pub mod charter;
 pub mod checkpoint_store;
 pub mod connector;
 pub mod error;

@@ -73,6 +73,10 @@ pub struct NodeStatus {
     pub waiting_snapshots: u64,
     /// How many of its groups sleep, because they are idle.
     pub sleeping_groups: u64,
+    /// How many of its groups this node leads.
+    pub led_groups: u64,
+    /// Whether the node keeps leadership away from itself: see `drain`.
+    pub drained: bool,
 }
 
 /// The status of a group's replica on this node. The term and the indexes are 0 until the group has

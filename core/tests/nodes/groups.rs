@@ -189,13 +189,17 @@ fn a_group_that_could_not_form_is_forgotten_and_formed_anew() {
     group.wait_ready(TIMEOUT).wait().unwrap();
     propose(&group, "formed").unwrap();
     group.stop().wait().unwrap();
-    let error = node.forget_group(1).wait().unwrap_err();
-    assert_eq!(error.code, Code::MembershipInvalid, "it has formed: {error}");
     node.close().wait().unwrap();
     let back = reopen(&folder, 1, group_options(&[]), Behaviour::default());
     back.group.wait_ready(TIMEOUT).wait().unwrap();
     assert_eq!(back.probe.texts(), ["formed"]);
     assert_eq!(back.node.forget_group(2).wait().unwrap_err().code, Code::GroupNotFound);
+
+    // No other member relies on it.
+    back.group.take_snapshot().wait().unwrap();
+    back.group.stop().wait().unwrap();
+    back.node.forget_group(1).wait().unwrap();
+    assert_eq!(back.node.status().unwrap().snapshot_bytes, 0);
     back.node.close().wait().unwrap();
 }
 

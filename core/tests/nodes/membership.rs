@@ -151,9 +151,7 @@ fn impossible_changes_have_a_code_each_and_change_nothing() {
     twice.close().wait().unwrap();
 
     let follower = &members[(leading + 1) % 3].group;
-    let error = change(follower, vec![Change::remove(1)]).unwrap_err();
-    assert_eq!(error.code, Code::NotLeader);
-    assert_eq!(error.leader.unwrap().node_id, leading as u64 + 1, "the leader is named");
+    assert_eq!(change(follower, vec![Change::remove(9)]).unwrap_err().code, Code::UnknownMember);
     assert_eq!(roles(group), before);
     propose(group, "all is well").unwrap();
 }
@@ -198,6 +196,7 @@ fn leadership_is_handed_to_each_member_in_turn() {
     assert_eq!(unknown.code, Code::UnknownMember);
     let elsewhere = transfer(&members[(leading + 1) % 3].group, 1).unwrap_err();
     assert_eq!(elsewhere.code, Code::NotLeader);
+    assert_eq!(elsewhere.leader.unwrap().node_id, leading as u64 + 1, "the leader is named");
     transfer(&members[leading].group, leading as u64 + 1).unwrap();
     same_everywhere(&members);
 }

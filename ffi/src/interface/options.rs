@@ -283,8 +283,8 @@ pub struct libraft_group_options {
     pub snapshot_restore_timeout_ms: u64,
     /// The leader transfers leadership to the member with the highest priority, as soon as that
     /// member is healthy and has caught up, and no snapshot is being sent. If it has repeatedly
-    /// failed to supply other members, the leader first waits for up to 64 election timeouts. By
-    /// default 0.
+    /// failed to supply other members, the leader first waits for up to 64 election timeouts. The
+    /// target of a requested transfer keeps the leadership, whatever its priority. By default 0.
     pub priority: i64,
     /// A new group starts from a backup in this archive. Give all initial members the same backup:
     /// a member with a different backup, or none, is refused. Members that are added later receive

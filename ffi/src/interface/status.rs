@@ -85,6 +85,12 @@ pub struct libraft_node_status {
     pub waiting_snapshots: u64,
     /// How many of its groups sleep, because they are idle.
     pub sleeping_groups: u64,
+    /// How many of its groups this node leads.
+    pub led_groups: u64,
+    /// Whether the node keeps leadership away from itself: see `drain`. 1 for yes, 0 for no.
+    pub drained: i32,
+    /// Zero.
+    pub reserved0: i32,
 }
 
 // SAFETY: integers only, the size first.
@@ -119,6 +125,9 @@ impl From<&NodeStatus> for libraft_node_status {
             sending_snapshots: status.sending_snapshots,
             waiting_snapshots: status.waiting_snapshots,
             sleeping_groups: status.sleeping_groups,
+            led_groups: status.led_groups,
+            drained: i32::from(status.drained),
+            reserved0: 0,
         }
     }
 }

@@ -225,7 +225,8 @@ export interface GroupOptions {
   /**
    * The leader transfers leadership to the member with the highest priority, as soon as that member
    * is healthy and has caught up, and no snapshot is being sent. If it has repeatedly failed to
-   * supply other members, the leader first waits for up to 64 election timeouts. By default 0.
+   * supply other members, the leader first waits for up to 64 election timeouts. The target of a
+   * requested transfer keeps the leadership, whatever its priority. By default 0.
    */
   priority?: number | undefined;
   /**

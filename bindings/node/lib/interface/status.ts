@@ -62,6 +62,10 @@ export interface NodeStatus {
   waitingSnapshots: number;
   /** How many of its groups sleep, because they are idle. */
   sleepingGroups: number;
+  /** How many of its groups this node leads. */
+  ledGroups: number;
+  /** Whether the node keeps leadership away from itself: see `drain`. */
+  drained: boolean;
 }
 
 /**

@@ -30,6 +30,8 @@ pub struct NativeNodeStatus {
     pub sending_snapshots: f64,
     pub waiting_snapshots: f64,
     pub sleeping_groups: f64,
+    pub led_groups: f64,
+    pub drained: bool,
 }
 
 impl From<NodeStatus> for NativeNodeStatus {
@@ -57,6 +59,8 @@ impl From<NodeStatus> for NativeNodeStatus {
             sending_snapshots: value.sending_snapshots as f64,
             waiting_snapshots: value.waiting_snapshots as f64,
             sleeping_groups: value.sleeping_groups as f64,
+            led_groups: value.led_groups as f64,
+            drained: value.drained,
         }
     }
 }

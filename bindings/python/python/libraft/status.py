@@ -106,6 +106,10 @@ class NodeStatus:
     """How many more wait for their turn: see `snapshot_transfers_max`."""
     sleeping_groups: int
     """How many of its groups sleep, because they are idle."""
+    led_groups: int
+    """How many of its groups this node leads."""
+    drained: bool
+    """Whether the node keeps leadership away from itself: see `drain`."""
 
 
 @dataclass(frozen=True)

@@ -60,6 +60,8 @@ pub fn node_status<'py>(py: Python<'py>, value: &NodeStatus) -> PyResult<Bound<'
     fields.set_item("sending_snapshots", value.sending_snapshots)?;
     fields.set_item("waiting_snapshots", value.waiting_snapshots)?;
     fields.set_item("sleeping_groups", value.sleeping_groups)?;
+    fields.set_item("led_groups", value.led_groups)?;
+    fields.set_item("drained", value.drained)?;
     CLASS.import(py, "libraft.status", "NodeStatus")?.call((), Some(&fields))
 }
 

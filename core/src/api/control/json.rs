@@ -36,7 +36,7 @@ objects! {
     NodeStatus {
         cluster, node_id, incarnation, boot_counter, address, groups, connected_peers, refused_frames, refused_connections,
         journal_bytes, checkpoint_bytes, segments, full, failure, free_bytes, free_bytes_min, snapshot_bytes, disk_wait_ms,
-        certificate_expires_seconds, sending_snapshots, waiting_snapshots, sleeping_groups,
+        certificate_expires_seconds, sending_snapshots, waiting_snapshots, sleeping_groups, led_groups, drained,
     }
     GroupStatus {
         group_id, raft_id, formation, term, first_index, last_index, commit_index, applied_index, snapshot_index,

@@ -19,6 +19,8 @@
 //! - `skip` GROUP INDEX: the index from which the group skips the entry.
 //! - `snapshot` GROUP: the index of the snapshot.
 //! - `backup` GROUP DIRECTORY: the backup.
+//! - `drain` TIMEOUT_MS: `{}` once the node leads no group that has another voter.
+//! - `undrain`: `{}`.
 //! - `metrics`: the metrics as text.
 //! - `events` NUMBER: the newest events after this one; with the word `follow` also future events,
 //!   one per line.
@@ -45,29 +47,28 @@ use crate::deliberate::{is_on, Bug};
 use crate::diagnostics::printable::printable;
 use crate::disk::FileSystem;
 use crate::os::stream::{is_transient, Stream};
-use crate::runtime::{Command, ConnectionGuard, NodeHandle, Origin};
+use crate::runtime::{Asker, Command, NodeHandle, Origin};
 use crate::snapshot::DirectoryStorage;
-use crate::transport::DialRequest;
 use crate::types::cancellation::Cancellation;
 use crate::types::change::{Change, ChangeKind};
-use crate::types::error::{Code, Error, Leader, Outcome, Result};
-use crate::types::ids::{GroupId, NodeId, Term, Uuid};
+use crate::types::error::{Code, Error, Outcome, Result};
+use crate::types::ids::GroupId;
 use crate::types::message::{Completion, PeerIdentity};
-use crate::types::status::{GroupStatus, Member, Role};
-use crate::wire::Intent;
+use crate::types::status::Member;
 
 mod channel;
 mod client;
+mod forwarding;
 mod json;
 
 pub use channel::ControlClient;
 pub use client::{ask, Answer};
+pub(super) use forwarding::forward_change;
+use forwarding::{leads, Forwarder};
 use json::{object, snake_case, ToJson};
 
 /// The longest request in bytes.
 const REQUEST_BYTES_MAX: usize = 64 << 10;
-/// The maximum size of a leader's answer that is relayed, in bytes.
-const PASSED_BYTES_MAX: usize = 4 << 20;
 /// How much of a request is repeated in the log or in an error.
 const SHOWN_BYTES_MAX: usize = 512;
 /// The timeout for transferring a request, or a part of an answer.
@@ -219,26 +220,6 @@ impl Client {
             }
         }
     }
-
-    /// Reads from the leader. Gives up as soon as this client disconnects, so that the leader
-    /// notices.
-    fn read_for(
-        &mut self,
-        leader: &mut dyn Stream,
-        buffer: &mut [u8],
-        timeout: Duration,
-    ) -> io::Result<usize> {
-        let deadline = leader.now() + timeout;
-        while leader.now() < deadline {
-            match leader.read(buffer, LOOK_EVERY) {
-                Err(error) if is_transient(&error) => {
-                    self.check_present().map_err(io::Error::other)?
-                }
-                read => return read,
-            }
-        }
-        Err(io::ErrorKind::TimedOut.into())
-    }
 }
 
 fn send(stream: &mut dyn Stream, mut bytes: &[u8]) -> io::Result<()> {
@@ -259,17 +240,6 @@ struct Request<'a> {
     words: &'a [&'a str],
 }
 
-/// The longest wait for a new leader, if the known one cannot be reached.
-const ELECTION_WAIT_MAX: Duration = Duration::from_secs(10);
-
-/// A dedicated connection to the leader.
-struct Forwarding<'a> {
-    node_id: NodeId,
-    stream: Box<dyn Stream>,
-    timeout: Duration,
-    _guard: ConnectionGuard<'a>,
-}
-
 impl Request<'_> {
     fn answer(&self, client: &mut Client) -> Result<()> {
         if let ["group" | "change" | "transfer" | "skip", group_id, ..] = self.words {
@@ -278,8 +248,11 @@ impl Request<'_> {
                 false => self.started_group(group_id)?,
             };
             self.authorize(&group)?;
-            if !self.origin.is_peer() && self.forward(&group, client)? {
-                return Ok(());
+            if !self.origin.is_peer() {
+                let forwarder = Forwarder { node: self.node, words: self.words };
+                if let Some(answer) = forwarder.forward(&group, client)? {
+                    return client.send(&answer);
+                }
             }
             // The request may have waited for an election.
             client.check_present()?;
@@ -296,6 +269,15 @@ impl Request<'_> {
                 let done = Box::new(move |result| drop(sender.try_send(result)));
                 self.node.command(Command::RefreshGroups(done))?;
                 client.wait_for(&refreshed)?;
+                client.line("{}")
+            }
+            ["drain", timeout_ms] => {
+                let timeout = Duration::from_millis(number_in(timeout_ms)?);
+                call(client, super::node::drain(self.node.clone(), timeout))?;
+                client.line("{}")
+            }
+            ["undrain"] => {
+                self.node.command(Command::Drain { is_drained: false })?;
                 client.line("{}")
             }
             ["metrics"] => client.line(&self.node.metrics().to_json()),
@@ -362,14 +344,8 @@ impl Request<'_> {
     /// Only a leader answers a forwarded request. Any other node may have been restarted or emptied
     /// a moment ago, and would report its own ignorance as the state of the group.
     fn led_group(&self, group_id: &str) -> Result<Group> {
-        let leads = |group: &Group| group.status().is_ok_and(|status| self.leads(&status));
-        self.group(group_id).ok().filter(leads).ok_or_else(declined)
-    }
-
-    /// A leader whose state machine has failed has the role `Stopped`.
-    fn leads(&self, status: &GroupStatus) -> bool {
-        let is_own = |leader: &Leader| leader.node_id == self.node.identity.node_id;
-        status.role == Role::Leader || status.leader.as_ref().is_some_and(is_own)
+        let is_led = |group: &Group| group.status().is_ok_and(|status| leads(self.node, &status));
+        self.group(group_id).ok().filter(is_led).ok_or_else(declined)
     }
 
     /// Refuses a node that is not a member of the group, and logs who requests a change.
@@ -394,102 +370,6 @@ impl Request<'_> {
         Ok(())
     }
 
-    /// Has the leader answer. Returns false if this node is to answer itself. A leader that cannot
-    /// be asked may just have died, and one that does not know this node may just have restarted,
-    /// so a change then waits for an election.
-    fn forward(&self, group: &Group, client: &mut Client) -> Result<bool> {
-        let (system, election) = (&self.node.system, self.node.options.election_timeout());
-        let (mut deadline, mut failed) = (None, None::<((NodeId, Term), Error)>);
-        loop {
-            let status = group.status()?;
-            if self.leads(&status) || status.leader.is_none() && failed.is_none() {
-                return Ok(false);
-            }
-            let leader = status.leader;
-            let is_new = |leader: &&Leader| {
-                failed.as_ref().is_none_or(|(asked, _)| *asked != (leader.node_id, status.term))
-            };
-            if let Some(leader) = leader.as_ref().filter(is_new) {
-                match self.dial(group, leader, status.term).and_then(|it| self.pass_on(it, client))
-                {
-                    Ok(answer) => return client.send(&answer).map(|()| true),
-                    // Fall back to this node's own view.
-                    Err(_) if self.words[0] == "group" => return Ok(false),
-                    Err(error) if error.outcome == Outcome::Unknown => return Err(error),
-                    Err(error) => failed = Some(((leader.node_id, status.term), error)),
-                }
-            }
-            let wait = (3 * election).min(ELECTION_WAIT_MAX);
-            if system.now() >= *deadline.get_or_insert(system.now() + wait) {
-                // Without a leader, the call itself says why there is none.
-                return leader.and(failed).map_or(Ok(false), |(_, error)| Err(error));
-            }
-            system.sleep(LOOK_EVERY);
-            client.line("")?;
-        }
-    }
-
-    /// Dials the leader of `term`, until a later one is known.
-    fn dial(
-        &self,
-        group: &Group,
-        Leader { node_id, address }: &Leader,
-        term: Term,
-    ) -> Result<Forwarding<'_>> {
-        let timeout = if self.words[0] == "group" { VIEW_TIMEOUT } else { IO_TIMEOUT };
-        let expected = PeerIdentity { node_id: *node_id, incarnation: Uuid::NIL };
-        let request = DialRequest::new(expected, Intent::Control, vec![address.clone()]);
-        let check = || match group.status()? {
-            status if status.term > term && status.leader.is_some() => {
-                Err(Error::rejected(Code::NotLeader, "a later term has begun: try again"))
-            }
-            _ => Ok(()),
-        };
-        let dialed = self.node.connections.dial(&request, timeout, check);
-        let (stream, _, guard) = dialed.map_err(|error| Error {
-            message: format!("node {node_id}, the leader, was not asked: {}", error.message),
-            ..error
-        })?;
-        Ok(Forwarding { node_id: *node_id, stream, timeout, _guard: guard })
-    }
-
-    /// Forwards the request to the leader, and returns the line of its answer.
-    ///
-    /// **Errors**: `NotLeader` if it has declined. The outcome of any other is unknown.
-    fn pass_on(&self, leader: Forwarding<'_>, client: &mut Client) -> Result<Vec<u8>> {
-        let Forwarding { node_id, mut stream, timeout, _guard } = leader;
-        let gone = |what: &dyn std::fmt::Display| {
-            let message = format!(
-                "node {node_id}, the leader, did not answer: {what}. Check `members` to see \
-                 whether the change was made"
-            );
-            Error::unknown(Code::Unreachable, message)
-        };
-        client.check_present()?;
-        send(&mut *stream, &encode(self.words)).map_err(|error| gone(&error))?;
-        let (mut answer, mut buffer) = (Vec::new(), [0; 4096]);
-        while !answer.ends_with(b"\n") {
-            let count = client
-                .read_for(&mut *stream, &mut buffer, timeout)
-                .map_err(|error| gone(&error))?;
-            if count == 0 {
-                return Err(gone(&"it has closed the connection"));
-            }
-            // Empty lines only show that the leader is alive.
-            let is_first = answer.is_empty();
-            answer.extend(buffer[..count].iter().skip_while(|byte| is_first && **byte == b'\n'));
-            if answer.len() > PASSED_BYTES_MAX {
-                return Err(gone(&"its answer is too long"));
-            }
-            client.line("")?;
-        }
-        if answer.trim_ascii_end() == error_line(&declined()).as_bytes() {
-            let message = format!("node {node_id} no longer leads the group: try again");
-            return Err(Error::rejected(Code::NotLeader, message));
-        }
-        Ok(answer)
-    }
-
     fn of_group(&self, group: &Group, client: &mut Client) -> Result<String> {
         match self.words {
             ["group", _] => described(group),
@@ -505,8 +385,9 @@ impl Request<'_> {
             }
             ["change", _, steps @ ..] => {
                 let steps = steps.chunks(5).map(change).collect::<Result<Vec<Change>>>()?;
-                let (asked_by, cancellation) = (self.origin.peer(), Cancellation::default());
-                let pending = group.change_membership_for(steps, asked_by, cancellation.clone());
+                let asker = self.origin.peer().map_or(Asker::Program, Asker::Peer);
+                let cancellation = Cancellation::default();
+                let pending = group.change_membership_for(steps, asker, cancellation.clone());
                 let done = call(client, pending);
                 Ok(place(&done.inspect_err(|_| group.cancel_change(&cancellation))?))
             }

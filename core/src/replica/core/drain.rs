@@ -18,9 +18,6 @@ use crate::types::error::Result;
 use crate::types::ids::{Index, RaftId, Term};
 use crate::types::message::PeerMessage;
 
-/// This member campaigns at once, so that a new group need not wait for an election timeout.
-const FIRST_CANDIDATE: RaftId = RaftId::FIRST;
-
 impl<C> Replica<C> {
     /// An error puts the replica out of service.
     pub(super) fn advance(&mut self) -> Result<()> {
@@ -83,14 +80,7 @@ impl<C> Replica<C> {
     pub(super) fn finish_forming(&mut self) -> Result<()> {
         let Phase::Forming(forming) = &self.phase else { return Ok(()) };
         let Some(membership) = forming.finish(&mut self.cx)? else { return Ok(()) };
-        self.start(|starter| starter.begin_group(membership))?;
-        match self.cx.options.initial_state.as_ref().map(|backup| backup.term) {
-            _ if self.cx.raft_id() != FIRST_CANDIDATE => {}
-            // It may not campaign until the record of the backup is durable.
-            Some(term) => self.health_handler().take_over_in(term),
-            None => self.campaign(),
-        }
-        Ok(())
+        self.begin_group(membership)
     }
 
     fn begin_comparison(&mut self) {
@@ -150,6 +140,7 @@ impl<C> Replica<C> {
                 MessageType::MsgHeartbeatResponse => {
                     self.diagnosis().report_to_leader(message.term).write(&mut message)
                 }
+                MessageType::MsgTimeoutNow => self.diagnosis().mark_offer(&mut message),
                 _ => {}
             }
             self.members.send(&mut self.cx, RaftId::new(message.to), PeerMessage::Raft(message));

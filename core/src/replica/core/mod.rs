@@ -16,12 +16,13 @@ use super::consensus::{Consensus, ReplicaStorage};
 use super::context::Context;
 use super::data::effect::Effects;
 use super::data::event::Event;
-use super::data::membership::Member;
+use super::data::membership::{Member, Membership};
 use super::data::options::ReplicaOptions;
 use super::data::sleep::{Liveness, Sleep};
 use super::data::snapshot::SnapshotMeta;
 use super::health::{Condition, ConditionKey, Diagnosis, Health, HealthHandler};
 use super::machine::Machine;
+use super::members::formation::{self, Unformed};
 use super::members::removal::{self, Removal};
 use super::members::{ChangeHandler, Changes, Members, Phase, Reports, Roster};
 use super::snapshots::{SnapshotHandler, Snapshots};
@@ -75,8 +76,14 @@ impl<C> Replica<C> {
             cx: Context::new(options),
         };
         match start::examine(&mut replica.cx, recovered)? {
-            Found::Unformed(unformed) => replica.phase.enter(unformed.into()),
-            Found::Formed(group) => replica.start(|starter| starter.resume(group))?,
+            Found::Unformed(unformed) => replica.enter_unformed(unformed)?,
+            Found::Formed(group) => {
+                replica.start(|starter| starter.resume(group))?;
+                // It was the leader, or about to be.
+                if group.hard_state.vote == replica.cx.raft_id() {
+                    replica.health_handler().volunteer();
+                }
+            }
         }
         if replica.members.membership().is_dead(replica.cx.raft_id()) {
             replica.on_removed(Removal::default());
@@ -149,6 +156,20 @@ impl<C> Replica<C> {
     /// Whether this raft id has left the group. Its node may have joined again under another.
     pub(crate) fn has_removed(&self, member: RaftId) -> bool {
         self.members.membership().is_dead(member)
+    }
+
+    pub(crate) fn leads(&self) -> bool {
+        self.phase.leads()
+    }
+
+    /// Whether [`Event::Balance`] would begin a transfer. Asking does not wake the replica.
+    pub(crate) fn may_balance(&self, to: NodeId) -> bool {
+        self.diagnosis().equal_on(to).is_some()
+    }
+
+    /// Whether this replica was removed, and the remaining members no longer need it.
+    pub(crate) fn is_released(&self) -> bool {
+        self.phase.removal() == Some(&Removal::Confirmed)
     }
 
     pub(crate) fn is_taking_snapshot(&self) -> bool {
@@ -334,6 +355,30 @@ impl<C> Replica<C> {
         let consensus = start(Starter { cx, members, machine, snapshots, log })?;
         self.phase.enter(Phase::Running(consensus));
         self.campaign_if_alone();
+        Ok(())
+    }
+
+    fn enter_unformed(&mut self, unformed: Unformed) -> Result<()> {
+        self.phase.enter(match unformed {
+            Unformed::Waiting => Phase::Waiting,
+            Unformed::Fetching => Phase::Fetching(None),
+            Unformed::Forming(forming) => Phase::Forming(forming),
+            Unformed::Founding(membership) => return self.begin_group(membership),
+        });
+        Ok(())
+    }
+
+    fn begin_group(&mut self, membership: Membership) -> Result<()> {
+        self.start(|starter| starter.begin_group(membership))?;
+        match self.cx.options.initial_state.as_ref().map(|backup| backup.term) {
+            _ if self.cx.raft_id() != formation::first_candidate(&self.cx) => {}
+            // It may not campaign until the record of the backup is durable.
+            Some(term) => self.health_handler().take_over_in(term),
+            None => {
+                self.campaign();
+                self.health_handler().volunteer();
+            }
+        }
         Ok(())
     }
 

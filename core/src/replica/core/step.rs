@@ -15,7 +15,7 @@ use crate::replica::data::report::Impairment;
 use crate::replica::data::snapshot::{InitialState, SnapshotMeta};
 use crate::replica::machine::{skipping, Opened};
 use crate::replica::members::removal::{self, Removal};
-use crate::replica::members::{formation, Phase, Roster, Sender};
+use crate::replica::members::{formation, founding, Phase, Roster, Sender};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{Index, NodeId, RaftId, Term, Uuid, NUMBER_LIMIT};
 use crate::types::message::{Completion, Envelope, PeerIdentity, PeerMessage};
@@ -79,6 +79,8 @@ impl<C> Replica<C> {
             }
             Event::TakeSnapshot { completion } => self.request_snapshot(completion),
             Event::HandOver => self.health_handler().on_stopping(),
+            Event::Drain { is_drained } => self.health_handler().on_drain(is_drained),
+            Event::Balance { to } => self.health_handler().on_balance(to),
             Event::Stop { error } => {
                 let failure = self.phase.is_removed().then(Removal::error);
                 self.take_leave();
@@ -185,6 +187,7 @@ impl<C> Replica<C> {
         }
         self.health_handler().check();
         self.health_handler().tick_contest();
+        self.health_handler().tick_volunteer();
         self.members.peers_mut().note_leadership(self.cx.now(), self.phase.leads());
         if self.cx.clock.is_election_tick() {
             if !self.phase.is_removed() {
@@ -383,7 +386,8 @@ impl<C> Replica<C> {
             _ if !self.awaits_backup() => {}
             Ok(initial_state) => {
                 self.cx.options.initial_state = Some(initial_state);
-                self.phase.enter(formation::start(&mut self.cx).into());
+                let unformed = formation::start(&mut self.cx);
+                self.enter_unformed(unformed)?;
             }
             // No other node can take back the only initial member.
             Err(error) if self.cx.options.group.initial_members.len() == 1 => return Err(error),
@@ -427,6 +431,9 @@ impl<C> Replica<C> {
                 self.cx.drop_message("its raft ids are out of range");
             }
             PeerMessage::Formation { .. } => self.on_formation(peer, &envelope),
+            _ if founding::is_foreign(&self.cx, formation) => {
+                self.cx.drop_message("it is of another generation of the group");
+            }
             _ if is_rival && !matches!(body, PeerMessage::Refused { .. }) => {
                 self.health_handler().on_rival(peer, &envelope)?;
             }
@@ -638,7 +645,7 @@ impl<C> Replica<C> {
         let lacks_room =
             !message.entries.is_empty() && self.cx.outbox.space().admission != Admission::Admitted;
         let is_unfit = message.get_msg_type() == MessageType::MsgTimeoutNow
-            && !self.health_handler().accept_offer(message.term);
+            && !self.health_handler().accept_offer(&message);
         let is_outranked = !self.health_handler().admit_pre_vote(&message);
         let is_withheld = is_redundant || lacks_room || is_unfit || is_outranked;
         if let Some(consensus) = self.phase.consensus_mut().filter(|_| !is_withheld) {

@@ -220,6 +220,14 @@ pub enum Event<C> {
     LogLimit {
         bytes: u64,
     },
+    /// The node has begun or ceased to keep leadership away from itself.
+    Drain {
+        is_drained: bool,
+    },
+    /// Offer the leadership to a node that leads fewer groups, if nothing speaks against that.
+    Balance {
+        to: NodeId,
+    },
     /// The node has begun or ceased to lack descriptors, threads or memory.
     Shortage {
         is_short: bool,

@@ -10,6 +10,7 @@ use sha2::{Digest, Sha256};
 use super::distrust::{DistrustedStates, IndexRange};
 use super::snapshot::InitialState;
 use crate::options::InitialMember;
+use crate::types::charter::{with_generation, Charter, Generation};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{GroupId, Index, NodeId, RaftId, Uuid};
 
@@ -66,6 +67,8 @@ struct MetaRecord {
     distrusted: Vec<IndexRange>,
     #[prost(bool, tag = "23")]
     allows_last_resort: bool,
+    #[prost(uint64, tag = "24")]
+    generation: u64,
 }
 
 /// A committed entry, and a running total of the bytes of log up to it.
@@ -103,6 +106,8 @@ pub struct Meta {
     pub incarnation: Uuid,
     /// Nil until the group is formed.
     pub formation: Uuid,
+    /// A tombstone keeps it: see `members/founding.rs`.
+    pub generation: Generation,
     pub initial_nodes: Vec<NodeId>,
     /// The incarnations of the initial members that are known so far.
     pub stored: BTreeMap<RaftId, Uuid>,
@@ -194,6 +199,7 @@ impl Meta {
             raft_id: self.raft_id.raw(),
             incarnation: uuid(&self.incarnation),
             formation: or_empty(&self.formation),
+            generation: self.generation,
             initial_nodes: self.initial_nodes.clone(),
             stored: stored.collect(),
             members: or_empty(&self.members),
@@ -251,6 +257,7 @@ impl Meta {
             raft_id: RaftId::new(record.raft_id),
             incarnation: uuid(&record.incarnation)?,
             formation: or_nil(&record.formation)?,
+            generation: record.generation,
             initial_nodes: record.initial_nodes,
             stored,
             versions,
@@ -324,6 +331,19 @@ pub fn formation_id(digest: Uuid, incarnations: &BTreeMap<RaftId, Uuid>, version
     uuid_of(hash)
 }
 
+/// The formation id of a group that a catalog has created.
+pub fn chartered_formation_id(group_id: GroupId, charter: &Charter) -> Uuid {
+    let mut hash = Sha256::new();
+    hash.update(b"libraft chartered formation");
+    hash.update(group_id.to_be_bytes());
+    hash.update(charter.machine_version.to_be_bytes());
+    for founder in &charter.founders {
+        hash.update(founder.node_id.to_be_bytes());
+        hash.update(founder.incarnation);
+    }
+    with_generation(uuid_of(hash), charter.generation)
+}
+
 /// The formation id of a group that was recovered on one node. The `nonce` tells two recoveries
 /// of the same directory apart, as when its copy is put back in between.
 pub fn recovered_formation_id(before: Uuid, incarnation: Uuid, nonce: u64) -> Uuid {
@@ -372,6 +392,7 @@ mod tests {
             raft_id: RaftId::new(2),
             incarnation: Uuid([7; 16]),
             formation: Uuid::NIL,
+            generation: 12,
             initial_nodes: vec![10, 20],
             stored: BTreeMap::from([
                 (RaftId::new(1), Uuid([8; 16])),

@@ -1,14 +1,19 @@
 //! The options with which a replica is opened.
 
+use std::sync::Arc;
+
 use super::snapshot::{InitialState, SnapshotMeta};
 use crate::machine::MachineKind;
 use crate::options::{GroupOptions, NodeOptions};
+use crate::types::charter::Charter;
 use crate::types::ids::Uuid;
 
 /// The options of a replica.
 #[derive(Clone, Debug)]
 pub struct ReplicaOptions {
     pub group: GroupOptions,
+    /// `None` unless a catalog has started the group.
+    pub charter: Option<Arc<Charter>>,
     /// `advertised_address` is the one that other nodes dial, even if the program left it empty.
     pub node: NodeOptions,
     /// Identifies the data directory. A directory that was emptied gets a new incarnation.

@@ -190,7 +190,7 @@ impl<'a, C> Diagnosis<'a, C> {
         MemberReport {
             applied_index: self.machine.applied(),
             refuses_entries: outbox.space().refuses_entries(),
-            priority: options.group.priority,
+            priority: self.priority(),
             feature_level: options.feature_level,
             failed_index: self.failed_entry().unwrap_or(0),
             impairment: self.impairment(),

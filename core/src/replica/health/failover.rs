@@ -7,6 +7,10 @@
 //! The followers all begin within milliseconds, and would split the vote. So they are ranked, by
 //! their logs and then pseudo-randomly. A contender withdraws for a better one, and repeats its
 //! request to a worse one, which may have ignored the first. Only liveness depends on the ranking.
+//!
+//! A group that has just started has no leader to wait for either. One replica *volunteers*: the
+//! first candidate of a new group, or the leader from before a restart. It asks for pre-votes at
+//! every tick, since the others may start a little later.
 
 use raft::eraftpb::{Message, MessageType};
 
@@ -64,6 +68,25 @@ impl<C> HealthHandler<'_, C> {
         }
     }
 
+    /// Asks for pre-votes from the next tick on, for an election timeout.
+    pub fn volunteer(&mut self) {
+        let term = self.phase.consensus().map(|raft| raft.term());
+        self.health.volunteering = term.map(|term| (term, self.cx.now()));
+    }
+
+    /// Called at every tick.
+    pub fn tick_volunteer(&mut self) {
+        let (consensus, clock) = (self.phase.consensus(), self.cx.clock);
+        self.health.volunteering.take_if(|(term, since)| {
+            consensus.is_none_or(|raft| raft.term() != *term || raft.leader() != RaftId::NONE)
+                || clock.has_lasted(*since)
+        });
+        let is_due = self.health.volunteering.is_some() && self.health.contest.is_none();
+        if is_due && self.machine.has_state() && self.may_contend() {
+            self.contend_again();
+        }
+    }
+
     /// Whether raft-rs may see a message. A request for a pre-vote is withheld if a better
     /// contender is known.
     pub fn admit_pre_vote(&mut self, message: &Message) -> bool {
@@ -91,7 +114,8 @@ impl<C> HealthHandler<'_, C> {
     fn may_contend(&self) -> bool {
         let diagnosis = self.diagnosis();
         let is_voter = self.phase.consensus().is_some_and(|raft| raft.is_voter());
-        is_voter && self.phase.is_running() && diagnosis.may_campaign() && !diagnosis.is_paused()
+        let is_willing = !diagnosis.is_paused() && !self.health.handover.is_drained();
+        is_voter && self.phase.is_running() && diagnosis.may_campaign() && is_willing
     }
 
     /// Repeats the request for pre-votes. A replica that cannot must not stand in the others' way.

@@ -1,6 +1,11 @@
 //! Leadership transfer: on request, to a voter with a higher priority, and from a leader that
 //! cannot serve or is about to pause for a snapshot.
 //!
+//! One rule picks the leader. A member that is unfit, saving, stopping or drained gives way. Among
+//! the others, the target of a requested transfer comes first, for its term, and then the highest
+//! `priority`. Both rank by [`Diagnosis::priority`]. Among equals, the event loop evens out the
+//! nodes' shares.
+//!
 //! Heartbeats need neither the disk nor the state machine. Without a transfer, a leader whose disk
 //! hangs would lead forever and stall its group. If no other voter is healthy, the leader stays: an
 //! election would not help.
@@ -20,6 +25,9 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
+use raft::eraftpb::Message;
+
+use super::diagnosis::Diagnosis;
 use super::turns::{Successor, Turns};
 use super::HealthHandler;
 use crate::deliberate::{is_on, Bug};
@@ -38,9 +46,16 @@ const PAUSE_ELECTIONS_MAX: u64 = 256;
 /// The same after a relapse. One that is twice as old is forgotten.
 const RELAPSE_PAUSE_ELECTIONS_MAX: u64 = 64;
 
+/// The priority of a member whose node is drained, and that of a leader which a caller has chosen.
+const DRAINED: i64 = i64::MIN;
+const CHOSEN: i64 = i64::MAX;
+
 pub struct Handover<C> {
     /// The group is about to stop on this node.
     is_stopping: bool,
+    is_drained: bool,
+    /// The term in which this replica leads because a caller has asked for that.
+    chosen_in: Option<Term>,
     requested: Option<Requested<C>>,
     /// The members to which leadership was offered, and which were not seen to lead since.
     offers: BTreeMap<RaftId, Offers>,
@@ -113,12 +128,16 @@ enum Reason {
     Outranked {
         priority: i64,
     },
+    /// The node of this voter leads fewer groups.
+    Balance(RaftId),
 }
 
 impl<C> Handover<C> {
     pub fn new() -> Handover<C> {
         Handover {
             is_stopping: false,
+            is_drained: false,
+            chosen_in: None,
             requested: None,
             offers: BTreeMap::new(),
             relapses: BTreeMap::new(),
@@ -132,6 +151,10 @@ impl<C> Handover<C> {
 
     pub fn is_stopping(&self) -> bool {
         self.is_stopping
+    }
+
+    pub fn is_drained(&self) -> bool {
+        self.is_drained
     }
 
     /// Whether no transfer to or from this replica is pending.
@@ -219,6 +242,7 @@ impl<C> Handover<C> {
                 Reason::Outranked { priority } => {
                     is_idle && has_recovered && peer.reported.priority > priority
                 }
+                Reason::Balance(equal) => id == equal && is_idle && has_recovered,
             };
             let is_before_pause = matches!(reason, Reason::Pause(_));
             let recency = Reverse(is_before_pause.then_some(peer.reported.outlook.due_percent));
@@ -258,7 +282,7 @@ impl Offers {
     fn pause_elections(&self, reason: Reason) -> u64 {
         2u64.saturating_pow(self.count).min(match reason {
             Reason::Leaving => 0,
-            Reason::Outranked { .. } | Reason::Pause(_) => PAUSE_ELECTIONS_MAX,
+            Reason::Outranked { .. } | Reason::Balance(_) | Reason::Pause(_) => PAUSE_ELECTIONS_MAX,
             _ => URGENT_PAUSE_ELECTIONS_MAX,
         })
     }
@@ -271,8 +295,51 @@ impl Relapses {
     }
 }
 
+impl<C> Diagnosis<'_, C> {
+    /// The rank of this replica among those that are fit to lead.
+    pub(super) fn priority(&self) -> i64 {
+        let handover = &self.health.handover;
+        match self.phase.consensus() {
+            _ if handover.is_drained => DRAINED,
+            Some(raft) if raft.leads() && handover.chosen_in == Some(raft.term()) => CHOSEN,
+            _ => self.cx.options.group.priority.clamp(DRAINED + 1, CHOSEN - 1),
+        }
+    }
+
+    /// The voter on a node, if it is as good a leader as this one, and a transfer disturbs nothing.
+    pub fn equal_on(&self, node_id: NodeId) -> Option<RaftId> {
+        let (roster, handover) = (self.roster().filter(Roster::leads)?, &self.health.handover);
+        let voter = roster.membership().voters().find(|it| it.node_id == node_id)?.raft_id();
+        let is_calm = self.changes.is_empty()
+            && !roster.membership().is_joint()
+            && handover.is_idle()
+            && roster.consensus.transferee().is_none()
+            && self.snapshots.recipients().next().is_none();
+        let is_equal = roster.report_of_peer(voter)?.priority == self.priority();
+        (is_calm && is_equal).then_some(())?;
+        handover.successor(&roster, &self.health.turns, Reason::Balance(voter))
+    }
+
+    /// Tells the successor whether a caller has chosen it, in a field that an offer does not use.
+    pub fn mark_offer(&self, offer: &mut Message) {
+        let to = self.members.node_of(RaftId::new(offer.to));
+        offer.reject = self.health.handover.requested.as_ref().is_some_and(|it| Some(it.to) == to);
+    }
+}
+
 /// Automatic transfers.
 impl<C> HealthHandler<'_, C> {
+    pub fn on_drain(&mut self, is_drained: bool) {
+        (self.health.handover.is_drained, self.health.handover.chosen_in) = (is_drained, None);
+        self.hand_over_if_needed();
+    }
+
+    pub fn on_balance(&mut self, to: NodeId) {
+        if let Some(equal) = self.diagnosis().equal_on(to).filter(|_| self.reason().is_none()) {
+            self.offer(equal, Reason::Balance(equal));
+        }
+    }
+
     /// The group is about to stop on this node.
     pub fn on_stopping(&mut self) {
         self.health.handover.is_stopping = true;
@@ -304,6 +371,10 @@ impl<C> HealthHandler<'_, C> {
         if reason != Reason::Leaving && is_on(Bug::KeepASickLeader) {
             return;
         }
+        self.offer(successor, reason);
+    }
+
+    fn offer(&mut self, successor: RaftId, reason: Reason) {
         let (node, why) = (self.members.node_of(successor), self.log_transfer(successor, reason));
         let handover = &mut self.health.handover;
         handover.running = Some((
@@ -322,7 +393,7 @@ impl<C> HealthHandler<'_, C> {
         // A disk that has just become full makes snapshots fail too. It gets time to recover.
         let cannot_save =
             self.snapshots.warning().is_some() && !self.cx.outbox.space().refuses_entries();
-        let priority = self.cx.options.group.priority;
+        let priority = diagnosis.priority();
         let is_stuck = diagnosis.machine_stuck_since().is_some_and(|since| !self.is_patient(since));
         if self.health.handover.is_stopping || self.phase.is_removed() {
             Some(Reason::Leaving)
@@ -381,6 +452,8 @@ impl<C> HealthHandler<'_, C> {
             (Reason::Shortage, _) => {
                 (format!("this node {}", Impairment::Shortage.description()), true)
             }
+            (Reason::Balance(_), _) => ("that node leads fewer groups".to_string(), false),
+            (Reason::Outranked { priority: DRAINED }, _) => ("this node is drained".into(), false),
             (Reason::Outranked { .. }, _) | (_, None) => {
                 ("that node has a higher priority".to_string(), false)
             }
@@ -395,10 +468,13 @@ impl<C> HealthHandler<'_, C> {
         why
     }
 
-    /// The leader of `term` offers its place. Returns whether this replica takes it now. After a
+    /// The leader offers its place. Returns whether this replica takes it now. After a
     /// short pause for a snapshot it does so later: the leader accepts no proposals meanwhile.
-    pub fn accept_offer(&mut self, term: Term) -> bool {
-        let may_campaign = self.diagnosis().may_campaign();
+    pub fn accept_offer(&mut self, offer: &Message) -> bool {
+        let (term, may_campaign) = (offer.term, self.diagnosis().may_campaign());
+        if offer.reject {
+            self.health.handover.chosen_in = Some(term + 1);
+        }
         if may_campaign && self.diagnosis().is_paused() && !is_on(Bug::LeadWhileSaving) {
             self.health.handover.deferred_offer = Some((term, self.cx.now()));
             return false;
@@ -478,6 +554,7 @@ impl<C> HealthHandler<'_, C> {
         match self.diagnosis().check_leading().and_then(|()| self.transfer_target(to)) {
             Err(error) => self.cx.outbox.fail(call, error),
             Ok(target) if target == self.cx.raft_id() => {
+                self.health.handover.chosen_in = self.phase.consensus().map(|raft| raft.term());
                 self.cx.outbox.complete(call, Ok(Completion::default()));
             }
             Ok(target) => {
@@ -500,6 +577,11 @@ impl<C> HealthHandler<'_, C> {
         })?;
         if member.role() != ConfiguredRole::Voter {
             let message = format!("node {to} is not a voter and cannot lead");
+            return Err(Error::rejected(Code::MembershipInvalid, message));
+        }
+        let report = self.diagnosis().reports().and_then(|all| all.report_of(member.raft_id()));
+        if report.is_some_and(|report| report.priority == DRAINED) {
+            let message = format!("node {to} is drained: run `raftctl undrain` there first");
             return Err(Error::rejected(Code::MembershipInvalid, message));
         }
         Ok(member.raft_id())

@@ -31,7 +31,7 @@ use super::members::{Changes, Members, Phase};
 use super::snapshots::Snapshots;
 use crate::types::error::Code;
 use crate::types::event::GroupEvent;
-use crate::types::ids::{Index, NodeId, RaftId};
+use crate::types::ids::{Index, NodeId, RaftId, Term};
 use crate::types::status::Role;
 
 pub struct Health<C> {
@@ -39,6 +39,8 @@ pub struct Health<C> {
     announced: Announced,
     handover: Handover<C>,
     contest: Option<Box<Contest>>,
+    /// The term in which this replica has volunteered, and when: see `failover.rs`.
+    volunteering: Option<(Term, Tick)>,
     turns: Turns,
     rivals: Rivals,
     rest: Rest,
@@ -83,6 +85,7 @@ impl<C> Health<C> {
             announced: Announced::default(),
             handover: Handover::new(),
             contest: None,
+            volunteering: None,
             turns: Turns::default(),
             rivals: Rivals::default(),
             rest: Rest::default(),

@@ -385,7 +385,7 @@ mod tests {
     #[test]
     fn without_a_majority_all_are_named_once_no_other_report_can_arrive() {
         assert_eq!(reported(&[(5, 1, 7), (5, 2, 8)], &[1, 2]).1, [1, 2]);
-        assert_eq!(reported(&[(5, 1, 7), (5, 2, 8)], &[1, 2, 3]).1, []);
+        assert!(reported(&[(5, 1, 7), (5, 2, 8)], &[1, 2, 3]).1.is_empty());
         assert_eq!(reported(&[(5, 1, 7), (5, 2, 8), (9, 1, 7)], &[1, 2, 3]).1, [1, 2]);
     }
 

@@ -27,6 +27,8 @@ const CHANGE_ELECTIONS: u64 = 10;
 const UNCONFIRMED: &str =
     "the change is committed, but a majority of the new voters has not confirmed that yet";
 
+const IN_PROGRESS: &str = "another change of the membership is in progress; wait for it to finish";
+
 const LEARNERS_REMAIN: &str = ". The voters did not change, and new ones remain learners";
 
 pub struct Changes<C> {
@@ -238,8 +240,7 @@ impl<C> Changes<C> {
         let blocks =
             |change: &PendingChange<C>| change.stage != Stage::Waiting && !change.is_committed();
         if self.pending.iter().any(blocks) || membership.is_joint() {
-            let message = "another change of the membership is in progress; wait for it to finish";
-            return Err(Error::rejected(Code::MembershipBusy, message));
+            return Err(Error::rejected(Code::MembershipBusy, IN_PROGRESS));
         }
         Ok(())
     }
@@ -404,7 +405,8 @@ impl<C> ChangeHandler<'_, C> {
         Roster::new(self.cx, self.consensus, self.members).with_own_report(self.own_report)
     }
 
-    /// Begins a change that this leader was asked for.
+    /// Begins a change that this leader was asked for. One without steps completes when a majority
+    /// of the voters has the current membership on disk.
     pub fn request(
         &mut self,
         mut steps: Vec<Change>,
@@ -412,6 +414,9 @@ impl<C> ChangeHandler<'_, C> {
         call: C,
         timeout_ticks: u64,
     ) {
+        if steps.is_empty() {
+            return self.confirm(call, timeout_ticks);
+        }
         let membership = self.members.membership();
         let mut targets = Targets::of(&steps);
         targets.follow_directories(membership, &mut steps);
@@ -426,6 +431,16 @@ impl<C> ChangeHandler<'_, C> {
             }
             Err(error) => self.cx.outbox.fail(call, error),
         }
+    }
+
+    fn confirm(&mut self, call: C, timeout_ticks: u64) {
+        let is_joint = self.members.membership().is_joint();
+        if !self.changes.is_empty() || self.consensus.has_pending_configuration() || is_joint {
+            return self.cx.outbox.fail(call, Error::rejected(Code::MembershipBusy, IN_PROGRESS));
+        }
+        let (index, term) = (self.members.changed_at(), self.consensus.term());
+        self.begin(Vec::new(), Some(call), timeout_ticks, Stage::Unconfirmed { index, term });
+        self.consensus.ping();
     }
 
     /// Begins an automatic change. It blocks no other while it waits.

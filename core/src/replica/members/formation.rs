@@ -48,6 +48,8 @@ pub enum Unformed {
     /// It needs the backup that `restore_from` names first.
     Fetching,
     Forming(Forming),
+    /// Its charter lets it begin at once, with this membership: see `founding.rs`.
+    Founding(Membership),
 }
 
 pub struct Forming {
@@ -265,24 +267,11 @@ impl Forming {
     }
 
     fn membership(&self, version: u64) -> Membership {
-        let member = |(raft_id, member): (RaftId, &InitialMember)| {
+        let members = initial_raft_ids().zip(&self.members).map(|(raft_id, member)| {
             let incarnation = self.durable.get(&raft_id).copied().unwrap_or(Uuid::NIL);
-            let node = PeerIdentity { node_id: member.node_id, incarnation };
-            let mut member = Member::new(raft_id, node, &member.address, ConfiguredRole::Voter);
-            // A member that supports a newer version introduces itself later.
-            member.machine_version = version;
-            member
-        };
-        let mut membership = Membership::new(initial_raft_id(self.members.len()));
-        membership.members = initial_raft_ids().zip(&self.members).map(member).collect();
-        // The leader learns later, from heartbeat responses, whether the members support more.
-        membership.feature_level = FEATURE_LEVEL_MIN;
-        if version != 0 {
-            // All members support the level, since each has sent a version.
-            membership.feature_level = FEATURE_LEVEL_SKIPS_AND_VERSIONS;
-            membership.machine_versions.push(MachineVersion { since: 0, version });
-        }
-        membership
+            (PeerIdentity { node_id: member.node_id, incarnation }, &member.address[..])
+        });
+        first_membership(members, version)
     }
 
     /// A human-readable description of what the formation waits for.
@@ -334,6 +323,37 @@ impl Forming {
     }
 }
 
+/// The membership with which a group begins. `voters` are sorted by node id, and have addresses.
+pub(super) fn first_membership<'a>(
+    voters: impl Iterator<Item = (PeerIdentity, &'a str)>,
+    version: u64,
+) -> Membership {
+    let member = |(raft_id, (node, address))| {
+        let mut member = Member::new(raft_id, node, address, ConfiguredRole::Voter);
+        // A member that supports a newer version introduces itself later.
+        member.machine_version = version;
+        member
+    };
+    let members: Vec<Member> = initial_raft_ids().zip(voters).map(member).collect();
+    let mut membership = Membership::new(initial_raft_id(members.len()));
+    membership.members = members;
+    // The leader learns later, from heartbeat responses, whether the members support more.
+    membership.feature_level = FEATURE_LEVEL_MIN;
+    if version != 0 {
+        // All members support the level, since each has sent a version, or runs a catalog.
+        membership.feature_level = FEATURE_LEVEL_SKIPS_AND_VERSIONS;
+        membership.machine_versions.push(MachineVersion { since: 0, version });
+    }
+    membership
+}
+
+/// The initial member that campaigns at once, so that a new group need not wait for an election
+/// timeout. It differs between groups, so that the nodes share the leadership.
+pub fn first_candidate<C>(cx: &Context<C>) -> RaftId {
+    let count = cx.meta.initial_nodes.len().max(1) as u64;
+    initial_raft_id((cx.group_id().wrapping_sub(1) % count) as usize)
+}
+
 const GROUP_EXISTS: &str = "the group already exists, without this data directory";
 
 /// The version of the state machine that is in force from the first entry on. It is never below
@@ -345,7 +365,7 @@ fn initial_version<C>(cx: &Context<C>) -> u64 {
 }
 
 /// The raft id of the initial member at `position`, in the order of their node ids.
-fn initial_raft_id(position: usize) -> RaftId {
+pub(super) fn initial_raft_id(position: usize) -> RaftId {
     RaftId::new(position as u64 + 1)
 }
 

@@ -7,6 +7,7 @@
 mod attempts;
 mod changes;
 pub mod formation;
+pub mod founding;
 pub mod initial_members;
 mod peers;
 mod phase;

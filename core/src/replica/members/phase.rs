@@ -1,6 +1,6 @@
 //! The life cycle of a replica.
 
-use super::formation::{Forming, Unformed};
+use super::formation::Forming;
 use super::removal::Removal;
 use crate::replica::consensus::Consensus;
 use crate::types::error::Error;
@@ -18,16 +18,6 @@ pub enum Phase {
     Removed(Consensus, Removal),
     /// Stopped by the program, or permanently out of service.
     Stopped(Error),
-}
-
-impl From<Unformed> for Phase {
-    fn from(unformed: Unformed) -> Phase {
-        match unformed {
-            Unformed::Waiting => Phase::Waiting,
-            Unformed::Fetching => Phase::Fetching(None),
-            Unformed::Forming(forming) => Phase::Forming(forming),
-        }
-    }
 }
 
 impl Phase {

@@ -13,6 +13,7 @@ use crate::replica::data::conf_change::ConfChange;
 use crate::replica::data::membership::{ConfiguredRole, Membership};
 use crate::replica::data::meta::{recovered_formation_id, Meta};
 use crate::replica::data::snapshot::FORMATION_INDEX;
+use crate::types::charter::{with_generation, Generation};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{Index, NodeId, RaftId, Term, Uuid};
 use crate::types::status::{Member, MemberRole};
@@ -28,6 +29,7 @@ pub struct HeldGroup {
     /// [`RaftId::NONE`] if the node waited to be added.
     pub raft_id: RaftId,
     pub formation: Uuid,
+    pub generation: Generation,
     /// The formations that the group had before it was recovered from the loss of its majority.
     pub former_formations: Vec<Uuid>,
     pub members: Vec<Member>,
@@ -43,20 +45,33 @@ impl HeldGroup {
             return Ok(HeldGroup {
                 raft_id: RaftId::NONE,
                 formation,
+                generation: 0,
                 former_formations: Vec::new(),
                 members,
                 snapshot_index_min: None,
             });
         }
         let meta = Meta::from_bytes(&group.meta)?;
-        let Meta { raft_id, formation, former_formations, last_user_index, .. } = meta;
+        let Meta { raft_id, formation, generation, former_formations, last_user_index, .. } = meta;
         let needs_snapshot = group.compacted_index > FORMATION_INDEX && last_user_index.is_none();
         let snapshot_index_min = needs_snapshot.then_some(group.compacted_index);
         let members = match group.membership.is_empty() {
             true => Vec::new(),
             false => Membership::from_bytes(&group.membership)?.to_public(),
         };
-        Ok(HeldGroup { raft_id, formation, former_formations, members, snapshot_index_min })
+        Ok(HeldGroup {
+            raft_id,
+            formation,
+            generation,
+            former_formations,
+            members,
+            snapshot_index_min,
+        })
+    }
+
+    /// Whether this node is the only member.
+    pub fn is_alone(&self) -> bool {
+        matches!(&self.members[..], [only] if only.raft_id == self.raft_id.raw())
     }
 
     /// Whether this node is a voter, and not the only member.
@@ -108,7 +123,8 @@ pub fn recover_alone(
     (own.role, own.outgoing) = (ConfiguredRole::Voter as i32, false);
     membership.has_predecessor = true;
     meta.former_formations.push(meta.formation);
-    meta.formation = recovered_formation_id(meta.formation, meta.incarnation, nonce);
+    let recovered = recovered_formation_id(meta.formation, meta.incarnation, nonce);
+    meta.formation = with_generation(recovered, meta.generation);
     // No entry records the removal of the others, so new members must start after this index.
     meta.repaired_index = group.last_index + 1;
     meta.distrusted.allow_last_resort();

@@ -36,7 +36,9 @@ pub fn tombstone(group: &RecoveredGroup) -> Result<Option<Bytes>> {
         let raft_id = forgotten.entry(formation).or_default();
         *raft_id = meta.raft_id.max(*raft_id);
     }
-    Ok(Some(Meta { forgotten, ..Meta::new(meta.incarnation) }.to_bytes()))
+    Ok(Some(
+        Meta { forgotten, generation: meta.generation, ..Meta::new(meta.incarnation) }.to_bytes(),
+    ))
 }
 
 /// Whether a tombstone is all that the log holds of a group.

@@ -497,7 +497,6 @@ fn a_new_leader_leaves_the_joint_configuration_of_the_old_one() {
 fn impossible_changes_are_refused() {
     let mut world = World::formed(3);
     let cases = [
-        (vec![], Code::MembershipInvalid),
         (vec![Change::promote(2)], Code::MembershipInvalid),
         (vec![Change::promote(9)], Code::UnknownMember),
         (vec![Change::remove(9)], Code::UnknownMember),

@@ -17,7 +17,8 @@ use crate::types::event::GroupEvent;
 use crate::types::ids::{Index, NodeId, RaftId, Term, Uuid, FEATURE_LEVEL};
 use crate::types::status::Role;
 
-pub const GROUP: u64 = 7;
+/// Its first candidate is the first of up to six initial members.
+pub const GROUP: u64 = 61;
 
 /// A simple model of one group's log, which shows what the records mean.
 #[derive(Clone, Default)]
@@ -204,6 +205,7 @@ pub fn options(node_id: NodeId, initial: &[NodeId]) -> ReplicaOptions {
     };
     ReplicaOptions {
         group,
+        charter: None,
         node,
         incarnation: Uuid([node_id as u8; 16]),
         boot_counter: 1,

@@ -11,6 +11,7 @@ use crate::os::lock::{Condvar, Mutex};
 use crate::types::cancellation::Cancellation;
 use crate::types::error::Result;
 use crate::types::event::GroupEvent;
+use crate::types::ids::Term;
 use crate::types::message::{Completion, PeerIdentity};
 
 /// Receives the result of a call, once.
@@ -57,7 +58,7 @@ pub(crate) enum Call {
     /// A membership change, which its caller may cancel.
     Change {
         callback: Callback,
-        asked_by: Option<PeerIdentity>,
+        asker: Asker,
         cancellation: Cancellation,
     },
     InBatch {
@@ -86,16 +87,36 @@ pub(crate) enum Delivery {
     Batch { callback: BatchCallback, results: Vec<Result<Completion>>, bytes: usize },
 }
 
+/// Who has asked for a membership change.
+#[derive(Clone, Copy)]
+pub(crate) enum Asker {
+    /// The program of this node, or `raftctl` on its host.
+    Program,
+    /// The node that has forwarded it.
+    Peer(PeerIdentity),
+    /// The catalog, which has planned it for the leader of this term. A later leader may have made
+    /// later changes.
+    Catalog(Term),
+}
+
+impl Asker {
+    pub(crate) fn peer(self) -> Option<PeerIdentity> {
+        match self {
+            Asker::Peer(peer) => Some(peer),
+            Asker::Program | Asker::Catalog(_) => None,
+        }
+    }
+}
+
 impl Call {
     pub(crate) fn is_cancelled(&self) -> bool {
         matches!(self, Call::Change { cancellation, .. } if cancellation.is_cancelled())
     }
 
-    /// The node that has forwarded a change.
-    pub(crate) fn asked_by(&self) -> Option<PeerIdentity> {
+    pub(crate) fn asker(&self) -> Asker {
         match self {
-            Call::Change { asked_by, .. } => *asked_by,
-            _ => None,
+            Call::Change { asker, .. } => *asker,
+            _ => Asker::Program,
         }
     }
 

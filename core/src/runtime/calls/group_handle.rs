@@ -11,6 +11,7 @@ use crate::diagnostics::metrics::GroupMetrics;
 use crate::options::GroupOptions;
 use crate::os::lock::{Mutex, MutexGuard};
 use crate::replica::{Condition, Wanted};
+use crate::types::charter::Charter;
 use crate::types::error::{Code, Error, Outcome, Result};
 use crate::types::event::GroupEvent;
 use crate::types::ids::{Index, NodeId, Term};
@@ -27,6 +28,8 @@ type Listener = Box<dyn FnMut(GroupEvent) + Send>;
 pub(crate) struct GroupHandle {
     pub(crate) key: GroupKey,
     pub(crate) options: GroupOptions,
+    /// `None` unless a catalog has started the group.
+    pub(crate) charter: Option<Arc<Charter>>,
     pub(crate) proposal_timeout_ticks: u64,
     /// If set, calls are refused with the failure in `view`.
     out_of_service: AtomicBool,
@@ -140,6 +143,7 @@ impl GroupHandle {
             key,
             proposal_timeout_ticks: ticks(options.proposal_timeout_ms, tick_ms),
             options,
+            charter: None,
             out_of_service: AtomicBool::new(false),
             pending_count: AtomicUsize::new(0),
             pending_bytes: AtomicUsize::new(0),
@@ -154,6 +158,10 @@ impl GroupHandle {
             metrics: Arc::default(),
             old_state_save: OldStateSave::default(),
         }
+    }
+
+    pub(crate) fn with_charter(self, charter: Option<Arc<Charter>>) -> GroupHandle {
+        GroupHandle { charter, ..self }
     }
 
     /// Returns the error that put the group out of service on this node, if there is one.
@@ -299,6 +307,11 @@ impl GroupHandle {
     pub(crate) fn health(&self) -> (Vec<String>, bool) {
         let saves_old_state = self.old_state_save.is_awaited();
         let view = self.view();
+        // The catalog is about to delete it.
+        let is_moved = |error: &Error| error.code == Code::Removed && self.charter.is_some();
+        if view.status.failure.as_ref().is_some_and(is_moved) {
+            return (Vec::new(), view.can_stop());
+        }
         let mut problems = view.problems();
         if saves_old_state && !problems.is_empty() {
             let why = "a snapshot waits until this node has saved its old state";

@@ -20,6 +20,7 @@ use crate::replica::{
 use crate::snapshot::Audit;
 use crate::transport::{CallId, DialRequest, SuppliedSocket};
 use crate::types::change::Change;
+use crate::types::charter::Generation;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{GroupId, Index, RaftId, Uuid};
 
@@ -38,10 +39,24 @@ pub(crate) enum Command {
     StopGroup {
         key: GroupKey,
     },
-    /// Delete the log of a group that is not running, and call `done` when that is durable.
+    Drain {
+        is_drained: bool,
+    },
+    /// Stop a group without a transfer of its leadership.
+    AbandonGroup {
+        key: GroupKey,
+    },
+    /// Delete the data of a group that is not running, and call `done` when that is durable. With a
+    /// generation, the catalog has decided that.
     ForgetGroup {
         group_id: GroupId,
+        generation: Option<Generation>,
         done: Done,
+    },
+    /// A background job has deleted the snapshots of a forgotten group.
+    SnapshotsDeleted {
+        group_id: GroupId,
+        result: Result<()>,
     },
     ChangeMembership {
         key: GroupKey,

@@ -10,10 +10,12 @@ use super::super::system::random::Random;
 use super::super::system::{System, Wake};
 use super::{EventLoop, Parts};
 use crate::directory::{Identity, Secret};
+use crate::log::RecoveredGroup;
 use crate::options::NodeOptions;
-use crate::replica::HeldGroup;
+use crate::replica::{is_tombstone, HeldGroup};
 use crate::security::Security;
 use crate::transport::{Transport, TransportOptions};
+use crate::types::charter::Generation;
 use crate::types::message::PeerIdentity;
 
 /// What connects an event loop to the rest of the world.
@@ -48,7 +50,7 @@ pub(in crate::runtime) fn make_event_loop(
         program_storages,
         storage_calls,
         checkpoint_store,
-        recovered_groups: recovered.iter().map(|group| group.group_id).collect(),
+        recovered_groups: recovered.iter().map(|it| (it.group_id, live_generation(it))).collect(),
         awaited_groups: recovered
             .iter()
             .filter(|group| HeldGroup::of(group).is_ok_and(|held| held.votes_with_others()))
@@ -59,6 +61,10 @@ pub(in crate::runtime) fn make_event_loop(
     network.restore_peer_records(&own.meta);
     let own_records = own.log_id;
     EventLoop::new(Parts { node, network, data, presence, log, own_records, recovered, random })
+}
+
+fn live_generation(group: &RecoveredGroup) -> Generation {
+    HeldGroup::of(group).ok().filter(|_| !is_tombstone(group)).map_or(0, |held| held.generation)
 }
 
 pub(in crate::runtime) fn transport_options(

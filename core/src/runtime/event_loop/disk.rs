@@ -7,7 +7,6 @@ use std::time::{Duration, Instant};
 
 use super::super::background::catch_panic;
 use super::super::calls::completions::Call;
-use super::super::calls::Done;
 use super::super::calls::GroupKey;
 use super::groups::Stage;
 use super::EventLoop;
@@ -44,9 +43,6 @@ pub(super) struct Disk {
     effects: VecDeque<(Lsn, GroupKey, u64)>,
     /// Groups that start once the journal is durable up to a position.
     starting_groups: Vec<(Lsn, GroupKey)>,
-    /// Groups that were forgotten. Each deletion completes once the journal is durable up to its
-    /// position.
-    pub(super) forgotten_groups: Vec<(Lsn, Done)>,
     /// When the last barrier began.
     last_busy: Instant,
     maintenance_runs: bool,
@@ -66,7 +62,6 @@ impl Disk {
             hang_is_reported: false,
             effects: VecDeque::new(),
             starting_groups: Vec::new(),
-            forgotten_groups: Vec::new(),
             last_busy: now,
             maintenance_runs: false,
             maintenance_may_be_due: true,

@@ -87,6 +87,7 @@ impl EventLoop {
         }
         if let Some(peers) = effects.peers.take() {
             if let Some(hosted) = self.groups.get_mut(&key) {
+                self.peers.replace_listings(&hosted.peers, &peers);
                 hosted.peers = peers;
                 if let Stage::Running(replica) = &hosted.stage {
                     let mut members = replica.members();
@@ -94,7 +95,6 @@ impl EventLoop {
                     hosted.group.publish_members(members);
                 }
             }
-            self.peers.changed = true;
         }
         for group_event in effects.group_events.drain(..) {
             self.group_event(key, group_event);
@@ -232,6 +232,7 @@ impl EventLoop {
         let Some(hosted) = self.groups.get_mut(&key) else { return };
         let Stage::Running(replica) = &hosted.stage else { return };
         let status = replica.status();
+        self.shares.count(&mut hosted.leads, replica.leads());
         hosted
             .group
             .metrics

@@ -1,72 +1,174 @@
-//! Forgets groups that could not form, so that they can be formed again.
+//! Deletes the data of a group that does not run: first its log, which a tombstone replaces if the
+//! group has formed, and then its snapshots.
+//!
+//! The group does not start until both are gone. A later group with its id could otherwise take an
+//! old snapshot for its own.
+
+use std::collections::BTreeMap;
 
 use super::super::calls::completions::Delivered;
+use super::super::calls::inbox::Command;
 use super::super::calls::Done;
+use super::groups::StoppedGroup;
 use super::EventLoop;
 use crate::log::Lsn;
-use crate::replica::{is_tombstone, tombstone};
+use crate::replica::{is_tombstone, tombstone, HeldGroup};
+use crate::types::charter::{is_of_generation, Generation};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::GroupId;
+use crate::types::message::Envelope;
+
+/// The groups whose deletion has begun, and has not succeeded yet.
+#[derive(Default)]
+pub(super) struct Deletions(BTreeMap<GroupId, Deletion>);
+
+enum Deletion {
+    /// Waits until the journal is durable up to here.
+    Log(Lsn, Done),
+    Snapshots(Done),
+    /// Some snapshots may remain, until the call is repeated.
+    Failed,
+}
+
+impl Deletions {
+    /// **Errors**: `Busy` if the group must not start.
+    pub(super) fn check_none(&self, group_id: GroupId) -> Result<()> {
+        if !self.0.contains_key(&group_id) {
+            return Ok(());
+        }
+        let message = format!(
+            "group {group_id} is being forgotten on this node: start it when `forget_group` has \
+             succeeded"
+        );
+        Err(Error::rejected(Code::Busy, message))
+    }
+}
 
 impl EventLoop {
-    /// Deletes what the log holds of a group that never formed. Calls `done` when that is durable.
-    pub(super) fn forget_group(&mut self, group_id: GroupId, done: Done) {
-        match self.check_forgettable(group_id) {
-            Err(error) => self.call_done(done, Err(error)),
-            Ok(()) => {
-                if let Some(stopped) = self.stopped_groups.remove(&group_id) {
-                    self.log.remove_group(stopped.held.log_id);
-                }
-                self.disk.forgotten_groups.push((self.log.status().appended_lsn, done));
-            }
+    /// Calls `done` when the deletion is durable. `generation` is that of a replica which the
+    /// catalog has evicted; `GroupNotFound` then means that the id belongs to another group here.
+    pub(super) fn forget_group(
+        &mut self,
+        group_id: GroupId,
+        generation: Option<Generation>,
+        done: Done,
+    ) {
+        if let Err(error) = self.check_forgettable(group_id, generation) {
+            return self.call_done(done, Err(error));
         }
+        if let Err(error) = self.delete_log(group_id) {
+            return self.call_done(done, Err(error));
+        }
+        self.node.note_forgotten(group_id);
+        self.missed_groups.started(group_id);
+        let status = self.log.status();
+        self.deletions.0.insert(group_id, Deletion::Log(status.appended_lsn, done));
+        // It may have waited for nothing.
+        self.finish_forgetting(status.durable_lsn);
     }
 
-    fn check_forgettable(&self, group_id: GroupId) -> Result<()> {
-        if let Some(failure) = &self.failure {
-            return Err(failure.clone());
+    fn delete_log(&mut self, group_id: GroupId) -> Result<()> {
+        let stopped = self.stopped_groups.get(&group_id).filter(|it| !is_tombstone(&it.held));
+        let Some(StoppedGroup { held, .. }) = stopped else { return Ok(()) };
+        match self.log.forget_group(held, tombstone(held)?) {
+            Some(remains) => self.stopped_groups.extend([StoppedGroup::of_log(remains)]),
+            None => drop(self.stopped_groups.remove(&group_id)),
         }
-        let runs = self.groups.values().any(|hosted| hosted.queue.group_id == group_id);
-        match self.stopped_groups.get(&group_id) {
-            _ if runs => {
-                let message =
-                    format!("group {group_id} runs on this node: stop it before it is forgotten");
-                Err(Error::rejected(Code::GroupExists, message))
+        Ok(())
+    }
+
+    fn check_forgettable(&self, group_id: GroupId, generation: Option<Generation>) -> Result<()> {
+        self.failure.clone().map_or(Ok(()), Err)?;
+        let refuse =
+            |code, why: &str| Err(Error::rejected(code, format!("group {group_id} {why}")));
+        let (running, stopped) = (self.keys.get(&group_id), self.stopped_groups.get(&group_id));
+        let log = running.and_then(|key| self.groups.get(key)?.held.as_ref());
+        let log = log.or(stopped.map(|stopped| &stopped.held));
+        let held = log.map(HeldGroup::of).transpose()?;
+        if let Some(evicted) = generation {
+            let is_unused = running.is_none() && log.is_none_or(|log| log.meta.is_empty());
+            let is_foreign = match held.as_ref().map_or(0, |held| held.generation) {
+                0 => !is_unused && (running.is_some() || !log.is_some_and(is_tombstone)),
+                held => held > evicted,
+            };
+            if is_foreign {
+                return refuse(Code::GroupNotFound, "is another group on this node");
             }
-            None => {
+        }
+        if running.is_some() {
+            return refuse(Code::GroupExists, "runs on this node: stop it before it is forgotten");
+        }
+        match (self.deletions.0.get(&group_id), stopped.zip(held)) {
+            (Some(Deletion::Log(..) | Deletion::Snapshots(_)), _) => {
+                refuse(Code::Busy, "is being forgotten already")
+            }
+            (_, Some((stopped, _))) if stopped.is_being_read => {
+                refuse(Code::Busy, "is still being read for its last start: try again")
+            }
+            (Some(Deletion::Failed), _) => Ok(()),
+            _ if generation.is_some() => Ok(()),
+            (_, None) => {
                 let message = format!("this node holds nothing of group {group_id}");
                 Err(Error::rejected(Code::GroupNotFound, message))
             }
-            Some(stopped) if is_tombstone(&stopped.held) => {
-                let message = format!("group {group_id} has already been forgotten on this node");
-                Err(Error::rejected(Code::GroupNotFound, message))
+            (_, Some((stopped, _))) if is_tombstone(&stopped.held) => {
+                refuse(Code::GroupNotFound, "has already been forgotten on this node")
             }
-            Some(stopped) if tombstone(&stopped.held)?.is_some() => {
-                let message = format!(
-                    "group {group_id} has formed, and its other members may depend on what this \
-                     node holds: remove the node from the group instead"
-                );
-                Err(Error::rejected(Code::MembershipInvalid, message))
-            }
-            Some(_) => Ok(()),
+            (_, Some((stopped, held))) if stopped.is_released || held.is_alone() => Ok(()),
+            (_, Some((stopped, _))) if tombstone(&stopped.held)?.is_some() => refuse(
+                Code::MembershipInvalid,
+                "has formed, and its other members may depend on what this node holds: remove the \
+                 node from the group, and let the group run here until its status has `can_stop`",
+            ),
+            _ => Ok(()),
         }
     }
 
-    /// Completes the deletions that are durable now that the journal has reached `durable`.
+    /// Continues the deletions whose logs are gone now that the journal has reached `durable`.
     pub(super) fn finish_forgetting(&mut self, durable: Lsn) {
-        for (position, done) in std::mem::take(&mut self.disk.forgotten_groups) {
-            match position <= durable {
-                true => self.call_done(done, Ok(())),
-                false => self.disk.forgotten_groups.push((position, done)),
-            }
+        for (&group_id, deletion) in &mut self.deletions.0 {
+            *deletion = match std::mem::replace(deletion, Deletion::Failed) {
+                Deletion::Log(position, done) if position <= durable => {
+                    let (store, inbox) = (self.node.snapshots.clone(), self.node.inbox.clone());
+                    self.node.background.snapshots_saved.run(move || {
+                        let result = store.remove_group(group_id);
+                        // This fails only after close, which has completed the call.
+                        let _ = inbox.command(Command::SnapshotsDeleted { group_id, result });
+                    });
+                    Deletion::Snapshots(done)
+                }
+                other => other,
+            };
+        }
+    }
+
+    pub(super) fn snapshots_deleted(&mut self, group_id: GroupId, result: Result<()>) {
+        let deletion = match result {
+            Ok(()) => self.deletions.0.remove(&group_id),
+            Err(_) => self.deletions.0.insert(group_id, Deletion::Failed),
+        };
+        if let Some(Deletion::Snapshots(done)) = deletion {
+            self.call_done(done, result);
         }
     }
 
     /// Fails the pending deletions, since nothing will become durable any more.
     pub(super) fn fail_forgetting(&mut self, error: &Error) {
-        for (_, done) in std::mem::take(&mut self.disk.forgotten_groups) {
-            self.call_done(done, Err(error.clone()));
+        for deletion in std::mem::take(&mut self.deletions.0).into_values() {
+            if let Deletion::Log(_, done) | Deletion::Snapshots(done) = deletion {
+                self.call_done(done, Err(error.clone()));
+            }
         }
+    }
+
+    /// Whether a message is for a replica that the catalog has deleted here. Its sender has not
+    /// heard of that yet.
+    pub(super) fn is_for_evicted(&self, envelope: &Envelope) -> bool {
+        let stopped = self.stopped_groups.get(&envelope.group_id);
+        let held = stopped.filter(|it| is_tombstone(&it.held)).map(|it| HeldGroup::of(&it.held));
+        held.and_then(Result::ok).is_some_and(|HeldGroup { generation, .. }| {
+            generation != 0 && is_of_generation(envelope.formation, generation)
+        })
     }
 
     fn call_done(&mut self, done: Done, result: Result<()>) {

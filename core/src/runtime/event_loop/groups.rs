@@ -41,6 +41,8 @@ pub(super) struct HostedGroup {
     pub(super) must_be_durable: Lsn,
     /// Whether it is in `EventLoop::dirty`.
     pub(super) dirty: bool,
+    /// Whether `EventLoop::shares` counts it as led by this node.
+    pub(super) leads: bool,
     /// `None` while it gets ticks.
     pub(super) asleep: Option<Asleep>,
     /// The tick at which the replica's health and the members' progress were last published, and
@@ -66,7 +68,9 @@ pub(super) struct StoppedGroup {
     must_be_durable: Lsn,
     /// A background job opens a replica of it, perhaps for a start that was stopped since. The next
     /// start waits for that job, so that one group cannot occupy all threads.
-    is_being_read: bool,
+    pub(super) is_being_read: bool,
+    /// Its replica was removed, and the remaining members no longer need it.
+    pub(super) is_released: bool,
 }
 
 pub(super) enum Stage {
@@ -104,7 +108,13 @@ impl EventLoop {
                 self.opening_ended(key, group_id, replica);
             }
             Command::StopGroup { key } => self.leave_group(key),
-            Command::ForgetGroup { group_id, done } => self.forget_group(group_id, done),
+            Command::AbandonGroup { key } => self.stop_group(key),
+            Command::ForgetGroup { group_id, generation, done } => {
+                self.forget_group(group_id, generation, done);
+            }
+            Command::SnapshotsDeleted { group_id, result } => {
+                self.snapshots_deleted(group_id, result);
+            }
             Command::ChangeMembership { key, changes, timeout_ticks, call } => {
                 self.change_membership(key, changes, timeout_ticks, call);
             }
@@ -135,6 +145,7 @@ impl EventLoop {
             Command::Connected { call, socket } => self.network.connector_returned(call, socket),
             Command::Accept(socket) => self.network.accept_supplied(socket),
             Command::RefreshGroups(done) => self.refresh_groups(done),
+            Command::Drain { is_drained } => self.set_drained(is_drained),
             Command::Close => self.begin_closing(),
         }
     }
@@ -154,6 +165,7 @@ impl EventLoop {
             held: None,
             must_be_durable: 0,
             dirty: false,
+            leads: false,
             asleep: None,
             published: None,
             queued_bytes: 0,
@@ -288,6 +300,9 @@ impl EventLoop {
         }
         let Some(hosted) = self.groups.get_mut(&key) else { return };
         let group_id = hosted.queue.group_id;
+        if let Err(error) = self.deletions.check_none(group_id) {
+            return self.fail_group(key, error);
+        }
         let stopped = self.stopped_groups.get_mut(&group_id);
         if stopped.as_ref().is_some_and(|stopped| stopped.is_being_read) {
             return;
@@ -379,6 +394,9 @@ impl EventLoop {
         hosted.mark_dirty(&mut self.dirty);
         // Send the current admission state; later changes reach every running replica.
         self.step(key, self.space_event());
+        if self.shares.is_drained() {
+            self.step(key, Event::Drain { is_drained: true });
+        }
         self.tell_log_limit(key);
         self.tell_of_shortages(key);
         self.tell_of_dial_failures(key);
@@ -434,6 +452,7 @@ impl EventLoop {
         }
         hosted.group.put_out_of_service(error.clone());
         hosted.stage = Stage::Failed;
+        self.shares.count(&mut hosted.leads, false);
         self.refuse_waiting(key, &error);
     }
 
@@ -441,6 +460,8 @@ impl EventLoop {
     /// stays on the disk.
     pub(super) fn stop_group(&mut self, key: GroupKey) {
         let error = stopped();
+        let stage = self.groups.get(&key).map(|hosted| &hosted.stage);
+        let is_released = matches!(stage, Some(Stage::Running(replica)) if replica.is_released());
         self.step(key, Event::Stop { error: error.clone() });
         self.execute_effects();
         self.send_commit_updates();
@@ -449,14 +470,14 @@ impl EventLoop {
         let group_id = hosted.queue.group_id;
         self.keys.remove(&group_id);
         self.sleepers.awake.remove(&key);
-        self.peers.changed = true;
+        self.peers.replace_listings(&hosted.peers, &[]);
         // Update the node's status first, so that it no longer counts the group when `stop`
         // returns.
         self.publish_node();
         self.close_machine(&hosted, || {});
         if let Some(held) = hosted.held {
             let must_be_durable = hosted.must_be_durable;
-            let stopped = StoppedGroup { held, must_be_durable, is_being_read: false };
+            let stopped = StoppedGroup { held, must_be_durable, is_being_read: false, is_released };
             self.stopped_groups.insert(group_id, stopped);
         }
     }
@@ -507,7 +528,8 @@ impl Stage {
 impl StoppedGroup {
     /// A group recovered from the log, keyed by its id.
     pub(super) fn of_log(held: RecoveredGroup) -> (GroupId, StoppedGroup) {
-        (held.group_id, StoppedGroup { held, must_be_durable: 0, is_being_read: false })
+        let (is_being_read, is_released) = (false, false);
+        (held.group_id, StoppedGroup { held, must_be_durable: 0, is_being_read, is_released })
     }
 }
 
@@ -566,6 +588,7 @@ fn replica_options(
     let newest = node.snapshots.newest(group.group_id).ok().flatten();
     ReplicaOptions {
         group,
+        charter: hosted.group.charter.clone(),
         node: NodeOptions { advertised_address, ..node.options.clone() },
         incarnation: node.identity.incarnation,
         boot_counter: node.identity.boot_counter,

@@ -140,7 +140,7 @@ impl Nodes {
         peer: PeerIdentity,
         heartbeat: &NodeHeartbeat,
     ) -> Buckets {
-        let NodeHeartbeat { boot_counter, is_sick, digest } = *heartbeat;
+        let NodeHeartbeat { boot_counter, is_sick, digest, .. } = *heartbeat;
         let (node, mut wrong) = (self.nodes.entry(peer.node_id).or_default(), 0);
         node.last = Some(Heard { peer, boot_counter, is_sick, at: self.now });
         for (bucket, known) in node.mismatches.iter_mut().enumerate() {
@@ -159,7 +159,7 @@ impl Nodes {
 
     pub(super) fn heartbeat_for(&self, node_id: NodeId, boot_counter: u64) -> NodeHeartbeat {
         let digest = self.nodes.get(&node_id).map(|node| node.digest).unwrap_or_default();
-        NodeHeartbeat { boot_counter, is_sick: self.is_sick, digest }
+        NodeHeartbeat { boot_counter, is_sick: self.is_sick, digest, led_groups: None }
     }
 
     pub(super) fn add_sleeper(&mut self, sleep: &Sleep) {
@@ -201,7 +201,7 @@ mod tests {
 
     /// A tick of node 1, and a heartbeat to it from node 2.
     fn beat([one, two]: &mut [Nodes; 2]) -> Buckets {
-        assert_eq!(one.tick(false, [peer(2)].into_iter()), []);
+        assert!(one.tick(false, [peer(2)].into_iter()).is_empty());
         one.on_heartbeat(peer(2), &two.heartbeat_for(1, 1))
     }
 
@@ -233,7 +233,7 @@ mod tests {
         let heartbeat = nodes[1].heartbeat_for(1, 1);
         let tick = |one: &mut Nodes| one.tick(false, [peer(2)].into_iter());
         for _ in 1..ELECTION_TICKS {
-            assert_eq!(tick(&mut nodes[0]), []);
+            assert!(tick(&mut nodes[0]).is_empty());
             assert_eq!(nodes[0].liveness(2).state, NodeState::Live(peer(2).incarnation));
             assert!(!nodes[0].is_news(peer(2), &heartbeat));
         }

@@ -6,7 +6,7 @@
 //! same commit index. So a commit update waits until the end of the turn. With one call in flight,
 //! this saves half of all messages and their replies.
 
-use std::collections::{BTreeSet, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use raft::eraftpb::MessageType;
 
@@ -28,6 +28,8 @@ use crate::wire::handshake::wrong_incarnation;
 pub(super) struct Peers {
     /// The members of some group have changed since the network was last told whom to connect to.
     pub(super) changed: bool,
+    /// How many groups have each list of other members. Thousands of groups share a few lists.
+    listings: BTreeMap<Vec<(PeerIdentity, String)>, usize>,
     /// Peers whose lost connection has been logged, so that each is logged once.
     lost: BTreeSet<NodeId>,
     /// Connected nodes that are not members. Their connection is logged when they become members.
@@ -36,6 +38,31 @@ pub(super) struct Peers {
     emptied: Vec<EmptiedNode>,
     /// The dial failures last reported to the replicas.
     pub(super) dial_failures: DialFailures,
+}
+
+impl Peers {
+    /// A group has changed its list of other members.
+    pub(super) fn replace_listings(
+        &mut self,
+        old: &[(PeerIdentity, String)],
+        new: &[(PeerIdentity, String)],
+    ) {
+        match self.listings.get_mut(new) {
+            _ if new.is_empty() => {}
+            Some(groups) => *groups += 1,
+            None => self.changed |= self.listings.insert(new.to_vec(), 1).is_none(),
+        }
+        match self.listings.get_mut(old) {
+            None => {}
+            Some(1) => self.changed |= self.listings.remove(old).is_some(),
+            Some(groups) => *groups -= 1,
+        }
+    }
+
+    /// The other members of all groups, some of them several times.
+    fn listed(&self) -> impl Iterator<Item = &(PeerIdentity, String)> {
+        self.listings.keys().flatten()
+    }
 }
 
 /// A node whose directory was emptied. A leader stays connected to it even if it does not take it
@@ -111,6 +138,7 @@ impl EventLoop {
             Inbound::Message { peer, envelope } => match self.admission_of(&envelope) {
                 Admission::Admitted => match self.keys.get(&envelope.group_id).copied() {
                     Some(key) => self.step(key, Event::Message { peer, envelope }),
+                    None if self.is_for_evicted(&envelope) => {}
                     None => self.missed_groups.heard(peer, &envelope, self.ticks.count()),
                 },
                 admission => self.refuse_for_space(peer, envelope, admission),
@@ -215,7 +243,7 @@ impl EventLoop {
 
     /// Whether this incarnation of a node is a member of some group that runs here.
     fn shares_group_with(&self, peer: PeerIdentity) -> bool {
-        self.groups.values().flat_map(|hosted| &hosted.peers).any(|(known, _)| *known == peer)
+        self.peers.listed().any(|(known, _)| *known == peer)
     }
 
     /// Like `shares_group_with`, but includes groups in the log that are not started yet.
@@ -229,10 +257,7 @@ impl EventLoop {
 
     /// Whether a node is a member of some group that runs here.
     fn is_member(&self, node_id: NodeId) -> bool {
-        self.groups
-            .values()
-            .flat_map(|hosted| &hosted.peers)
-            .any(|(peer, _)| peer.node_id == node_id)
+        self.peers.listed().any(|(peer, _)| peer.node_id == node_id)
     }
 
     /// Notifies leaders of silent members whose nodes respond with a different data directory.
@@ -332,10 +357,9 @@ impl EventLoop {
 
     /// Tells the network which peers to be connected to: those of all groups together.
     fn update_peers(&mut self) {
-        let listed = || self.groups.values().flat_map(|hosted| &hosted.peers);
         let mut seen = HashSet::new();
         let mut peers: Vec<(PeerIdentity, String)> =
-            listed().filter(|listing| seen.insert(*listing)).cloned().collect();
+            self.peers.listed().filter(|listing| seen.insert(*listing)).cloned().collect();
         // A group that is forming does not know the incarnations of its peers. Another group may
         // know them.
         let known = peers.iter().filter(|(peer, _)| !peer.incarnation.is_nil());

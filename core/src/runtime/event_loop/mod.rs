@@ -18,6 +18,7 @@ pub(super) mod lock;
 mod messages;
 mod missed_groups;
 mod sendings;
+mod shares;
 mod shortages;
 mod shutdown;
 mod sleep;
@@ -51,9 +52,11 @@ use crate::types::error::Error;
 use crate::types::ids::GroupId;
 use call_spin::CallSpin;
 use disk::{Disk, Space};
+use forget::Deletions;
 use groups::{HostedGroup, StoppedGroup};
 use messages::Peers;
 use missed_groups::MissedGroups;
+use shares::Shares;
 use shortages::Shortages;
 use shutdown::Shutdown;
 use sleep::Sleepers;
@@ -92,8 +95,10 @@ pub(super) struct EventLoop {
     keys: BTreeMap<GroupId, GroupKey>,
     /// What the log holds of groups that are not running.
     stopped_groups: BTreeMap<GroupId, StoppedGroup>,
+    deletions: Deletions,
     missed_groups: MissedGroups,
     sleepers: Sleepers,
+    shares: Shares,
     /// Groups whose replicas may have effects.
     dirty: Vec<GroupKey>,
     disk: Disk,
@@ -154,6 +159,8 @@ impl EventLoop {
             groups: BTreeMap::new(),
             keys: BTreeMap::new(),
             stopped_groups: recovered.into_iter().map(StoppedGroup::of_log).collect(),
+            shares: Shares::default(),
+            deletions: Deletions::default(),
             missed_groups: MissedGroups::default(),
             dirty: Vec::new(),
             disk: Disk::new(data, presence, now),
@@ -277,6 +284,7 @@ impl EventLoop {
         let (sendings, awake) = (self.count_sendings(), self.sleepers.awake.len() as u64);
         self.node.publish(|status| {
             (status.groups, status.sleeping_groups) = (groups, groups.saturating_sub(awake));
+            (status.led_groups, status.drained) = (self.shares.led(), self.shares.is_drained());
             (status.sending_snapshots, status.waiting_snapshots) = sendings;
             status.connected_peers = network.connected_peers;
             status.refused_frames = network.refused_frames;

@@ -146,6 +146,7 @@ impl EventLoop {
         if self.sleepers.nodes.is_news(peer, heartbeat) {
             self.wake_groups_with(peer.node_id);
         }
+        self.shares.on_heartbeat(peer.node_id, heartbeat.led_groups);
         let wrong = self.sleepers.nodes.on_heartbeat(peer, heartbeat);
         if !wrong.is_empty() {
             let is_meant = |it: &Sleep| it.partners.contains(&peer.node_id) && wrong.contains(it);
@@ -173,9 +174,15 @@ impl EventLoop {
             for (peer, _) in connected.iter().filter(|it| it.1 >= FEATURE_LEVEL_NODE_HEARTBEATS) {
                 let boot_counter = self.node.identity.boot_counter;
                 let heartbeat = self.sleepers.nodes.heartbeat_for(peer.node_id, boot_counter);
+                let heartbeat = NodeHeartbeat { led_groups: self.shares.offered(), ..heartbeat };
                 self.network.send(peer.node_id, &Envelope::to_node(*peer, heartbeat));
             }
         }
+        let nodes = connected.iter().map(|(peer, _)| peer.node_id);
+        let is_heard = |node_id: &NodeId| {
+            self.sleepers.nodes.liveness(*node_id).silent_ticks < self.node.options.election_ticks
+        };
+        *self.node.reachable_nodes.lock() = nodes.filter(is_heard).collect();
         self.finish_refreshes();
     }
 

@@ -81,6 +81,7 @@ impl EventLoop {
         }
         if self.ticks.count % self.node.options.election_ticks == 0 {
             self.detect_returned_nodes();
+            self.balance_leaders();
             let mut histograms = self.node.round_trips.lock();
             for (node_id, length) in self.network.round_trips() {
                 histograms.entry(node_id).or_default().observe(length);

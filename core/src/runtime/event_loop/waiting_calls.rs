@@ -2,14 +2,14 @@
 //! membership change adds are identified. Each completes, whatever happens to the group, and none
 //! waits longer than its timeout.
 
-use super::super::calls::completions::Call;
+use super::super::calls::completions::{Asker, Call};
 use super::super::calls::inbox::{stopped, Command};
 use super::super::calls::GroupKey;
 use super::groups::{HostedGroup, Stage};
 use super::identify::identify_new_members;
 use super::EventLoop;
 use crate::replica::Event;
-use crate::types::change::Change;
+use crate::types::change::{Change, ChangeKind};
 use crate::types::error::{Code, Error, Result};
 
 /// The waiting calls of one group. Its limits on pending calls bound their number.
@@ -162,12 +162,12 @@ impl EventLoop {
         timeout_ticks: u64,
         completion: Call,
     ) {
-        match change {
+        match change.and_then(|steps| self.check_asker(key, completion.asker(), steps)) {
             _ if completion.is_cancelled() => {
                 self.complete(key, completion, Err(Error::cancelled()))
             }
             Ok(change) => {
-                let asked_by = completion.asked_by();
+                let asked_by = completion.asker().peer();
                 self.step(
                     key,
                     Event::ChangeMembership { change, asked_by, completion, timeout_ticks },
@@ -175,6 +175,29 @@ impl EventLoop {
             }
             Err(error) => self.complete(key, completion, Err(error)),
         }
+    }
+
+    /// The catalog deletes the replicas that it has removed. So nobody else may add or remove
+    /// members of its groups.
+    fn check_asker(&self, key: GroupKey, asker: Asker, steps: Vec<Change>) -> Result<Vec<Change>> {
+        let Some(hosted) = self.groups.get(&key) else { return Ok(steps) };
+        let keeps_members = steps.iter().all(|step| step.kind == ChangeKind::SetAddress);
+        match (asker, &hosted.stage) {
+            (Asker::Catalog(term), Stage::Running(replica)) if replica.status().term == term => {}
+            (Asker::Catalog(_), _) => {
+                return Err(Error::rejected(Code::NotLeader, "a later term has begun"))
+            }
+            _ if hosted.group.charter.is_none() || keeps_members => {}
+            _ => {
+                let message = format!(
+                    "the catalog decides on the members of group {}: use `move_replica` or \
+                     `set_members` of the catalog, or `raftctl move`",
+                    hosted.queue.group_id
+                );
+                return Err(Error::rejected(Code::MembershipInvalid, message));
+            }
+        }
+        Ok(steps)
     }
 
     /// Completes the calls of an event that no replica will see.

@@ -42,6 +42,7 @@ use crate::os::lock::{Condvar, Mutex};
 use crate::security::{Credentials, Security};
 use crate::snapshot::SnapshotStore;
 use crate::transport::SuppliedSocket;
+use crate::types::charter::{Charter, Generation};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{GroupId, NodeId};
 use crate::types::status::{Health, NodeStatus};
@@ -75,13 +76,16 @@ pub(crate) struct NodeHandle {
     /// The connections of background threads.
     pub(crate) connections: Arc<BlockingConnections>,
     groups: Arc<RunningGroups>,
-    /// The groups that the log held when the node was opened.
-    pub(crate) recovered_groups: BTreeSet<GroupId>,
+    /// The groups that the log held when the node was opened, each with the generation of its
+    /// replica. That is 0 for a tombstone, and once the group is forgotten.
+    recovered_groups: Mutex<BTreeMap<GroupId, Generation>>,
     /// The recovered groups in which other members rely on this node's vote. Each stays here until
     /// the program has run and stopped it.
     awaited_groups: Mutex<BTreeSet<GroupId>>,
     /// Groups that are not running here, each with the leader that considers this node a member.
     pub(in crate::runtime) missed_groups: Mutex<Vec<(GroupId, NodeId)>>,
+    /// The nodes that are connected and were heard recently, as of the last tick.
+    pub(in crate::runtime) reachable_nodes: Mutex<Vec<NodeId>>,
     /// Work that has failed temporarily and is being retried, as of the last tick.
     pub(in crate::runtime) shortages: Mutex<Vec<String>>,
     next_key: AtomicU64,
@@ -128,7 +132,7 @@ pub(in crate::runtime) struct Parts {
     pub(in crate::runtime) program_storages: ProgramStorages,
     pub(in crate::runtime) storage_calls: Arc<StorageCalls>,
     pub(in crate::runtime) checkpoint_store: Option<Arc<WatchedStore>>,
-    pub(in crate::runtime) recovered_groups: BTreeSet<GroupId>,
+    pub(in crate::runtime) recovered_groups: BTreeMap<GroupId, Generation>,
     pub(in crate::runtime) awaited_groups: BTreeSet<GroupId>,
 }
 
@@ -220,7 +224,8 @@ impl NodeHandle {
             backup_schedule,
             connections,
             groups,
-            recovered_groups,
+            recovered_groups: Mutex::new(recovered_groups),
+            reachable_nodes: Mutex::default(),
             awaited_groups: Mutex::new(awaited_groups),
             missed_groups: Mutex::default(),
             shortages: Mutex::default(),
@@ -258,10 +263,12 @@ impl NodeHandle {
     pub(crate) fn start_group(
         &self,
         options: GroupOptions,
+        charter: Option<Arc<Charter>>,
         machine: Box<dyn RequestHandler>,
     ) -> Result<Arc<GroupHandle>> {
         let key = self.next_key.fetch_add(1, Ordering::Relaxed);
-        let group = Arc::new(GroupHandle::new(key, options, self.options.tick_ms));
+        let group =
+            Arc::new(GroupHandle::new(key, options, self.options.tick_ms).with_charter(charter));
         // This runs the program's code. If that panics, the group id must remain free.
         let machine = NewMachine::new(machine);
         self.groups.add(&group)?;
@@ -348,15 +355,36 @@ impl NodeHandle {
         self.completions.push_all(&mut group.set_ended().into_iter().map(call).collect());
     }
 
-    /// Deletes the data of a group that never formed, and calls `done` when that is durable.
-    pub(crate) fn forget(&self, group_id: GroupId, done: Done) -> Result<()> {
+    /// Deletes the data of a group, and calls `done` when that is durable: see
+    /// `event_loop/forget.rs`.
+    pub(crate) fn forget(
+        &self,
+        group_id: GroupId,
+        generation: Option<Generation>,
+        done: Done,
+    ) -> Result<()> {
         self.check_process()?;
-        if self.group(group_id).is_some() {
+        // Its state machine may outlive its replica.
+        if self.group(group_id).is_some() && generation.is_none() {
             let message =
                 format!("group {group_id} runs on this node: stop it before it is forgotten");
             return Err(Error::rejected(Code::GroupExists, message));
         }
-        self.command(Command::ForgetGroup { group_id, done })
+        self.command(Command::ForgetGroup { group_id, generation, done })
+    }
+
+    pub(in crate::runtime) fn note_forgotten(&self, group_id: GroupId) {
+        self.awaited_groups.lock().remove(&group_id);
+        self.recovered_groups.lock().entry(group_id).and_modify(|generation| *generation = 0);
+    }
+
+    /// `None` unless the log held the group when the node was opened.
+    pub(crate) fn recovered_generation(&self, group_id: GroupId) -> Option<Generation> {
+        self.recovered_groups.lock().get(&group_id).copied()
+    }
+
+    pub(crate) fn can_reach(&self, node_id: NodeId) -> bool {
+        node_id == self.identity.node_id || self.reachable_nodes.lock().contains(&node_id)
     }
 
     pub(crate) fn status(&self) -> NodeStatus {
@@ -396,6 +424,7 @@ impl NodeHandle {
             checkpoint_hang: self.checkpoint_store.as_ref().and_then(|store| store.hang()),
             shortages: self.shortages.lock().clone(),
             oldest_storage_call: self.storage_calls.oldest(now),
+            of_handlers: self.handlers.problems(),
             awaited_groups,
             missed_groups,
         };

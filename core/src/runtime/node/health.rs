@@ -45,6 +45,8 @@ pub(super) struct NodeFacts<'a> {
     pub checkpoint_hang: Option<String>,
     /// The method of the snapshot storage that has been running longest, and for how long.
     pub oldest_storage_call: Option<(&'static str, Duration)>,
+    /// What the catalog reports.
+    pub of_handlers: Vec<String>,
     /// The groups in which this node is a voter, and which the program has not started since it
     /// opened the node.
     pub awaited_groups: Vec<GroupId>,
@@ -104,7 +106,7 @@ impl NodeFacts<'_> {
         let doubt =
             self.rollback_claim.filter(|(_, age)| *age <= DOUBT_LASTS && status.failure.is_none());
         problems.extend(doubt.map(|(by, _)| describe_rollback_claim(by)));
-        problems.extend(self.shortages.iter().cloned());
+        problems.extend(self.shortages.iter().chain(&self.of_handlers).cloned());
         if status.full && status.free_bytes < 2 * status.free_bytes_min {
             problems.push(format!(
                 "the disk is full: new entries are refused, since the log cannot grow and leave \
@@ -158,6 +160,7 @@ mod tests {
             storage_problem: None,
             audit_failure: None,
             checkpoint_hang: None,
+            of_handlers: Vec::new(),
             awaited_groups: Vec::new(),
             missed_groups: Vec::new(),
             oldest_storage_call: Some(("put", Duration::from_secs(1))),

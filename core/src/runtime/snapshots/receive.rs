@@ -14,6 +14,7 @@ use super::transfers::Transfers;
 use crate::os::stream::Stream;
 use crate::replica::{Event, SnapshotMeta};
 use crate::snapshot::{receive_snapshot, Begin, Manifest, SnapshotPoint};
+use crate::types::charter::is_of_generation;
 use crate::types::error::{Code, Error, Result};
 use crate::types::message::PeerIdentity;
 use crate::types::status::Member;
@@ -202,7 +203,9 @@ fn accept(transfers: &Transfers, peer: PeerIdentity, begin: &Begin) -> Result<Ar
         return Err(error);
     }
     let status = group.status();
-    if !status.formation.is_nil() && status.formation != begin.formation {
+    let generation = group.charter.as_ref().map_or(0, |charter| charter.generation);
+    let is_rival = !status.formation.is_nil() && status.formation != begin.formation;
+    if is_rival || !is_of_generation(begin.formation, generation) {
         return Err(Error::rejected(
             Code::WrongIdentity,
             format!("group {group_id} has a different formation on node {}", transfers.node_id),

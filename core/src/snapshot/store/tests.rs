@@ -249,7 +249,7 @@ fn a_snapshot_removed_while_it_is_written_is_never_complete() {
     let disk = MemoryDisk::new();
     let store = open(&disk);
     let mut writer = store.begin(point(1, 10)).unwrap();
-    store.remove_group(GROUP).unwrap();
+    assert_eq!(store.remove_group(GROUP).unwrap_err().code, Code::Busy);
     writer.write_all(b"goes on").unwrap();
     assert_eq!(writer.finish(Ok(())).err().unwrap().code, Code::Stopped);
     assert!(snapshots(&disk).is_empty());

@@ -126,6 +126,8 @@ struct WireNodeHeartbeat {
     is_sick: bool,
     #[prost(fixed32, repeated, tag = "3")]
     digest: Vec<u32>,
+    #[prost(uint64, optional, tag = "4")]
+    led_groups: Option<u64>,
 }
 
 /// The byte that identifies the type of a small message.
@@ -156,7 +158,7 @@ pub fn bytes_max(body: &PeerMessage) -> usize {
         PeerMessage::Formation { stored, .. } => 6 * FIELD + 32 + stored.len() * (3 * FIELD + 16),
         PeerMessage::Refused { .. } => 2 * FIELD + REFUSED_BYTES_MAX,
         PeerMessage::Introduction { text, .. } => 2 * FIELD + text.len(),
-        PeerMessage::NodeHeartbeat(_) => 3 * FIELD + 4 * DIGEST_BUCKETS,
+        PeerMessage::NodeHeartbeat(_) => 4 * FIELD + 4 * DIGEST_BUCKETS,
         _ => 5 * FIELD,
     }
 }
@@ -180,8 +182,11 @@ pub fn encode(body: &PeerMessage, piece: Piece, out: &mut Vec<u8>) -> Result<(),
         }
         PeerMessage::NoState => {}
         PeerMessage::NodeHeartbeat(heartbeat) => {
-            let NodeHeartbeat { boot_counter, is_sick, digest } = **heartbeat;
-            put(&WireNodeHeartbeat { boot_counter, is_sick, digest: digest.to_vec() }, out);
+            let NodeHeartbeat { boot_counter, is_sick, digest, led_groups } = **heartbeat;
+            put(
+                &WireNodeHeartbeat { boot_counter, is_sick, digest: digest.to_vec(), led_groups },
+                out,
+            );
         }
         PeerMessage::Introduction { text, machine_version } => {
             let (text, machine_version) = (text.clone(), *machine_version);
@@ -278,13 +283,14 @@ pub fn decode(kind: u8, bytes: Bytes, items_left: &mut usize) -> Result<PeerMess
             Ok(PeerMessage::StateHash { index, hash, answer_wanted })
         }
         BODY_NODE_HEARTBEAT => {
-            let WireNodeHeartbeat { boot_counter, is_sick, digest } = parse(bytes)?;
+            let WireNodeHeartbeat { boot_counter, is_sick, digest, led_groups } = parse(bytes)?;
             let digest =
                 digest.try_into().map_err(|_| WireError::new("a digest of the wrong length"))?;
             Ok(PeerMessage::NodeHeartbeat(Box::new(NodeHeartbeat {
                 boot_counter,
                 is_sick,
                 digest,
+                led_groups,
             })))
         }
         BODY_FORMATION => decode_formation(parse(bytes)?),

@@ -54,7 +54,7 @@ fn a_revocation_deletes_all_keys_in_one_revision() {
     let changes = store.changes(KeyRange::all(), before, TIMEOUT).wait().unwrap();
     assert_eq!((changes.events.len(), changes.revision), (2, before + 1));
     assert_eq!(store.renew_lease(lease.id()).wait().unwrap_err().code, Code::LeaseLost);
-    assert_eq!(store.leases().wait().unwrap(), []);
+    assert!(store.leases().wait().unwrap().is_empty());
 }
 
 #[test]

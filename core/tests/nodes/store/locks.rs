@@ -34,7 +34,7 @@ fn contenders_on_three_members_never_overlap_and_their_tokens_rise() {
         }
     });
     assert_eq!(text(&stores[0], "n").unwrap(), "120");
-    assert_eq!(stores[0].leases().wait().unwrap(), []);
+    assert!(stores[0].leases().wait().unwrap().is_empty());
 }
 
 #[test]

@@ -28,6 +28,8 @@ pub fn node_status(writer: &mut Writer, status: &NodeStatus) {
     writer.long(status.sending_snapshots);
     writer.long(status.waiting_snapshots);
     writer.long(status.sleeping_groups);
+    writer.long(status.led_groups);
+    writer.byte(u8::from(status.drained));
 }
 
 pub fn group_status(writer: &mut Writer, status: &GroupStatus) {

@@ -190,7 +190,8 @@ public final class GroupOptions {
     /**
      * The leader transfers leadership to the member with the highest priority, as soon as that
      * member is healthy and has caught up, and no snapshot is being sent. If it has repeatedly
-     * failed to supply other members, the leader first waits for up to 64 election timeouts.
+     * failed to supply other members, the leader first waits for up to 64 election timeouts. The
+     * target of a requested transfer keeps the leadership, whatever its priority.
      *
      * @param priority By default 0.
      * @return this

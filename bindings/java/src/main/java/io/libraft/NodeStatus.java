@@ -36,6 +36,8 @@ import java.util.UUID;
  * @param sendingSnapshots How many snapshots this node is sending.
  * @param waitingSnapshots How many more wait for their turn: see {@code snapshotTransfersMax}.
  * @param sleepingGroups How many of its groups sleep, because they are idle.
+ * @param ledGroups How many of its groups this node leads.
+ * @param drained Whether the node keeps leadership away from itself: see {@code drain}.
  */
 public record NodeStatus(
         String cluster,
@@ -59,7 +61,9 @@ public record NodeStatus(
         long certificateExpiresSeconds,
         long sendingSnapshots,
         long waitingSnapshots,
-        long sleepingGroups) {
+        long sleepingGroups,
+        long ledGroups,
+        boolean drained) {
 
     static NodeStatus read(FlatReader reader) {
         return new NodeStatus(
@@ -84,6 +88,8 @@ public record NodeStatus(
                 reader.readLong(),
                 reader.readLong(),
                 reader.readLong(),
-                reader.readLong());
+                reader.readLong(),
+                reader.readLong(),
+                reader.readBoolean());
     }
 }

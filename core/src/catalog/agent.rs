@@ -1,0 +1,155 @@
+//! What the tasks of a catalog on one node share.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::machine::{entry_of, outcome_of, Applied};
+use super::state::{Command, State};
+use crate::os::lock::Mutex;
+use crate::runtime::NodeHandle;
+use crate::store::waiting::{unless, Deadline, Latch};
+use crate::types::charter::{Generation, Site};
+use crate::{Code, Error, Group, GroupId, Metric, NodeId, Result, Scheduler};
+
+/// The first pause before something is tried again. Each further one is twice as long.
+const PAUSE_MIN: Duration = Duration::from_millis(5);
+
+pub struct Agent {
+    /// Not a `Node`, which would keep the node open.
+    pub node: Arc<NodeHandle>,
+    /// The catalog's own.
+    pub group: Group,
+    pub scheduler: Scheduler,
+    pub applied: Arc<Applied>,
+    pub timeout: Duration,
+    /// A linearizable read has succeeded. Until then the state may be older than what this node has
+    /// already acted on, before a restart.
+    pub caught_up: Latch,
+    /// In addition, each of this node's groups has been started, or has failed to start.
+    pub ready: Latch,
+    pub work: Mutex<Work>,
+}
+
+/// What the node's tasks are doing.
+#[derive(Default)]
+pub struct Work {
+    /// The groups that are being started or deleted here.
+    pub busy: BTreeSet<GroupId>,
+    /// Why a group could not be started or deleted here.
+    pub failures: BTreeMap<GroupId, String>,
+    /// The groups that have a task in `placement.rs`, and how many of these change the members.
+    pub settling: BTreeSet<GroupId>,
+    pub changes: usize,
+}
+
+/// Pauses that grow up to half an election timeout.
+pub struct Backoff<'a>(&'a Agent, Duration);
+
+impl Backoff<'_> {
+    /// **Errors**: `Stopped` or `Closed`, as soon as the catalog ends.
+    pub async fn pause(&mut self) -> Result<()> {
+        let Backoff(agent, length) = *self;
+        self.1 = (2 * length).min(agent.node.options.election_timeout() / 2);
+        unless(agent.applied.ended.wait(), agent.scheduler.sleep(length)).await.map_err(stopped)?
+    }
+}
+
+fn stopped<T>(_: T) -> Error {
+    Error::rejected(Code::Stopped, "the catalog is stopped on this node")
+}
+
+impl Agent {
+    pub fn node_id(&self) -> NodeId {
+        self.node.identity.node_id
+    }
+
+    pub fn own_site(&self) -> Site {
+        let (incarnation, address) =
+            (self.node.identity.incarnation, &self.node.advertised_address);
+        Site { node_id: self.node_id(), incarnation: incarnation.0, address: address.clone() }
+    }
+
+    /// The directory and the address with which a node is a member of the catalog.
+    pub fn site_of(&self, node_id: NodeId) -> Result<Site> {
+        let members = self.group.members()?;
+        // Of two members, the newer one is about to replace the other.
+        let Some(member) = members.into_iter().rfind(|member| member.node_id == node_id) else {
+            let message = format!(
+                "node {node_id} is not a member of the catalog: start the catalog there, and add \
+                 the node to group {} as a learner",
+                self.group.group_id()
+            );
+            return Err(Error::rejected(Code::UnknownMember, message));
+        };
+        Ok(Site { node_id, incarnation: member.incarnation.0, address: member.address })
+    }
+
+    /// The replica that the catalog has started on this node, if it has one of these generations.
+    pub fn replica(&self, id: GroupId, is_wanted: impl Fn(Generation) -> bool) -> Option<Group> {
+        let group = Group::new(self.node.clone(), self.node.group(id)?);
+        (group.generation() != 0 && is_wanted(group.generation())).then_some(group)
+    }
+
+    /// Returns `None` if the command has had no effect: see [`outcome_of`].
+    pub async fn propose(&self, command: Command) -> Result<Option<Generation>> {
+        let entry = entry_of(&command);
+        Ok(outcome_of(&self.group.propose(&entry).await?.result))
+    }
+
+    /// Brings the state up to date.
+    pub async fn read(&self) -> Result<()> {
+        self.group.read_index().await.map(drop)
+    }
+
+    pub fn deadline(&self) -> Deadline<'_> {
+        Deadline::after(&self.scheduler, self.timeout)
+    }
+
+    pub fn backoff(&self) -> Backoff<'_> {
+        Backoff(self, PAUSE_MIN)
+    }
+
+    /// Calls `look` at each change of a group, until it returns something, or until `end`.
+    ///
+    /// **Errors**: `Stopped` or `Closed`, as soon as the catalog ends.
+    pub async fn wait_for<T>(
+        &self,
+        group_id: GroupId,
+        end: Deadline<'_>,
+        mut look: impl FnMut(&State) -> Option<T>,
+    ) -> Result<Option<T>> {
+        loop {
+            let changed = self.applied.watch(group_id);
+            let found = look(&self.applied.state());
+            let waited = match () {
+                () if found.is_some() => Ok(None),
+                () if self.applied.ended.is_set() => Err(stopped(())),
+                () => end.limit(pin!(changed.wait())).await,
+            };
+            self.applied.unwatch(group_id, changed);
+            if waited?.is_none() {
+                return Ok(found);
+            }
+        }
+    }
+
+    pub fn problems(&self) -> Vec<String> {
+        let work = self.work.lock();
+        let failures = work.failures.iter().map(|(id, why)| format!("group {id}: {why}"));
+        let is_starting = !self.ready.is_set();
+        let starting = "the catalog has not caught up and started this node's groups yet";
+        is_starting.then(|| starting.to_string()).into_iter().chain(failures).collect()
+    }
+
+    pub fn metrics(&self) -> Vec<Metric> {
+        let (groups, unsettled, evictions) = self.applied.state().counts();
+        let gauges = [
+            ("libraft_catalog_groups", "Groups in the catalog.", groups),
+            ("libraft_catalog_unsettled_groups", "Groups that form or move.", unsettled),
+            ("libraft_catalog_evictions", "Replicas that nodes have yet to delete.", evictions),
+        ];
+        gauges.map(|(name, help, count)| Metric::gauge(name, help, count as f64)).into()
+    }
+}

@@ -1,0 +1,267 @@
+//! The calls of a catalog, from the program and from `raftctl`. Each records its decision in one
+//! entry, and then only waits: the nodes carry it out whether or not the caller lives.
+
+use serde::{Deserialize, Serialize};
+
+use super::agent::Agent;
+use super::group::{CatalogGroup, GroupSpec, DATA_BYTES_MAX, MEMBERS_MAX};
+use super::state::{Command, Progress, Record, State};
+use crate::store::command::{decode, encode};
+use crate::types::charter::{Charter, Generation, Site};
+use crate::{Bytes, Code, Error, GroupId, GroupOptions, NodeId, Outcome, Result};
+
+/// The name of the catalog's control handler.
+pub const HANDLER_NAME: &str = "libraft-catalog";
+
+/// A call. Its answer is a list of groups: the one that it concerns, or all.
+#[derive(Debug, Serialize, Deserialize)]
+pub enum Request {
+    Create(GroupSpec),
+    Move { group_id: GroupId, from: NodeId, to: NodeId },
+    SetMembers { group_id: GroupId, members: Vec<NodeId> },
+    Delete(GroupId),
+    List,
+}
+
+impl Request {
+    /// For the control handler.
+    pub fn encode(&self) -> Bytes {
+        encode(self)
+    }
+
+    /// The answer of the control handler.
+    pub fn decode_answer(answer: &[u8]) -> Result<Vec<CatalogGroup>> {
+        decode(answer).ok_or_else(other_version)
+    }
+}
+
+fn other_version() -> Error {
+    Error::rejected(Code::NewerFormat, "raftctl and the node have different versions of libraft")
+}
+
+impl Agent {
+    pub async fn serve(&self, request: &[u8]) -> Result<Bytes> {
+        let groups = match decode(request).ok_or_else(other_version)? {
+            Request::Create(spec) => vec![self.create(spec).await?],
+            Request::Move { group_id, from, to } => vec![self.replace(group_id, from, to).await?],
+            Request::SetMembers { group_id, members } => {
+                vec![self.set_members(group_id, members).await?]
+            }
+            Request::Delete(group_id) => self.delete(group_id).await.map(|()| Vec::new())?,
+            Request::List => self.list().await?,
+        };
+        Ok(encode(&groups))
+    }
+
+    pub async fn list(&self) -> Result<Vec<CatalogGroup>> {
+        self.read().await?;
+        // This may take milliseconds, so it leaves the event loop.
+        self.scheduler.sleep(std::time::Duration::ZERO).await?;
+        Ok(self.applied.state().records().map(|(id, record)| record.to_public(id)).collect())
+    }
+
+    pub async fn create(&self, spec: GroupSpec) -> Result<CatalogGroup> {
+        let GroupSpec { group_id, members, data, machine_version } = spec;
+        GroupOptions { machine_version, ..GroupOptions::new(group_id) }.check()?;
+        if data.len() > DATA_BYTES_MAX {
+            let message = format!("`data` has {} bytes, but may have {DATA_BYTES_MAX}", data.len());
+            return Err(Error::rejected(Code::TooLarge, message));
+        }
+        let exists =
+            |why: &str| Error::rejected(Code::GroupExists, format!("group {group_id} {why}"));
+        if self.node.group(group_id).is_some_and(|group| group.charter.is_none()) {
+            return Err(exists("runs on this node, outside the catalog: choose another id"));
+        }
+        self.read().await?;
+        // From the clock, so that a catalog that was restored or formed anew reuses none.
+        let generation = self.scheduler.unix_time().as_millis().try_into().unwrap_or(0);
+        let charter = Charter { generation, founders: self.sites(members)?, machine_version };
+        let created = self.propose(Command::Create { group_id, charter, data }).await?;
+        let generation = created.ok_or_else(|| exists("exists already"))?;
+        self.wait_settled(group_id, generation, "was created").await
+    }
+
+    pub async fn replace(&self, id: GroupId, from: NodeId, to: NodeId) -> Result<CatalogGroup> {
+        let place = |record: &Record| {
+            let mut members = record.member_ids();
+            match (members.iter().position(|id| *id == from), members.contains(&to)) {
+                (Some(position), false) => members[position] = to,
+                // The call is repeated.
+                (None, true) => return Ok(None),
+                (Some(_), true) => {
+                    let message = format!("node {to} is a member of group {id} already");
+                    return Err(Error::rejected(Code::MembershipInvalid, message));
+                }
+                (None, false) => {
+                    let message =
+                        format!("group {id} has the members {members:?}, not node {from}");
+                    return Err(Error::rejected(Code::UnknownMember, message));
+                }
+            }
+            Ok(Some(members))
+        };
+        self.place(id, place, |members| members.contains(&to) && !members.contains(&from)).await
+    }
+
+    pub async fn set_members(&self, id: GroupId, mut members: Vec<NodeId>) -> Result<CatalogGroup> {
+        members.sort_unstable();
+        self.place(id, |_| Ok(Some(members.clone())), |settled| settled == members).await
+    }
+
+    /// `choose` returns the new members, or `None` to keep them. `is_done` judges those with which
+    /// the group settles.
+    async fn place(
+        &self,
+        group_id: GroupId,
+        choose: impl Fn(&Record) -> Result<Option<Vec<NodeId>>>,
+        is_done: impl Fn(&[NodeId]) -> bool,
+    ) -> Result<CatalogGroup> {
+        let first = self.read_record(group_id).await?;
+        let (generation, mut record) = (first.charter.generation, first);
+        while let Some(members) = choose(&record)? {
+            // A node that has left the catalog can stay in a group, until it is moved too.
+            let site = |node_id| {
+                let kept = record.members.iter().find(|site| site.node_id == node_id);
+                kept.cloned().map_or_else(|| self.site_of(node_id), Ok)
+            };
+            let members = checked(members)?.into_iter().map(site).collect::<Result<_>>()?;
+            let revision = record.revision;
+            if self.propose(Command::Place { group_id, revision, members }).await?.is_some() {
+                break;
+            }
+            // Another call came first.
+            record = self.read_record(group_id).await?;
+            if record.charter.generation != generation {
+                return Err(not_found(group_id));
+            }
+        }
+        let group = self.wait_settled(group_id, generation, "is to move").await?;
+        if !is_done(&group.members) {
+            let message =
+                format!("another call has given group {group_id} the members {:?}", group.members);
+            return Err(Error::unknown(Code::Overwritten, message));
+        }
+        Ok(group)
+    }
+
+    pub async fn delete(&self, group_id: GroupId) -> Result<()> {
+        let generation = self.read_record(group_id).await?.charter.generation;
+        let deleted = self.propose(Command::Delete { group_id, generation }).await?;
+        deleted.ok_or_else(|| not_found(group_id))?;
+        let nodes: Vec<NodeId> = self.group.members()?.iter().map(|it| it.node_id).collect();
+        let late = |state: &State| {
+            let is_late = |node: &NodeId| state.is_evicted(*node, group_id, generation);
+            nodes.iter().copied().filter(is_late).find(|node| self.node.can_reach(*node))
+        };
+        let end = self.deadline();
+        loop {
+            // A node may fail meanwhile, which is no change of the catalog.
+            let soon = end.at_most(self.node.options.election_timeout());
+            let done = self.wait_for(group_id, soon, |state| late(state).is_none().then_some(()));
+            let (done, node) = (done.await.map_err(unknown)?, late(&self.applied.state()));
+            match node.filter(|_| done.is_none()) {
+                None => return Ok(()),
+                Some(node) if end.has_passed() => {
+                    let message = format!(
+                        "group {group_id} is deleted, but node {node} has not deleted its replica \
+                         yet: its health says why"
+                    );
+                    return Err(Error::unknown(Code::Timeout, message));
+                }
+                Some(_) => {}
+            }
+        }
+    }
+
+    /// Waits until a group has settled, and runs here if this node is a member. Each report of its
+    /// leader restarts the timeout.
+    async fn wait_settled(
+        &self,
+        group_id: GroupId,
+        generation: Generation,
+        decided: &str,
+    ) -> Result<CatalogGroup> {
+        let record_in = |state: &State| {
+            state.record(group_id).filter(|it| it.charter.generation == generation).cloned()
+        };
+        let is_started = |record: &Record| {
+            !record.is_on(self.node_id()) || self.replica(group_id, |it| it == generation).is_some()
+        };
+        let mut last = record_in(&self.applied.state()).map(|record| record.progress);
+        let why = loop {
+            let is_news = |record: &Option<Record>| match record {
+                Some(record) if record.is_settled() => is_started(record),
+                Some(record) => Some(&record.progress) != last.as_ref(),
+                None => true,
+            };
+            let end = self.deadline();
+            let news = self.wait_for(group_id, end, |state| Some(record_in(state)).filter(is_news));
+            match news.await.map_err(unknown)? {
+                Some(Some(record)) if record.is_settled() => return Ok(record.to_public(group_id)),
+                Some(Some(Record { progress: Progress::Stalled(_, why), .. })) => break why,
+                Some(Some(record)) => last = Some(record.progress),
+                Some(None) => {
+                    let message = format!("group {group_id} {decided}, but has been deleted since");
+                    return Err(Error::unknown(Code::GroupNotFound, message));
+                }
+                None => break self.describe_delay(group_id),
+            }
+        };
+        let message = format!(
+            "group {group_id} {decided}, and the nodes keep trying, but it has not settled yet: {why}"
+        );
+        Err(Error::unknown(Code::Timeout, message))
+    }
+
+    fn describe_delay(&self, group_id: GroupId) -> String {
+        if let Some(failure) = self.work.lock().failures.get(&group_id) {
+            return format!("on this node, {failure}");
+        }
+        let state = self.applied.state();
+        if let Some(record) = state.record(group_id).filter(|it| !it.problem().is_empty()) {
+            return record.problem().to_string();
+        }
+        let nodes: Vec<NodeId> =
+            state.record(group_id).into_iter().flat_map(Record::nodes).collect();
+        let describe = |node: &NodeId| match () {
+            () if !self.node.can_reach(*node) => Some(format!("node {node} cannot be reached")),
+            () if state.eviction(*node, group_id).is_some() => {
+                Some(format!("node {node} has not deleted its earlier replica"))
+            }
+            () => None,
+        };
+        let advice = format!("the health of the nodes {nodes:?} says more");
+        nodes.iter().filter_map(describe).chain([advice]).collect::<Vec<String>>().join("; ")
+    }
+
+    async fn read_record(&self, group_id: GroupId) -> Result<Record> {
+        self.read().await?;
+        self.applied.state().record(group_id).cloned().ok_or_else(|| not_found(group_id))
+    }
+
+    fn sites(&self, members: Vec<NodeId>) -> Result<Vec<Site>> {
+        checked(members)?.into_iter().map(|node_id| self.site_of(node_id)).collect()
+    }
+}
+
+/// Sorts a list of members.
+fn checked(mut members: Vec<NodeId>) -> Result<Vec<NodeId>> {
+    members.sort_unstable();
+    let message = match members.windows(2).find(|pair| pair[0] == pair[1]) {
+        Some(pair) => format!("`members` names node {} twice", pair[0]),
+        None if (1..=MEMBERS_MAX).contains(&members.len()) => return Ok(members),
+        None => {
+            format!("`members` names {} nodes, but must name 1 to {MEMBERS_MAX}", members.len())
+        }
+    };
+    Err(Error::rejected(Code::InvalidArgument, message))
+}
+
+fn not_found(group_id: GroupId) -> Error {
+    Error::rejected(Code::GroupNotFound, format!("the catalog has no group {group_id}"))
+}
+
+/// For an error after the decision was recorded.
+fn unknown(error: Error) -> Error {
+    Error { outcome: Outcome::Unknown, ..error }
+}

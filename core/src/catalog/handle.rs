@@ -1,0 +1,176 @@
+//! The catalog as a program holds it.
+
+use std::fmt;
+use std::future::Future;
+use std::pin::pin;
+use std::sync::{Arc, OnceLock, Weak};
+use std::time::Duration;
+
+use super::agent::Agent;
+use super::calls::HANDLER_NAME;
+use super::group::{CatalogGroup, GroupFactory, GroupSpec};
+use super::machine::{Applied, CatalogMachine};
+use super::replicas::Replicas;
+use crate::runtime::Handler;
+use crate::store::waiting::{detach, unless, Deadline};
+use crate::{
+    Code, Error, Group, GroupId, GroupOptions, Node, NodeId, Pending, Registration, Result,
+};
+
+/// The catalog of a cluster, on one node. All clones refer to the same one. It runs until its
+/// [`group`](Catalog::group) is stopped or the node is closed.
+///
+/// **Threads**: every method may be called from any thread, and none blocks.
+///
+/// **Errors**: any node of the catalog can make any call, if a majority of its voters runs.
+/// Otherwise the call fails as [`Group::propose`] does. After an error with an unknown outcome, the
+/// decision may be recorded. The nodes then carry it out, and keep trying until another call
+/// replaces it.
+#[derive(Clone)]
+pub struct Catalog(Arc<Agent>);
+
+impl Catalog {
+    /// Starts the catalog on a node, and from then on the groups that it gives this node. Returns at
+    /// once. A node has at most one catalog.
+    ///
+    /// `options` are those of the catalog's own group, the same on all nodes: `initial_members`
+    /// lists its voters, and its `machine_version` is ignored. Any other node waits until it is
+    /// added to that group, usually as a learner.
+    ///
+    /// **Errors**: those of [`Node::start_group`]; `GroupExists` if the node has a catalog.
+    pub fn start(
+        node: &Node,
+        options: GroupOptions,
+        factory: impl GroupFactory,
+    ) -> Result<Catalog> {
+        let (scheduler, handle) = (node.scheduler()?, node.handle());
+        let started = Arc::<OnceLock<Weak<Agent>>>::default();
+        let handlers = add_handlers(node, &started)?;
+        let applied = Arc::new(Applied::new(handle.identity.node_id));
+        let timeout = Duration::from_millis(options.proposal_timeout_ms);
+        let options = GroupOptions { machine_version: 0, ..options };
+        let group = node.start_group(options, CatalogMachine(applied.clone()))?;
+        let (node, (caught_up, ready, work)) = (handle.clone(), Default::default());
+        let agent =
+            Arc::new(Agent { node, group, scheduler, applied, timeout, caught_up, ready, work });
+        started.get_or_init(|| Arc::downgrade(&agent));
+        let replicas = Replicas { agent: agent.clone(), factory: Arc::new(factory) };
+        detach(&agent.scheduler, async move {
+            replicas.run().await;
+            // Only now may another catalog start: its callbacks must not overlap with these.
+            drop(handlers);
+        });
+        Ok(Catalog(agent))
+    }
+
+    /// The catalog's own group. Change its members to add a node to the cluster, or to remove one.
+    /// Stopping it leaves the other groups running.
+    pub fn group(&self) -> &Group {
+        &self.0.group
+    }
+
+    /// Completes when the catalog has caught up on this node, and [`Node::group`] has each of the
+    /// node's groups. They may not have a leader yet.
+    ///
+    /// **Errors**: `Timeout`; `OpenFailed` if a group could not be started or deleted.
+    pub fn wait_ready(&self, timeout: Duration) -> Pending<'static, ()> {
+        self.call(move |agent| async move {
+            let end = Deadline::after(&agent.scheduler, timeout);
+            agent.group.wait_ready(timeout).await?;
+            let ready = pin!(unless(agent.applied.ended.wait(), agent.ready.wait()));
+            let code = match end.limit(ready).await? {
+                Some(Ok(())) => Code::OpenFailed,
+                Some(Err(())) => return agent.read().await,
+                None => Code::Timeout,
+            };
+            let problem = agent.problems().into_iter().next();
+            problem.map_or(Ok(()), |problem| Err(Error::rejected(code, problem)))
+        })
+    }
+
+    /// Creates a group, which begins empty. Completes when it has a leader, and runs on this node
+    /// if that is a member. Members that are down start it when they return.
+    ///
+    /// **Errors**: `GroupExists`; `UnknownMember` for a node that is not in the catalog;
+    /// `InvalidArgument`, `TooLarge`; `Timeout` with an unknown outcome if no majority has started
+    /// it in time.
+    pub fn create_group(&self, spec: GroupSpec) -> Pending<'static, CatalogGroup> {
+        self.call(move |agent| async move { agent.create(spec).await })
+    }
+
+    /// Moves a group's replica from one node to another. Completes when the new member has the state
+    /// and votes, and the old one is removed. That node deletes its replica next, or when it
+    /// returns. The timeout is paused while the state is transferred.
+    ///
+    /// The call may be repeated. To abandon a move that cannot complete, move the replica back, or
+    /// on to a third node.
+    ///
+    /// **Errors**: `GroupNotFound`; `UnknownMember` if `from` is not a member, or `to` is not in the
+    /// catalog; `MembershipInvalid` if both are members; `Timeout` with an unknown outcome, which
+    /// says what is missing; `Overwritten` if another call has undone the move.
+    pub fn move_replica(
+        &self,
+        group_id: GroupId,
+        from: NodeId,
+        to: NodeId,
+    ) -> Pending<'static, CatalogGroup> {
+        self.call(move |agent| async move { agent.replace(group_id, from, to).await })
+    }
+
+    /// Like [`Catalog::move_replica`], for any new set of members, also a larger or a smaller one.
+    pub fn set_members(
+        &self,
+        group_id: GroupId,
+        members: impl IntoIterator<Item = NodeId>,
+    ) -> Pending<'static, CatalogGroup> {
+        let members = members.into_iter().collect();
+        self.call(move |agent| async move { agent.set_members(group_id, members).await })
+    }
+
+    /// Deletes a group and its data for good. Completes when every member that this node can reach
+    /// has deleted its replica. The others do so when they return. Backups stay.
+    ///
+    /// **Errors**: `GroupNotFound`; `Timeout` with an unknown outcome if a member is late.
+    pub fn delete_group(&self, group_id: GroupId) -> Pending<'static, ()> {
+        self.call(move |agent| async move { agent.delete(group_id).await })
+    }
+
+    /// All groups of the cluster's catalog, sorted by id. The read is linearizable.
+    pub fn list_groups(&self) -> Pending<'static, Vec<CatalogGroup>> {
+        self.call(|agent| async move { agent.list().await })
+    }
+
+    fn call<T: Send + 'static, F: Future<Output = Result<T>> + Send + 'static>(
+        &self,
+        call: impl FnOnce(Arc<Agent>) -> F,
+    ) -> Pending<'static, T> {
+        self.0.scheduler.spawn(call(self.0.clone()))
+    }
+}
+
+impl fmt::Debug for Catalog {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_tuple("Catalog").field(self.group()).finish()
+    }
+}
+
+/// The name of the control handler also keeps a second catalog from starting.
+fn add_handlers(node: &Node, started: &Arc<OnceLock<Weak<Agent>>>) -> Result<[Registration; 3]> {
+    let [for_control, for_metrics, for_health] = [(); 3].map(|()| {
+        let started = started.clone();
+        move || started.get().and_then(Weak::upgrade)
+    });
+    let scheduler = node.scheduler()?;
+    let control = node.add_control_handler(HANDLER_NAME, move |request| {
+        let agent = for_control().ok_or(Error::rejected(Code::Stopped, "the catalog is stopped"));
+        scheduler.spawn(async move { agent?.serve(&request).await })
+    });
+    let exists =
+        |_| Error::rejected(Code::GroupExists, "a catalog runs on this node, or is stopping");
+    let problems = move || for_health().map_or(Vec::new(), |agent| agent.problems());
+    Ok([
+        control.map_err(exists)?,
+        node.add_metrics_handler(move || for_metrics().map_or(Vec::new(), |it| it.metrics()))?,
+        node.register(Handler::Health(Arc::new(problems)))?,
+    ])
+}

@@ -1,0 +1,158 @@
+//! The catalog as a state machine, and what it shows to the tasks of its node.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use super::state::{Command, State};
+use crate::machine::{AppliedEntry, MachineError, MachineResult, SnapshotReader, SnapshotWriter};
+use crate::os::lock::{Mutex, MutexGuard};
+use crate::store::command::{decode, encode};
+use crate::store::waiting::Latch;
+use crate::types::charter::Generation;
+use crate::{Bytes, GroupId, NodeId, StateMachine};
+
+/// Begins every command and snapshot. The last byte is the version of their format.
+const MAGIC: [u8; 4] = *b"cat\x01";
+
+pub struct CatalogMachine(pub Arc<Applied>);
+
+/// What the state machine has applied.
+pub struct Applied {
+    node_id: NodeId,
+    state: Mutex<State>,
+    /// Locked inside the lock of `state`.
+    changes: Mutex<Changes>,
+    /// Set when the state machine is dropped.
+    pub ended: Latch,
+}
+
+#[derive(Default)]
+struct Changes {
+    /// The groups that this node must look at.
+    due: BTreeSet<GroupId>,
+    any_due: Arc<Latch>,
+    /// Each is set at the next change of its group.
+    watches: BTreeMap<GroupId, Arc<Latch>>,
+}
+
+pub fn entry_of(command: &Command) -> Bytes {
+    encode(&(MAGIC, command))
+}
+
+/// The generation of the last group that an entry has changed, if the group still exists, and else
+/// 0. `None` if the command has had no effect.
+pub fn outcome_of(result: &[u8]) -> Option<Generation> {
+    result.try_into().ok().map(Generation::from_be_bytes)
+}
+
+impl Applied {
+    pub fn new(node_id: NodeId) -> Applied {
+        let (state, changes, ended) = Default::default();
+        Applied { node_id, state, changes, ended }
+    }
+
+    pub fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock()
+    }
+
+    /// A latch for the next change of a group. Get it before you look at the state.
+    pub fn watch(&self, group_id: GroupId) -> Arc<Latch> {
+        self.changes.lock().watches.entry(group_id).or_default().clone()
+    }
+
+    /// Ends a wait. Without this, the latch of a group that never changes again would stay.
+    pub fn unwatch(&self, group_id: GroupId, latch: Arc<Latch>) {
+        drop(latch);
+        let watches = &mut self.changes.lock().watches;
+        if watches.get(&group_id).is_some_and(|latch| Arc::strong_count(latch) == 1) {
+            watches.remove(&group_id);
+        }
+    }
+
+    /// The groups that this node must look at, and a latch for when there are more.
+    pub fn take_due(&self) -> (BTreeSet<GroupId>, Arc<Latch>) {
+        let mut changes = self.changes.lock();
+        changes.any_due = Arc::default();
+        (std::mem::take(&mut changes.due), changes.any_due.clone())
+    }
+
+    /// Makes groups due, and wakes the task that takes them even if there are none.
+    pub fn make_due(&self, groups: impl IntoIterator<Item = GroupId>) {
+        let mut changes = self.changes.lock();
+        changes.due.extend(groups);
+        let any_due = changes.any_due.clone();
+        drop(changes);
+        any_due.set();
+    }
+
+    /// Makes all groups of this node due.
+    pub fn make_all_due(&self) {
+        let groups: Vec<GroupId> = self.state().groups_of(self.node_id).collect();
+        self.make_due(groups);
+    }
+
+    pub fn wake_watchers(&self, group_id: GroupId) {
+        let watch = self.changes.lock().watches.remove(&group_id);
+        watch.inspect(|latch| latch.set());
+    }
+
+    fn wake_all_watchers(&self) {
+        let watches = std::mem::take(&mut self.changes.lock().watches);
+        watches.values().for_each(|latch| latch.set());
+    }
+}
+
+impl StateMachine for CatalogMachine {
+    fn apply(&mut self, entries: &[AppliedEntry]) -> MachineResult<Vec<Bytes>> {
+        let (mut state, mut changed) = (self.0.state(), Vec::new());
+        let mut apply = |entry: &AppliedEntry| {
+            let before = changed.len();
+            // Anything else was proposed to the catalog's group by mistake.
+            if let Some((MAGIC, command)) = decode(&entry.data) {
+                changed.extend(state.apply(entry.index, command));
+            }
+            let generation = |id| state.record(id).map_or(0, |record| record.charter.generation);
+            let outcome = changed[before..].last().map(|id| generation(*id).to_be_bytes());
+            outcome.map_or(Bytes::new(), |bytes| Bytes::copy_from_slice(&bytes))
+        };
+        let results = entries.iter().map(&mut apply).collect();
+        let node_id = self.0.node_id;
+        let is_due = |group_id: &GroupId| {
+            state.record(*group_id).is_some_and(|record| record.is_on(node_id))
+                || state.eviction(node_id, *group_id).is_some()
+        };
+        let due: Vec<GroupId> = changed.iter().copied().filter(is_due).collect();
+        drop(state);
+        self.0.make_due(due);
+        changed.into_iter().for_each(|group_id| self.0.wake_watchers(group_id));
+        Ok(results)
+    }
+
+    fn save_snapshot(&mut self, writer: &mut dyn SnapshotWriter) -> MachineResult<()> {
+        let bytes = encode(&(MAGIC, &*self.0.state()));
+        Ok(writer.write_all(&bytes)?)
+    }
+
+    fn restore_snapshot(&mut self, reader: &mut SnapshotReader) -> MachineResult<()> {
+        let mut bytes = Vec::new();
+        std::io::Read::read_to_end(reader, &mut bytes)?;
+        let Some((MAGIC, restored)) = decode(&bytes) else {
+            return Err(MachineError::new(
+                "the snapshot is not one of a catalog of this version: check the group's id",
+            ));
+        };
+        let replaced = std::mem::replace(&mut *self.0.state(), restored);
+        drop(replaced);
+        self.0.make_all_due();
+        self.0.wake_all_watchers();
+        Ok(())
+    }
+}
+
+impl Drop for CatalogMachine {
+    fn drop(&mut self) {
+        self.0.ended.set();
+        self.0.make_due([]);
+        self.0.wake_all_watchers();
+    }
+}

@@ -1,0 +1,69 @@
+//! Groups that are created, moved and deleted while the cluster runs.
+//!
+//! The catalog is an ordinary group that every node runs. It records which other groups exist, and
+//! which nodes have their replicas. Each node starts the groups that the catalog gives it, and
+//! deletes those that it takes away.
+//!
+//! ```
+//! use libraft::catalog::{CatalogGroup, GroupFactory, GroupSpec};
+//! use libraft::machine::*;
+//! use libraft::{Bytes, Catalog, GroupOptions, Machine, Node, NodeOptions};
+//! # struct Room;
+//! # impl StateMachine for Room {
+//! #     fn apply(&mut self, entries: &[AppliedEntry]) -> MachineResult<Vec<Bytes>> {
+//! #         Ok(vec![Bytes::new(); entries.len()])
+//! #     }
+//! #     fn save_snapshot(&mut self, _: &mut dyn SnapshotWriter) -> MachineResult<()> { Ok(()) }
+//! #     fn restore_snapshot(&mut self, _: &mut SnapshotReader) -> MachineResult<()> { Ok(()) }
+//! # }
+//!
+//! struct Rooms;
+//!
+//! impl GroupFactory for Rooms {
+//!     fn start(&self, group: &CatalogGroup) -> MachineResult<(GroupOptions, Machine)> {
+//!         Ok((GroupOptions::new(group.group_id), Room.into()))
+//!     }
+//!
+//!     fn delete(&self, _: &CatalogGroup) -> MachineResult<()> {
+//!         Ok(()) // A room has no files.
+//!     }
+//! }
+//!
+//! # let directory = &std::env::temp_dir().join(format!("libraft-catalog-{}", std::process::id()));
+//! let node = Node::open(NodeOptions::new("chat", 1, directory))?;
+//! let voters = GroupOptions::new(1).with_initial_members([(1, "127.0.0.1:0")]);
+//! let catalog = Catalog::start(&node, voters, Rooms)?;
+//!
+//! catalog.create_group(GroupSpec::new(7, [1])).wait()?;
+//! node.group(7).unwrap().propose("hello").wait()?;
+//! catalog.delete_group(7).wait()?;
+//! node.close().wait()?;
+//! # std::fs::remove_dir_all(directory).unwrap();
+//! # Ok::<(), libraft::Error>(())
+//! ```
+//!
+//! `docs/groups.md` is the guide, and `docs/protocol.md` says why it is safe.
+
+// Time and threads come from the `Scheduler`, so the simulator runs this code unchanged.
+#![deny(clippy::disallowed_methods, clippy::disallowed_types)]
+
+// From the top down: what a program holds; its calls; what each node does with its own replicas;
+// what the leader of a group does; what these share; and the replicated state.
+mod handle;
+
+mod calls;
+mod replicas;
+
+mod placement;
+
+mod agent;
+mod machine;
+mod state;
+
+mod group;
+
+#[cfg(feature = "internals")]
+#[doc(hidden)]
+pub use calls::{Request, HANDLER_NAME};
+pub use group::{CatalogGroup, GroupFactory, GroupSpec, DATA_BYTES_MAX, MEMBERS_MAX};
+pub use handle::Catalog;

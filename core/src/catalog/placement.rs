@@ -1,0 +1,191 @@
+//! The leader of a group gives it the members that the catalog records, and then reports that it
+//! has *settled*. So a move needs no caller, and survives any change of leader.
+//!
+//! Settling evicts the former members, so no leader may add them afterwards. Each attempt reads the
+//! catalog, then confirms its term with a linearizable read of the group, and acts only in that
+//! term. A later leader is therefore elected after that read of the catalog, and sees no older
+//! record.
+
+use std::sync::Arc;
+
+use super::agent::Agent;
+use super::state::{Command, Record, State};
+use crate::runtime::Asker;
+use crate::store::waiting::{detach, unless, Deadline};
+use crate::types::charter::Site;
+use crate::{
+    Cancellation, Change, Code, Group, GroupId, Index, Member, MemberRole, Result, Role, Term, Uuid,
+};
+
+/// How many groups a node moves at a time.
+const CHANGES_MAX: usize = 32;
+/// How much of an error the catalog records.
+const PROBLEM_CHARS_MAX: usize = 512;
+
+/// Makes sure that a task attends to the group, if it runs here and has not settled.
+pub fn begin(agent: &Arc<Agent>, group_id: GroupId) {
+    if unsettled(agent, group_id).is_some() && agent.work.lock().settling.insert(group_id) {
+        detach(&agent.scheduler, settle(agent.clone(), group_id));
+    }
+}
+
+fn unsettled(agent: &Agent, group_id: GroupId) -> Option<(Group, Record)> {
+    let record = agent.applied.state().record(group_id).filter(|it| !it.is_settled())?.clone();
+    let group = agent.replica(group_id, |running| running == record.charter.generation)?;
+    (!agent.applied.ended.is_set()).then_some((group, record))
+}
+
+async fn settle(agent: Arc<Agent>, group_id: GroupId) {
+    let mut backoff = agent.backoff();
+    while let Some((group, record)) = unsettled(&agent, group_id) {
+        if let Some(term) = leader_term(&group) {
+            let attempt = Attempt { agent: &agent, group: &group, term, revision: record.revision };
+            if attempt.run().await.unwrap_or(false) {
+                backoff = agent.backoff();
+                continue;
+            }
+        }
+        if backoff.pause().await.is_err() {
+            return;
+        }
+    }
+    agent.work.lock().settling.remove(&group_id);
+    // The record may have changed since the last look.
+    begin(&agent, group_id);
+}
+
+fn leader_term(group: &Group) -> Option<Term> {
+    group.status().ok().filter(|status| status.role == Role::Leader).map(|status| status.term)
+}
+
+/// One step of the leader of `term` towards one revision of the record.
+struct Attempt<'a> {
+    agent: &'a Agent,
+    group: &'a Group,
+    term: Term,
+    revision: Index,
+}
+
+/// Counts as one of the node's changes, until it is dropped.
+struct Turn<'a>(&'a Agent);
+
+impl Drop for Turn<'_> {
+    fn drop(&mut self) {
+        self.0.work.lock().changes -= 1;
+    }
+}
+
+impl Attempt<'_> {
+    /// Returns whether it has made progress.
+    async fn run(&self) -> Result<bool> {
+        let Attempt { agent, group, term, revision } = *self;
+        agent.read().await?;
+        let Some(wanted) = self.wanted() else { return Ok(false) };
+        let needs_change = !plan(&group.members()?, &wanted).is_empty();
+        let turn = needs_change.then(|| self.take_turn());
+        if matches!(turn, Some(None)) {
+            return Ok(false);
+        }
+        group.read_index().await?;
+        let steps = plan(&group.members()?, &wanted);
+        if !steps.is_empty() {
+            return self.change(steps).await;
+        }
+        let asker = Asker::Catalog(term);
+        group.change_membership_for(Vec::new(), asker, Cancellation::default()).await?;
+        if !plan(&group.members()?, &wanted).is_empty() {
+            return Ok(false);
+        }
+        Ok(agent.propose(Command::Settle { group_id: group.group_id(), revision }).await?.is_some())
+    }
+
+    /// The members at their current addresses. `None` if the revision is over, or if one of them is
+    /// yet to delete its earlier replica: that replica could join, and would then be deleted.
+    fn wanted(&self) -> Option<Vec<Site>> {
+        let (state, group_id) = (self.agent.applied.state(), self.group.group_id());
+        let record = state.record(group_id).filter(|record| record.revision == self.revision)?;
+        let is_evicted =
+            |site: &Site| state.is_evicted(site.node_id, group_id, record.charter.generation);
+        let mut members = record.members.clone();
+        (!members.iter().any(is_evicted)).then_some(())?;
+        drop(state);
+        for site in &mut members {
+            if let Ok(current) = self.agent.site_of(site.node_id) {
+                site.address = current.address;
+            }
+        }
+        Some(members)
+    }
+
+    fn take_turn(&self) -> Option<Turn<'_>> {
+        let changes = &mut self.agent.work.lock().changes;
+        (*changes < CHANGES_MAX).then(|| {
+            *changes += 1;
+            Turn(self.agent)
+        })
+    }
+
+    /// Changes the members, and tells the callers of the move how that goes.
+    async fn change(&self, steps: Vec<Change>) -> Result<bool> {
+        let Attempt { agent, group, term, revision } = *self;
+        let (group_id, cancellation) = (group.group_id(), Cancellation::default());
+        let added = steps.iter().filter(|step| step.kind.adds()).map(|step| step.node_id);
+        let added: Vec<_> = added.collect();
+        let change = group.change_membership_for(steps, Asker::Catalog(term), cancellation.clone());
+        let mut change = change.submit()?;
+        let result = match unless(&mut change, self.report_until_superseded()).await {
+            Err(result) => result,
+            Ok(()) => {
+                group.cancel_change(&cancellation);
+                return change.await.map(|_| true);
+            }
+        };
+        let Err(error) = result else { return Ok(true) };
+        use Code::{MembershipBusy, NoLeader, NotLeader, Overwritten, Stopped};
+        if !matches!(error.code, MembershipBusy | NoLeader | NotLeader | Overwritten | Stopped) {
+            let problem = format!("adding the nodes {added:?} has failed: {}", error.message);
+            let problem = if added.is_empty() { error.message } else { problem };
+            let problem: String = problem.chars().take(PROBLEM_CHARS_MAX).collect();
+            // A node that is down refuses each attempt at once, in the same words.
+            let is_known = |record: &Record| record.problem() == problem;
+            if !agent.applied.state().record(group_id).is_some_and(is_known) {
+                agent.propose(Command::Report { group_id, revision, problem }).await?;
+            }
+        }
+        Ok(false)
+    }
+
+    async fn report_until_superseded(&self) {
+        let Attempt { agent, revision, .. } = *self;
+        let group_id = self.group.group_id();
+        loop {
+            let end = Deadline::after(&agent.scheduler, agent.timeout / 3);
+            match agent.wait_for(group_id, end, |it| self.is_superseded(it)).await {
+                Ok(None) => {}
+                Ok(Some(())) | Err(_) => return,
+            }
+            // The change goes on without the catalog.
+            let _ =
+                agent.propose(Command::Report { group_id, revision, problem: String::new() }).await;
+        }
+    }
+
+    fn is_superseded(&self, state: &State) -> Option<()> {
+        let record = state.record(self.group.group_id());
+        record.is_none_or(|record| record.revision != self.revision).then_some(())
+    }
+}
+
+/// The change after which exactly the `wanted` directories are members, and all vote.
+fn plan(members: &[Member], wanted: &[Site]) -> Vec<Change> {
+    let is_at = |member: &Member, site: &Site| {
+        (member.node_id, member.incarnation.0) == (site.node_id, site.incarnation)
+    };
+    let votes =
+        |site: &&Site| members.iter().any(|it| is_at(it, site) && it.role == MemberRole::Voter);
+    let add =
+        |site: &Site| Change::add_voter(site.node_id, &site.address).of(Uuid(site.incarnation));
+    let unwanted = members.iter().filter(|member| !wanted.iter().any(|site| is_at(member, site)));
+    let removals = unwanted.map(|member| Change::remove(member.node_id).of(member.incarnation));
+    wanted.iter().filter(|site| !votes(site)).map(add).chain(removals).collect()
+}

@@ -1,0 +1,210 @@
+//! Starts the replicas that the catalog gives this node, and deletes those that it evicts.
+//!
+//! After a restart, the catalog replays old states, in which a replica that has since returned is
+//! evicted, or one that is deleted exists. So until it has caught up, the node only resumes the
+//! replicas that it holds. Those need no majority of the catalog.
+
+use std::collections::BTreeSet;
+use std::panic::{catch_unwind, AssertUnwindSafe};
+use std::sync::Arc;
+
+use super::agent::Agent;
+use super::group::{CatalogGroup, GroupFactory};
+use super::placement;
+use super::state::{Command, Eviction, Record};
+use crate::deliberate::{is_on, Bug};
+use crate::machine::{MachineError, MachineResult};
+use crate::store::waiting::detach;
+use crate::{Code, Error, GroupId, GroupOptions, Index, Pending, Result};
+
+/// How many groups are started or deleted at a time.
+const BUSY_MAX: usize = 32;
+
+#[derive(Clone)]
+pub struct Replicas {
+    pub agent: Arc<Agent>,
+    pub factory: Arc<dyn GroupFactory>,
+}
+
+/// What this node has to do for a group next.
+enum Step {
+    Start(Record),
+    Evict(Index, Eviction),
+    /// The record names an earlier directory of this node.
+    Rejoin,
+}
+
+impl Replicas {
+    /// Returns when the catalog has ended, and no callback runs any more.
+    pub async fn run(self) {
+        let (agent, mut due, mut is_caught_up) = (&self.agent, BTreeSet::new(), false);
+        detach(&agent.scheduler, catch_up(agent.clone()));
+        loop {
+            if !is_caught_up && agent.caught_up.is_set() {
+                is_caught_up = true;
+                agent.applied.make_all_due();
+            }
+            let (new, more) = agent.applied.take_due();
+            due.extend(new);
+            if agent.applied.ended.is_set() {
+                due.clear();
+            }
+            let (begun, is_idle) = self.admit(&mut due);
+            if is_idle && agent.applied.ended.is_set() {
+                return;
+            }
+            if is_idle && is_caught_up {
+                agent.ready.set();
+            }
+            for group_id in begun {
+                detach(&agent.scheduler, self.clone().attend(group_id));
+            }
+            if is_caught_up == agent.caught_up.is_set() {
+                more.wait().await;
+            }
+        }
+    }
+
+    /// Takes the groups for which there is room. Also returns whether no work is left.
+    fn admit(&self, due: &mut BTreeSet<GroupId>) -> (Vec<GroupId>, bool) {
+        let busy = &mut self.agent.work.lock().busy;
+        let free = due.iter().copied().filter(|group_id| !busy.contains(group_id));
+        let begun: Vec<GroupId> = free.take(BUSY_MAX - busy.len()).collect();
+        for group_id in &begun {
+            due.remove(group_id);
+            busy.insert(*group_id);
+        }
+        (begun, busy.is_empty())
+    }
+
+    async fn attend(self, group_id: GroupId) {
+        let agent = &self.agent;
+        let result = match self.next_step(group_id) {
+            None => Ok(()),
+            Some(Step::Start(record)) => self.start(group_id, record).await,
+            Some(Step::Evict(index, eviction)) => self.evict(group_id, index, eviction).await,
+            Some(Step::Rejoin) => agent.propose(Command::Rejoin(agent.own_site())).await.map(drop),
+        };
+        {
+            let mut work = agent.work.lock();
+            work.busy.remove(&group_id);
+            match &result {
+                Ok(()) => drop(work.failures.remove(&group_id)),
+                Err(error) if matches!(error.code, Code::Closed | Code::Stopped) => {}
+                Err(error) => {
+                    if work.failures.insert(group_id, error.message.clone()).is_none() {
+                        tracing::warn!(group = group_id, "{}; it is repeated", error.message);
+                    }
+                }
+            }
+        }
+        placement::begin(agent, group_id);
+        agent.applied.wake_watchers(group_id);
+        agent.applied.make_due([]);
+        if result.is_err() {
+            let pause = agent.scheduler.sleep(agent.node.options.election_timeout());
+            agent.applied.make_due(pause.await.ok().map(|()| group_id));
+        }
+    }
+
+    fn next_step(&self, group_id: GroupId) -> Option<Step> {
+        let (agent, own) = (&self.agent, self.agent.own_site());
+        let (is_caught_up, state) = (agent.caught_up.is_set(), agent.applied.state());
+        if let Some((index, eviction)) = state.eviction(own.node_id, group_id) {
+            let may_evict = is_caught_up || is_on(Bug::EvictWhileReplaying);
+            return may_evict.then(|| Step::Evict(index, eviction.clone()));
+        }
+        let record = state.record(group_id).filter(|record| record.is_on(own.node_id))?;
+        let generation = record.charter.generation;
+        let is_replaced = (record.members.iter())
+            .any(|site| site.node_id == own.node_id && site.incarnation != own.incarnation);
+        if is_replaced {
+            return is_caught_up.then_some(Step::Rejoin);
+        }
+        let is_held = agent.node.recovered_generation(group_id) == Some(generation);
+        let runs = agent.replica(group_id, |running| running == generation).is_some();
+        (!runs && (is_caught_up || is_held)).then(|| Step::Start(record.clone()))
+    }
+
+    async fn start(&self, group_id: GroupId, record: Record) -> Result<()> {
+        let Replicas { agent, factory } = self.clone();
+        let start = move || {
+            if agent.node.group(group_id).is_some() {
+                let message = "the catalog has given this node the group, but another one with \
+                               its id runs here: create it with another id";
+                return Err(Error::rejected(Code::GroupExists, message));
+            }
+            let group = record.to_public(group_id);
+            let (options, machine) = call("start", || factory.start(&group))?;
+            check_options(group_id, &options)?;
+            agent.node.start_group(options, Some(record.charter), machine.0).map(drop)
+        };
+        self.agent.scheduler.spawn_blocking(start).await
+    }
+
+    /// The eviction stays in the catalog until all of it is done, so a crash repeats it.
+    async fn evict(&self, group_id: GroupId, index: Index, eviction: Eviction) -> Result<()> {
+        let (agent, Eviction { generation, data }) = (&self.agent, eviction);
+        if let Some(replica) = agent.replica(group_id, |running| running <= generation) {
+            replica.abandon().await?;
+        }
+        let forget =
+            || Pending::new(|done| agent.node.forget(group_id, Some(generation), done.deliver));
+        let (mut forgotten, mut backoff, end) = (forget().await, agent.backoff(), agent.deadline());
+        // A transfer or a save takes a moment to notice that its group has stopped.
+        while forgotten.as_ref().is_err_and(|error| error.code == Code::Busy) && !end.has_passed() {
+            backoff.pause().await?;
+            forgotten = forget().await;
+        }
+        match forgotten {
+            Ok(()) => {
+                let group = CatalogGroup { group_id, generation, data, ..CatalogGroup::default() };
+                let factory = self.factory.clone();
+                let delete = move || call("delete", || factory.delete(&group));
+                agent.scheduler.spawn_blocking(delete).await?;
+                tracing::info!(group = group_id, generation, "the replica was deleted");
+            }
+            // The state with this id is that of another group.
+            Err(error) if error.code == Code::GroupNotFound => {}
+            Err(error) => return Err(error),
+        }
+        let node_id = agent.node_id();
+        agent.propose(Command::Evicted { node_id, group_id, index }).await.map(drop)
+    }
+}
+
+async fn catch_up(agent: Arc<Agent>) {
+    let mut backoff = agent.backoff();
+    while agent.read().await.is_err() {
+        if backoff.pause().await.is_err() {
+            return;
+        }
+    }
+    agent.caught_up.set();
+    agent.applied.make_due([]);
+}
+
+/// Calls the program.
+fn call<T>(name: &str, callback: impl FnOnce() -> MachineResult<T>) -> Result<T> {
+    let result = catch_unwind(AssertUnwindSafe(callback));
+    result.unwrap_or_else(|_| Err(MachineError::new("it panicked"))).map_err(|error| {
+        Error::rejected(
+            Code::OpenFailed,
+            format!("the catalog's callback `{name}` failed: {error}"),
+        )
+    })
+}
+
+fn check_options(group_id: GroupId, options: &GroupOptions) -> Result<()> {
+    let mistake = match options {
+        _ if options.group_id != group_id => format!("the id {}", options.group_id),
+        _ if !options.initial_members.is_empty() => "`initial_members`".to_string(),
+        _ if options.restore_from.is_some() => "`restore_from`".to_string(),
+        _ => return options.check(),
+    };
+    let message = format!(
+        "the catalog's callback `start` has returned options with {mistake}: the catalog decides \
+         on the id and the members, and its groups begin empty"
+    );
+    Err(Error::rejected(Code::InvalidArgument, message))
+}

@@ -1,0 +1,270 @@
+//! The replicated state of the catalog, and the commands that change it.
+//!
+//! A node deletes a replica only because of an *eviction*, never because a record is missing. So a
+//! catalog that has lost its state deletes nothing.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use super::group::CatalogGroup;
+use crate::deliberate::{is_on, Bug};
+use crate::types::charter::{Charter, Generation, Site, GENERATION_MAX};
+use crate::{Bytes, GroupId, Index, NodeId};
+
+#[derive(Default, Serialize, Deserialize)]
+pub struct State {
+    groups: BTreeMap<GroupId, Record>,
+    /// By node, group, and the index of the command that made them.
+    evictions: BTreeMap<(NodeId, GroupId, Index), Eviction>,
+    last_generation: Generation,
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+pub struct Record {
+    pub charter: Arc<Charter>,
+    pub data: Bytes,
+    /// The voters that the group is to have, sorted by node id.
+    pub members: Vec<Site>,
+    /// The former members, until the group has settled.
+    pub leaving: Vec<NodeId>,
+    /// The index of the command that has last set `members`.
+    pub revision: Index,
+    pub progress: Progress,
+}
+
+#[derive(Clone, PartialEq, Serialize, Deserialize)]
+pub enum Progress {
+    /// The leader was still at work at this index, or has not begun.
+    Working(Index),
+    /// The leader's attempt has failed at this index. It tries again.
+    Stalled(Index, String),
+    /// Exactly the members vote, and a majority of them has that on disk.
+    Settled,
+}
+
+/// A replica that its node is to delete.
+#[derive(Clone, Serialize, Deserialize)]
+pub struct Eviction {
+    pub generation: Generation,
+    pub data: Bytes,
+}
+
+/// A command that names a revision or a generation has no effect on another one.
+#[derive(Serialize, Deserialize)]
+pub enum Command {
+    /// The generation of the charter is a lower bound.
+    Create {
+        group_id: GroupId,
+        charter: Charter,
+        data: Bytes,
+    },
+    Place {
+        group_id: GroupId,
+        revision: Index,
+        members: Vec<Site>,
+    },
+    Delete {
+        group_id: GroupId,
+        generation: Generation,
+    },
+    /// A node has a new data directory, which takes its place in all of its groups.
+    Rejoin(Site),
+    /// From a group's leader. An empty problem says that it is still at work.
+    Report {
+        group_id: GroupId,
+        revision: Index,
+        problem: String,
+    },
+    Settle {
+        group_id: GroupId,
+        revision: Index,
+    },
+    /// A node has carried out the eviction that was made at `index`.
+    Evicted {
+        node_id: NodeId,
+        group_id: GroupId,
+        index: Index,
+    },
+}
+
+impl State {
+    /// Returns the groups that it has changed: none if it is refused.
+    pub fn apply(&mut self, index: Index, command: Command) -> Vec<GroupId> {
+        let changed = match command {
+            Command::Create { group_id, charter, data } => {
+                self.create(index, group_id, charter, data).map(|()| group_id)
+            }
+            Command::Place { group_id, revision, members } => {
+                self.place(index, group_id, revision, members).map(|()| group_id)
+            }
+            Command::Delete { group_id, generation } => {
+                self.delete(index, group_id, generation).map(|()| group_id)
+            }
+            Command::Rejoin(site) => return self.rejoin(index, &site),
+            Command::Report { group_id, revision, problem } => {
+                self.unsettled(group_id, revision).map(|record| {
+                    record.progress = match problem.is_empty() {
+                        true => Progress::Working(index),
+                        false => Progress::Stalled(index, problem),
+                    };
+                    group_id
+                })
+            }
+            Command::Settle { group_id, revision } => {
+                self.settle(index, group_id, revision).map(|()| group_id)
+            }
+            Command::Evicted { node_id, group_id, index } => {
+                self.evictions.remove(&(node_id, group_id, index)).map(|_| group_id)
+            }
+        };
+        changed.into_iter().collect()
+    }
+
+    pub fn record(&self, group_id: GroupId) -> Option<&Record> {
+        self.groups.get(&group_id)
+    }
+
+    pub fn records(&self) -> impl Iterator<Item = (GroupId, &Record)> {
+        self.groups.iter().map(|(group_id, record)| (*group_id, record))
+    }
+
+    /// The oldest eviction of a group from a node, with its index.
+    pub fn eviction(&self, node_id: NodeId, group_id: GroupId) -> Option<(Index, &Eviction)> {
+        self.evictions_from(node_id, group_id).next()
+    }
+
+    /// Whether a node is yet to delete a replica of this generation of a group.
+    pub fn is_evicted(&self, node_id: NodeId, group_id: GroupId, generation: Generation) -> bool {
+        self.evictions_from(node_id, group_id).any(|(_, it)| it.generation == generation)
+    }
+
+    fn evictions_from(
+        &self,
+        node: NodeId,
+        id: GroupId,
+    ) -> impl Iterator<Item = (Index, &Eviction)> {
+        let all = self.evictions.range((node, id, 0)..=(node, id, Index::MAX));
+        all.map(|((.., index), eviction)| (*index, eviction))
+    }
+
+    /// The groups that a node is to run or to delete.
+    pub fn groups_of(&self, node_id: NodeId) -> impl Iterator<Item = GroupId> + '_ {
+        let hosted = self.records().filter(move |(_, record)| record.is_on(node_id));
+        let evicted = self.evictions.range((node_id, 0, 0)..=(node_id, GroupId::MAX, Index::MAX));
+        hosted.map(|(group_id, _)| group_id).chain(evicted.map(|((_, group_id, _), _)| *group_id))
+    }
+
+    /// How many groups there are, how many have not settled, and how many replicas are evicted.
+    pub fn counts(&self) -> (usize, usize, usize) {
+        let unsettled = self.groups.values().filter(|record| !record.is_settled()).count();
+        (self.groups.len(), unsettled, self.evictions.len())
+    }
+
+    fn create(
+        &mut self,
+        index: Index,
+        id: GroupId,
+        mut charter: Charter,
+        data: Bytes,
+    ) -> Option<()> {
+        // A proposer's clock cannot use up the generations.
+        charter.generation =
+            charter.generation.min(GENERATION_MAX / 2).max(self.last_generation + 1);
+        (!self.groups.contains_key(&id)).then_some(())?;
+        self.last_generation = charter.generation;
+        let (members, progress) = (charter.founders.clone(), Progress::Working(index));
+        let (charter, leaving) = (Arc::new(charter), Vec::new());
+        self.groups
+            .insert(id, Record { charter, data, members, leaving, revision: index, progress });
+        Some(())
+    }
+
+    fn place(&mut self, index: Index, id: GroupId, revision: Index, new: Vec<Site>) -> Option<()> {
+        let record = self.groups.get_mut(&id).filter(|record| record.revision == revision)?;
+        let is_left = |node_id: &NodeId| new.iter().all(|site| site.node_id != *node_id);
+        record.leaving = record.nodes().filter(is_left).collect();
+        (record.members, record.revision) = (new, index);
+        record.progress = Progress::Working(index);
+        if is_on(Bug::EvictBeforeTheRemoval) {
+            self.evict_leaving(index, id);
+        }
+        Some(())
+    }
+
+    fn delete(&mut self, index: Index, id: GroupId, generation: Generation) -> Option<()> {
+        let record = self.groups.get_mut(&id).filter(|it| it.charter.generation == generation)?;
+        record.leaving = record.nodes().collect();
+        self.evict_leaving(index, id);
+        self.groups.remove(&id).map(drop)
+    }
+
+    fn rejoin(&mut self, index: Index, site: &Site) -> Vec<GroupId> {
+        let is_replaced =
+            |old: &&mut Site| old.node_id == site.node_id && old.incarnation != site.incarnation;
+        let rejoin = |(group_id, record): (&GroupId, &mut Record)| {
+            record.members.iter_mut().find(is_replaced)?.clone_from(site);
+            (record.revision, record.progress) = (index, Progress::Working(index));
+            Some(*group_id)
+        };
+        self.groups.iter_mut().filter_map(rejoin).collect()
+    }
+
+    fn settle(&mut self, index: Index, id: GroupId, revision: Index) -> Option<()> {
+        self.unsettled(id, revision)?.progress = Progress::Settled;
+        self.evict_leaving(index, id);
+        Some(())
+    }
+
+    fn unsettled(&mut self, id: GroupId, revision: Index) -> Option<&mut Record> {
+        self.groups.get_mut(&id).filter(|it| it.revision == revision && !it.is_settled())
+    }
+
+    fn evict_leaving(&mut self, index: Index, id: GroupId) {
+        let Some(Record { charter, data, leaving, .. }) = self.groups.get_mut(&id) else { return };
+        for node_id in std::mem::take(leaving) {
+            let eviction = Eviction { generation: charter.generation, data: data.clone() };
+            self.evictions.insert((node_id, id, index), eviction);
+        }
+    }
+}
+
+impl Record {
+    pub fn is_settled(&self) -> bool {
+        self.progress == Progress::Settled
+    }
+
+    /// Empty if there is none.
+    pub fn problem(&self) -> &str {
+        match &self.progress {
+            Progress::Stalled(_, problem) => problem,
+            Progress::Working(_) | Progress::Settled => "",
+        }
+    }
+
+    pub fn member_ids(&self) -> Vec<NodeId> {
+        self.members.iter().map(|site| site.node_id).collect()
+    }
+
+    /// The nodes that run the group.
+    pub fn nodes(&self) -> impl Iterator<Item = NodeId> + '_ {
+        self.members.iter().map(|site| site.node_id).chain(self.leaving.iter().copied())
+    }
+
+    pub fn is_on(&self, node_id: NodeId) -> bool {
+        self.nodes().any(|node| node == node_id)
+    }
+
+    pub fn to_public(&self, group_id: GroupId) -> CatalogGroup {
+        CatalogGroup {
+            group_id,
+            generation: self.charter.generation,
+            members: self.member_ids(),
+            leaving: self.leaving.clone(),
+            settled: self.is_settled(),
+            problem: self.problem().to_string(),
+            data: self.data.clone(),
+        }
+    }
+}

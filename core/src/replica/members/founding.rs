@@ -1,0 +1,64 @@
+//! How a group begins that a catalog has created.
+//!
+//! Its charter names the data directories that found it. The catalog has agreed on the charter, so
+//! a founder waits for no other, and a majority of them is enough to serve. A directory founds a
+//! generation at most once: it keeps its log until it has a tombstone. Any other directory waits to
+//! be added.
+//!
+//! The id of a deleted group can be used again, with a higher generation. A replica ignores the
+//! messages of other generations, even before it has joined its own.
+
+use super::formation::{first_membership, initial_raft_id, Unformed};
+use crate::deliberate::{is_on, Bug};
+use crate::replica::context::Context;
+use crate::replica::data::meta::{chartered_formation_id, Meta};
+use crate::types::charter::{is_of_generation, Charter};
+use crate::types::error::{Code, Error, Result};
+use crate::types::ids::Uuid;
+
+/// Checks the meta from the log against the charter. Returns whether it is only the tombstone of an
+/// earlier group, which the charter supersedes.
+///
+/// **Errors**: `GroupExists` if it belongs to another group.
+pub fn supersedes<C>(cx: &Context<C>, charter: &Charter) -> Result<bool> {
+    let (held, wanted) = (cx.meta.generation, charter.generation);
+    if held == wanted || held < wanted && cx.meta.is_tombstone() {
+        return Ok(held < wanted || cx.meta.is_tombstone() && is_on(Bug::FoundAGroupAgain));
+    }
+    let other = match held {
+        0 => "a group with this id that no catalog has created".to_string(),
+        _ => format!("generation {held}"),
+    };
+    let message = format!(
+        "the catalog has generation {wanted} of group {}, but this node has held {other}. That \
+         data is kept: move the catalog's group off this node, or create it with another id",
+        cx.group_id()
+    );
+    Err(Error::rejected(Code::GroupExists, message))
+}
+
+/// Begins a replica that has never voted in the charter's generation.
+///
+/// **Errors**: `OpenFailed` if the program is too old for the group.
+pub fn start<C>(cx: &mut Context<C>, charter: &Charter) -> Result<Unformed> {
+    let (generation, expects_empty_machine) = (charter.generation, cx.has_on_disk_machine());
+    cx.meta = Meta { generation, expects_empty_machine, ..Meta::new(cx.options.incarnation) };
+    let own = charter.founders.iter().position(|founder| {
+        founder.node_id == cx.node_id() && Uuid(founder.incarnation) == cx.options.incarnation
+    });
+    let Some(own) = own else { return Ok(Unformed::Waiting) };
+    let founders = charter.founders.iter().map(|it| (it.identity(), &it.address[..]));
+    let membership = first_membership(founders, charter.machine_version);
+    membership.check_machine_version(cx.options.group.machine_version)?;
+    cx.meta.raft_id = initial_raft_id(own);
+    cx.meta.formation = chartered_formation_id(cx.group_id(), charter);
+    cx.meta.initial_nodes = charter.founders.iter().map(|founder| founder.node_id).collect();
+    // A log that begins must not lack its meta, whichever records a crash keeps.
+    cx.sync_meta();
+    Ok(Unformed::Founding(membership))
+}
+
+/// Whether a message with this formation is from an earlier or a later group with the same id.
+pub fn is_foreign<C>(cx: &Context<C>, formation: Uuid) -> bool {
+    !is_of_generation(formation, cx.meta.generation) && !is_on(Bug::JoinAnyGeneration)
+}

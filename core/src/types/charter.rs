@@ -1,0 +1,54 @@
+//! What the catalog has decided about a group when it created it.
+
+use serde::{Deserialize, Serialize};
+
+use crate::types::ids::{NodeId, Uuid};
+use crate::types::message::PeerIdentity;
+
+/// Tells the groups apart that have had one id. A later one has a higher generation. 0 for a group
+/// that no catalog has created.
+pub type Generation = u64;
+
+/// A formation id begins with its generation, in this many bytes.
+const GENERATION_BYTES: usize = 6;
+pub const GENERATION_MAX: Generation = (1 << (8 * GENERATION_BYTES)) - 1;
+
+/// Takes the place of the initial members' exchange: all founders get the same charter, and so
+/// begin with the same log.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Charter {
+    pub generation: Generation,
+    /// Sorted by node id. Only these data directories found the group.
+    pub founders: Vec<Site>,
+    /// The version of the state machine from the first entry on.
+    pub machine_version: u64,
+}
+
+/// A data directory, and where its node is.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Site {
+    pub node_id: NodeId,
+    pub incarnation: [u8; 16],
+    pub address: String,
+}
+
+impl Site {
+    pub fn identity(&self) -> PeerIdentity {
+        PeerIdentity { node_id: self.node_id, incarnation: Uuid(self.incarnation) }
+    }
+}
+
+/// Writes a generation into a formation id, so that a replica that has not joined its group yet can
+/// tell it from another one with the same id.
+pub fn with_generation(mut formation: Uuid, generation: Generation) -> Uuid {
+    if generation != 0 {
+        let bytes = generation.to_be_bytes();
+        formation.0[..GENERATION_BYTES].copy_from_slice(&bytes[bytes.len() - GENERATION_BYTES..]);
+    }
+    formation
+}
+
+/// Whether a formation may belong to a generation. Any may belong to generation 0.
+pub fn is_of_generation(formation: Uuid, generation: Generation) -> bool {
+    with_generation(formation, generation) == formation
+}

@@ -1,0 +1,319 @@
+//! Tests of groups that a catalog creates, moves and deletes. The simulator has their faults.
+
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
+
+use libraft::catalog::{CatalogGroup, GroupFactory, GroupSpec};
+use libraft::machine::{MachineError, MachineResult};
+use libraft::{
+    Catalog, Change, Code, Group, GroupId, GroupOptions, InitialMember, Machine, MemberRole, Node,
+    NodeId, Outcome,
+};
+
+use crate::support::{
+    change, eventually, group_options, node_options, propose, read, recorder, status,
+    take_snapshot, Behaviour, Folder, Probe, TIMEOUT,
+};
+
+const CATALOG: GroupId = 1;
+const ROOM: GroupId = 7;
+
+/// What the program of a node has been asked for.
+#[derive(Default)]
+struct Program {
+    probes: Mutex<BTreeMap<GroupId, Probe>>,
+    deleted: Mutex<Vec<CatalogGroup>>,
+    refuses_deletion: AtomicBool,
+}
+
+struct Factory(Arc<Program>);
+
+impl GroupFactory for Factory {
+    fn start(&self, group: &CatalogGroup) -> MachineResult<(GroupOptions, Machine)> {
+        let (machine, probe) = recorder(Behaviour::default());
+        self.0.probes.lock().unwrap().insert(group.group_id, probe);
+        Ok((GroupOptions { group_id: group.group_id, ..group_options(&[]) }, machine))
+    }
+
+    fn delete(&self, group: &CatalogGroup) -> MachineResult<()> {
+        if self.0.refuses_deletion.load(Ordering::SeqCst) {
+            return Err(MachineError::new("the volume is read-only"));
+        }
+        self.0.deleted.lock().unwrap().push(group.clone());
+        Ok(())
+    }
+}
+
+struct Host {
+    node: Node,
+    catalog: Catalog,
+    program: Arc<Program>,
+}
+
+impl Host {
+    /// Nodes 1 to 3 are the voters of the catalog.
+    fn open(folder: &Folder, node_id: NodeId) -> Host {
+        let node = Node::open(node_options(folder, node_id)).unwrap();
+        let voters = [1, 2, 3].map(|id| InitialMember::new(id, folder.address(id)));
+        let program = Arc::<Program>::default();
+        let catalog = Catalog::start(&node, group_options(&voters), Factory(program.clone()));
+        Host { catalog: catalog.unwrap(), node, program }
+    }
+
+    fn close(self) {
+        self.node.close().wait().unwrap();
+    }
+
+    fn room(&self) -> Group {
+        eventually("the start of the group", || self.node.group(ROOM))
+    }
+
+    fn texts(&self) -> Vec<String> {
+        eventually("a read", || read(&self.room()).ok());
+        self.program.probes.lock().unwrap()[&ROOM].texts()
+    }
+
+    fn deletions(&self) -> usize {
+        self.program.deleted.lock().unwrap().len()
+    }
+
+    fn wait_healthy(&self) {
+        eventually("good health", || self.node.health().unwrap().healthy.then_some(()));
+    }
+}
+
+fn hosts(folder: &Folder, count: u64) -> Vec<Host> {
+    folder.expect_elections();
+    let hosts: Vec<Host> = (1..=count).map(|node_id| Host::open(folder, node_id)).collect();
+    hosts[0].catalog.wait_ready(TIMEOUT).wait().unwrap();
+    for node_id in 4..=count {
+        let add = vec![Change::add_learner(node_id, folder.address(node_id))];
+        eventually("a new learner", || change(hosts[1].catalog.group(), add.clone()).ok());
+    }
+    hosts.iter().for_each(|host| host.catalog.wait_ready(TIMEOUT).wait().unwrap());
+    hosts
+}
+
+fn create(host: &Host, members: &[NodeId]) -> CatalogGroup {
+    host.catalog.create_group(GroupSpec::new(ROOM, members.to_vec())).wait().unwrap()
+}
+
+fn voters(group: &Group) -> Vec<NodeId> {
+    let members = group.members().unwrap();
+    assert!(members.iter().all(|member| member.role == MemberRole::Voter), "{members:?}");
+    let mut voters: Vec<NodeId> = members.iter().map(|member| member.node_id).collect();
+    voters.sort_unstable();
+    voters
+}
+
+#[test]
+fn a_group_is_created_while_a_member_is_down_which_starts_it_when_it_returns() {
+    let folder = Folder::new();
+    let mut hosts = hosts(&folder, 3);
+    hosts.remove(0).close();
+    let spec = GroupSpec::new(ROOM, [3, 1, 2]).with_data("lobby");
+    let created = hosts[0].catalog.create_group(spec).wait().unwrap();
+    assert_eq!((&created.members[..], &created.data[..]), (&[1, 2, 3][..], &b"lobby"[..]));
+    propose(&hosts[0].node.group(ROOM).unwrap(), "hello").unwrap();
+
+    let returned = Host::open(&folder, 1);
+    assert_eq!(returned.texts(), ["hello"]);
+    assert_eq!(returned.catalog.list_groups().wait().unwrap(), [created]);
+    let ids: Vec<GroupId> = returned.node.groups().unwrap().iter().map(Group::group_id).collect();
+    assert_eq!(ids, [CATALOG, ROOM]);
+}
+
+#[test]
+fn bad_calls_are_refused_and_change_nothing() {
+    let folder = Folder::new();
+    let hosts = hosts(&folder, 3);
+    let (catalog, created) = (&hosts[2].catalog, create(&hosts[0], &[1, 2]));
+    let refused = |spec| catalog.create_group(spec).wait().unwrap_err().code;
+    assert_eq!(refused(GroupSpec::new(ROOM, [3])), Code::GroupExists);
+    assert_eq!(refused(GroupSpec::new(CATALOG, [3])), Code::GroupExists);
+    assert_eq!(refused(GroupSpec::new(0, [3])), Code::InvalidArgument);
+    assert_eq!(refused(GroupSpec::new(8, [])), Code::InvalidArgument);
+    assert_eq!(refused(GroupSpec::new(8, [1, 1])), Code::InvalidArgument);
+    assert_eq!(refused(GroupSpec::new(8, [1, 9])), Code::UnknownMember);
+    assert_eq!(refused(GroupSpec::new(8, [1]).with_data(vec![0; 4097])), Code::TooLarge);
+    let unmoved = |id, from, to| catalog.move_replica(id, from, to).wait().unwrap_err().code;
+    assert_eq!(unmoved(8, 1, 3), Code::GroupNotFound);
+    assert_eq!(unmoved(ROOM, 1, 2), Code::MembershipInvalid);
+    assert_eq!(unmoved(ROOM, 1, 9), Code::UnknownMember);
+    assert_eq!(unmoved(ROOM, 3, 9), Code::UnknownMember);
+    assert_eq!(catalog.delete_group(8).wait().unwrap_err().code, Code::GroupNotFound);
+    for host in &hosts[..2] {
+        let by_hand = change(&host.room(), vec![Change::remove(2)]).unwrap_err();
+        assert!(by_hand.message.contains("move_replica"), "{by_hand}");
+    }
+    propose(catalog.group(), "not a command").unwrap();
+    let second = Catalog::start(&hosts[0].node, GroupOptions::new(2), Factory(Arc::default()));
+    assert_eq!(second.unwrap_err().code, Code::GroupExists);
+    assert_eq!(catalog.list_groups().wait().unwrap(), [created]);
+}
+
+#[test]
+fn a_replica_moves_away_and_back_and_its_old_node_deletes_it() {
+    let folder = Folder::new();
+    let hosts = hosts(&folder, 4);
+    let of_catalog = hosts[0].node.status().unwrap().snapshot_bytes;
+    create(&hosts[3], &[1, 2, 3]);
+    propose(&hosts[0].room(), "before").unwrap();
+    take_snapshot(&hosts[0].room()).unwrap();
+
+    let moved = hosts[1].catalog.move_replica(ROOM, 1, 4).wait().unwrap();
+    assert_eq!((moved.members, moved.leaving, moved.settled), (vec![2, 3, 4], vec![], true));
+    assert_eq!(hosts[3].program.probes.lock().unwrap()[&ROOM].texts(), ["before"]);
+    hosts[1].catalog.move_replica(ROOM, 1, 4).wait().expect("the call may be repeated");
+    eventually("the deletion", || (hosts[0].deletions() == 1).then_some(()));
+    assert!(hosts[0].node.group(ROOM).is_none());
+    assert_eq!(hosts[0].node.status().unwrap().snapshot_bytes, of_catalog);
+    hosts[0].wait_healthy();
+
+    propose(&hosts[3].room(), "away").unwrap();
+    hosts[0].catalog.set_members(ROOM, [1]).wait().unwrap();
+    assert_eq!(
+        (hosts[0].texts(), voters(&hosts[0].room())),
+        (vec!["before".into(), "away".into()], vec![1])
+    );
+}
+
+#[test]
+fn a_restarted_node_keeps_a_replica_that_was_once_moved_away() {
+    let folder = Folder::new();
+    let mut hosts = hosts(&folder, 3);
+    create(&hosts[0], &[1]);
+    propose(&hosts[0].room(), "kept").unwrap();
+    hosts[0].catalog.move_replica(ROOM, 1, 2).wait().unwrap();
+    hosts[0].catalog.move_replica(ROOM, 2, 1).wait().unwrap();
+    hosts.drain(..).for_each(Host::close);
+
+    // The catalog has no majority now.
+    let alone = Host::open(&folder, 1);
+    assert_eq!((alone.texts(), alone.deletions()), (vec!["kept".to_string()], 0));
+    let problems = alone.node.health().unwrap().problems;
+    assert!(problems.iter().any(|problem| problem.contains("has not caught up")), "{problems:?}");
+}
+
+#[test]
+fn a_move_to_a_node_that_is_down_goes_on_without_its_caller() {
+    let folder = Folder::new();
+    let mut hosts = hosts(&folder, 4);
+    create(&hosts[0], &[1, 2]);
+    propose(&hosts[0].room(), "moved").unwrap();
+    hosts.remove(3).close();
+    let error = hosts[2].catalog.move_replica(ROOM, 1, 4).wait().unwrap_err();
+    assert_eq!((error.code, error.outcome), (Code::Timeout, Outcome::Unknown));
+    assert!(error.message.contains("nodes [4]"), "{error}");
+    hosts.remove(2).close();
+    assert_eq!(hosts[0].deletions(), 0);
+
+    assert_eq!(Host::open(&folder, 4).wait_for_texts(&hosts[0]), ["moved"]);
+}
+
+impl Host {
+    /// The state of the room here, once it has been deleted on `old`.
+    fn wait_for_texts(&self, old: &Host) -> Vec<String> {
+        eventually("the end of the move", || (old.deletions() == 1).then_some(()));
+        self.texts()
+    }
+}
+
+#[test]
+fn a_deleted_group_is_not_revived_by_a_member_that_was_down_and_its_id_starts_empty() {
+    let folder = Folder::new();
+    let mut hosts = hosts(&folder, 3);
+    let first = create(&hosts[0], &[1, 2, 3]);
+    propose(&hosts[2].room(), "old").unwrap();
+    for host in &hosts {
+        read(&host.room()).unwrap();
+        take_snapshot(&host.room()).unwrap();
+    }
+    hosts.remove(2).close();
+
+    hosts[0].catalog.delete_group(ROOM).wait().unwrap();
+    for host in &hosts {
+        assert!(host.node.group(ROOM).is_none());
+        assert_eq!((host.deletions(), host.node.status().unwrap().snapshot_bytes), (1, 0));
+    }
+    assert!(create(&hosts[1], &[1, 2, 3]).generation > first.generation);
+    propose(&hosts[1].room(), "new").unwrap();
+
+    let returned = Host::open(&folder, 3);
+    assert_eq!(returned.wait_for_texts(&returned), ["new"]);
+    assert_eq!(returned.program.deleted.lock().unwrap()[0].generation, first.generation);
+    assert_eq!(hosts[0].texts(), ["new"]);
+}
+
+#[test]
+fn an_id_does_not_start_until_its_state_is_deleted_even_after_a_restart() {
+    let folder = Folder::new();
+    let mut hosts = hosts(&folder, 3);
+    create(&hosts[0], &[1, 2, 3]);
+    hosts[2].program.refuses_deletion.store(true, Ordering::SeqCst);
+    hosts[0].catalog.set_members(ROOM, [1, 2]).wait().unwrap();
+    eventually("the report of the failure", || {
+        let problems = hosts[2].node.health().unwrap().problems;
+        problems.iter().find(|problem| problem.contains("the volume is read-only")).map(drop)
+    });
+    let moving = hosts[0].catalog.set_members(ROOM, [1, 2, 3]).submit().unwrap();
+    eventually("the new record", || {
+        let groups = hosts[2].catalog.list_groups().wait().ok()?;
+        (groups[0].members.len() == 3).then_some(())
+    });
+    assert!(hosts[2].node.group(ROOM).is_none());
+
+    hosts.remove(2).close();
+    let restarted = Host::open(&folder, 3);
+    drop(moving);
+    assert!(restarted.texts().is_empty());
+    assert_eq!(restarted.deletions(), 1);
+}
+
+#[test]
+fn an_emptied_node_is_unhealthy_until_it_votes_in_its_groups_again() {
+    // Without a key, an operator vouches for the node once, in the catalog.
+    for folder in [Folder::with_key(), Folder::new()] {
+        let mut hosts = hosts(&folder, 3);
+        create(&hosts[0], &[1, 2, 3]);
+        propose(&hosts[0].room(), "kept").unwrap();
+        let old = hosts[2].node.status().unwrap().incarnation;
+        hosts.remove(2).close();
+        std::fs::remove_dir_all(folder.node(3)).unwrap();
+
+        let emptied = Host::open(&folder, 3);
+        if node_options(&folder, 3).cluster_key.is_empty() {
+            let replace = vec![Change::add_voter(3, folder.address(3)), Change::remove(3).of(old)];
+            eventually("the replacement", || {
+                change(hosts[0].catalog.group(), replace.clone()).ok()
+            });
+        }
+        emptied.wait_healthy();
+        let room = emptied.node.group(ROOM).expect("a healthy node runs its groups");
+        let (members, own) = (room.members().unwrap(), status(&room).raft_id);
+        assert!(members.iter().any(|it| it.raft_id == own && it.role == MemberRole::Voter));
+        assert_eq!(emptied.texts(), ["kept"]);
+    }
+}
+
+#[test]
+fn the_catalog_leaves_another_group_with_the_same_id_alone() {
+    let folder = Folder::new();
+    let hosts = hosts(&folder, 3);
+    let (machine, probe) = recorder(Behaviour::default());
+    let alone = GroupOptions::new(ROOM).with_initial_members([(3, folder.address(3))]);
+    let own = hosts[2].node.start_group(alone.clone(), machine).unwrap();
+    propose(&own, "mine").unwrap();
+    own.stop().wait().unwrap();
+    drop(probe);
+
+    create(&hosts[0], &[1, 2, 3]);
+    let refused = eventually("the refusal", || status(&hosts[2].room()).failure);
+    assert_eq!(refused.code, Code::GroupExists);
+    hosts[0].catalog.delete_group(ROOM).wait().unwrap();
+    assert_eq!(hosts[2].deletions(), 0);
+    let (machine, probe) = recorder(Behaviour::default());
+    read(&hosts[2].node.start_group(alone, machine).unwrap()).unwrap();
+    assert_eq!(probe.texts(), ["mine"]);
+}
