@@ -155,6 +155,9 @@ impl Node {
     /// disk, and the progress of each member. Answer HTTP requests for `/metrics` with it, with the
     /// content type `text/plain; version=0.0.4`.
     ///
+    /// At most 16 groups have series of their own. If the node runs more, these are groups with a
+    /// problem. The series of the node sum up all groups.
+    ///
     /// **Threads**: any thread; never blocks.
     pub fn metrics(&self) -> Result<String> {
         self.inner.handle.check_process()?;

@@ -150,6 +150,8 @@ impl Agent {
             ("libraft_catalog_unsettled_groups", "Groups that form or move.", unsettled),
             ("libraft_catalog_evictions", "Replicas that nodes have yet to delete.", evictions),
         ];
-        gauges.map(|(name, help, count)| Metric::gauge(name, help, count as f64)).into()
+        // `raftctl` finds the catalog's own group by this label.
+        let own = |metric: Metric| metric.with_label("catalog", self.group.group_id());
+        gauges.map(|(name, help, count)| own(Metric::gauge(name, help, count as f64))).into()
     }
 }

@@ -2,16 +2,20 @@
 //!
 //! Metrics must not show up in benchmarks. Durations are therefore sampled for one call in
 //! [`SAMPLED_EVERY`]; everything else is an atomic counter, or is read from the status on request.
+//!
+//! Their number does not grow with that of the groups: see [`Overview`].
 
 use std::collections::BTreeMap;
 use std::fmt::{Display, Write as _};
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::Arc;
 use std::time::Duration;
 
+use super::overview::{GroupCounts, GroupView, Overview};
 use crate::os::lock::Mutex;
 use crate::types::error::{Code, Error, Outcome};
 use crate::types::ids::NodeId;
-use crate::types::status::{GroupStatus, Member, MemberRole, NodeStatus, Role};
+use crate::types::status::{Member, NodeStatus};
 
 /// One in this many calls is timed.
 pub const SAMPLED_EVERY: u64 = 64;
@@ -40,28 +44,40 @@ impl Histogram {
     }
 }
 
-/// The metrics of a group.
+/// The counters that both a group and its node have.
 #[derive(Debug, Default)]
-pub struct GroupMetrics {
-    calls: AtomicU64,
+pub struct Counters {
     succeeded: AtomicU64,
     rejected: AtomicU64,
     unknown: AtomicU64,
     /// Failure counts by error code.
     failures: Mutex<BTreeMap<i32, u64>>,
-    pub leader_changes: AtomicU64,
+    leader_changes: AtomicU64,
+    /// Latency from the program's call to its completion.
+    call_times: Histogram,
+    /// Latency from an apply request to the state machine's response.
+    apply_times: Histogram,
+}
+
+/// The metrics of a group.
+#[derive(Debug, Default)]
+pub struct GroupMetrics {
+    calls: AtomicU64,
+    own: Counters,
+    /// Everything is counted here too, so that the node's sums do not fall when a group stops.
+    of_node: Arc<Counters>,
     snapshot_index: AtomicU64,
     /// When the latest snapshot was first seen, in Unix seconds.
     snapshot_at_seconds: AtomicU64,
     /// 0 unless the group has `backup_to`.
     pub backup_interval_ms: AtomicU64,
-    /// Latency from the program's call to its completion.
-    pub call_times: Histogram,
-    /// Latency from an apply request to the state machine's response.
-    pub apply_times: Histogram,
 }
 
 impl GroupMetrics {
+    pub fn new(of_node: Arc<Counters>) -> GroupMetrics {
+        GroupMetrics { of_node, ..GroupMetrics::default() }
+    }
+
     /// Whether the current call should be timed.
     pub fn samples_call(&self) -> bool {
         self.calls.fetch_add(1, Ordering::Relaxed) % SAMPLED_EVERY == 0
@@ -83,27 +99,44 @@ impl GroupMetrics {
                 succeeded += 1;
                 continue;
             };
-            match error.outcome {
-                Outcome::Unknown => self.unknown.fetch_add(1, Ordering::Relaxed),
-                _ => self.rejected.fetch_add(1, Ordering::Relaxed),
-            };
-            *self.failures.lock().entry(error.code.number()).or_default() += 1;
+            for counters in self.counters() {
+                match error.outcome {
+                    Outcome::Unknown => counters.unknown.fetch_add(1, Ordering::Relaxed),
+                    _ => counters.rejected.fetch_add(1, Ordering::Relaxed),
+                };
+                *counters.failures.lock().entry(error.code.number()).or_default() += 1;
+            }
         }
         if succeeded > 0 {
-            self.succeeded.fetch_add(succeeded, Ordering::Relaxed);
+            for counters in self.counters() {
+                counters.succeeded.fetch_add(succeeded, Ordering::Relaxed);
+            }
         }
+    }
+
+    pub fn count_leader_change(&self) {
+        for counters in self.counters() {
+            counters.leader_changes.fetch_add(1, Ordering::Relaxed);
+        }
+    }
+
+    pub fn observe_call(&self, length: Duration) {
+        self.counters().iter().for_each(|counters| counters.call_times.observe(length));
+    }
+
+    pub fn observe_apply(&self, length: Duration) {
+        self.counters().iter().for_each(|counters| counters.apply_times.observe(length));
+    }
+
+    fn counters(&self) -> [&Counters; 2] {
+        [&self.own, &self.of_node]
     }
 }
 
-/// The current state of one group.
-pub struct GroupView<'a> {
-    pub status: GroupStatus,
-    pub members: Vec<Member>,
-    pub metrics: &'a GroupMetrics,
-}
-
-/// Node-wide timings.
-pub struct NodeTimes<'a> {
+/// What a node measures.
+pub struct NodeMetrics<'a> {
+    /// Of all groups that have run since the node was opened.
+    pub counters: &'a Counters,
     /// Time to write and sync the log.
     pub sync: &'a Histogram,
     /// Round-trip time to each peer.
@@ -158,25 +191,29 @@ pub fn text(
     node: &NodeStatus,
     healthy: bool,
     now_seconds: u64,
-    times: &NodeTimes<'_>,
-    groups: &[GroupView<'_>],
+    metrics: &NodeMetrics<'_>,
+    overview: &Overview<'_>,
 ) -> String {
-    let mut text = Text::default();
-    node_metrics(&mut text, node, times);
+    let (mut text, groups) = (Text::default(), &overview.listed);
+    node_metrics(&mut text, node, metrics);
     text.family(
         "libraft_healthy",
         "gauge",
         "1 if the node and all its groups serve. `raftctl health` says why not.",
     );
     text.sample("", "", u64::from(healthy));
+    group_counts(&mut text, &overview.counts);
+    counter_metrics(&mut text, "libraft", &[(String::new(), metrics.counters)]);
     snapshot_ages(&mut text, now_seconds, groups);
     group_metrics(&mut text, groups);
+    let counters: Vec<_> = groups.iter().map(|group| (labels(group), &group.metrics.own)).collect();
+    counter_metrics(&mut text, "libraft_group", &counters);
     leader_metrics(&mut text, groups);
     backup_metrics(&mut text, groups);
     text.text
 }
 
-fn node_metrics(text: &mut Text, node: &NodeStatus, times: &NodeTimes<'_>) {
+fn node_metrics(text: &mut Text, node: &NodeStatus, metrics: &NodeMetrics<'_>) {
     let cluster = escaped(&node.cluster);
     let labels = format!(
         "cluster=\"{cluster}\",node=\"{}\",version=\"{}\"",
@@ -220,6 +257,7 @@ fn node_metrics(text: &mut Text, node: &NodeStatus, times: &NodeTimes<'_>) {
             "Groups that sleep because they are idle.",
             node.sleeping_groups,
         ),
+        ("drained", "gauge", "1 if the node keeps leadership away.", u64::from(node.drained)),
         ("disk_free_bytes", "gauge", "Free space on the disk of the log.", node.free_bytes),
         (
             "disk_free_bytes_min",
@@ -254,14 +292,34 @@ fn node_metrics(text: &mut Text, node: &NodeStatus, times: &NodeTimes<'_>) {
         "histogram",
         "How long writing and syncing the log takes.",
     );
-    text.histogram("", times.sync);
+    text.histogram("", metrics.sync);
     text.family(
         "libraft_peer_round_trip_seconds",
         "histogram",
         "How long a packet to another node and its acknowledgement take.",
     );
-    for (node_id, histogram) in times.round_trips {
+    for (node_id, histogram) in metrics.round_trips {
         text.histogram(&format!("peer=\"{node_id}\""), histogram);
+    }
+}
+
+fn group_counts(text: &mut Text, counts: &GroupCounts) {
+    for (name, help, value) in [
+        ("groups", "Groups that run on this node.", counts.groups),
+        ("led_groups", "Groups that this node leads.", counts.led),
+        ("unhealthy_groups", "Groups whose replica on this node does not serve.", counts.unhealthy),
+        ("leaderless_groups", "Groups of which this node knows no leader.", counts.leaderless),
+        ("failed_groups", "Groups that are out of service on this node.", counts.failed),
+        (
+            "at_risk_groups",
+            "Led groups of three or more voters that stop if one more fails.",
+            counts.at_risk,
+        ),
+        ("pending_calls", "Calls of this node that are pending.", counts.pending_calls),
+        ("pending_bytes", "Bytes of the proposals that are pending.", counts.pending_bytes),
+    ] {
+        text.family(&format!("libraft_{name}"), "gauge", help);
+        text.sample("", "", value);
     }
 }
 
@@ -279,22 +337,14 @@ fn snapshot_ages(text: &mut Text, now_seconds: u64, groups: &[GroupView<'_>]) {
 
 fn group_metrics(text: &mut Text, groups: &[GroupView<'_>]) {
     type Value = fn(&GroupView<'_>) -> u64;
-    let values: [(&str, &str, &str, Value); 15] = [
+    let values: [(&str, &str, &str, Value); 14] = [
         ("healthy", "gauge", "1 if the replica is serving. `raftctl health` says why not.", |g| {
             u64::from(g.status.healthy)
         }),
         ("leader", "gauge", "The node that leads the group; 0 if this node knows of none.", |g| {
             g.status.leader.as_ref().map_or(0, |leader| leader.node_id)
         }),
-        ("is_leader", "gauge", "1 if this node leads the group.", |g| {
-            u64::from(g.status.role == Role::Leader)
-        }),
-        (
-            "leader_changes_total",
-            "counter",
-            "How often the group changed or lost its leader.",
-            |g| g.metrics.leader_changes.load(Ordering::Relaxed),
-        ),
+        ("is_leader", "gauge", "1 if this node leads the group.", |g| u64::from(g.leads())),
         ("failed", "gauge", "1 if the group is out of service on this node.", |g| {
             u64::from(g.status.failure.is_some())
         }),
@@ -333,51 +383,51 @@ fn group_metrics(text: &mut Text, groups: &[GroupView<'_>]) {
             text.sample("", &labels(group), value(group));
         }
     }
-    text.family(
-        "libraft_group_calls_total",
-        "counter",
-        "Completed proposals, reads and other calls, by outcome.",
-    );
-    for group in groups {
-        let metrics = group.metrics;
+}
+
+/// Each of `sources` has its labels.
+fn counter_metrics(text: &mut Text, prefix: &str, sources: &[(String, &Counters)]) {
+    let and = |labels: &str, label: String| match labels {
+        "" => label,
+        _ => format!("{labels},{label}"),
+    };
+    let help = "How often a group changed or lost its leader.";
+    text.family(&format!("{prefix}_leader_changes_total"), "counter", help);
+    for (labels, counters) in sources {
+        text.sample("", labels, counters.leader_changes.load(Ordering::Relaxed));
+    }
+    let help = "Completed proposals, reads and other calls, by outcome.";
+    text.family(&format!("{prefix}_calls_total"), "counter", help);
+    for (labels, counters) in sources {
         for (outcome, count) in [
-            ("succeeded", &metrics.succeeded),
-            ("rejected", &metrics.rejected),
-            ("unknown", &metrics.unknown),
+            ("succeeded", &counters.succeeded),
+            ("rejected", &counters.rejected),
+            ("unknown", &counters.unknown),
         ] {
-            let labels = format!("{},outcome=\"{outcome}\"", labels(group));
+            let labels = and(labels, format!("outcome=\"{outcome}\""));
             text.sample("", &labels, count.load(Ordering::Relaxed));
         }
     }
-    text.family(
-        "libraft_group_call_failures_total",
-        "counter",
-        "Calls that failed, by error code.",
-    );
-    for group in groups {
-        for (number, count) in group.metrics.failures.lock().iter() {
+    let help = "Calls that failed, by error code.";
+    text.family(&format!("{prefix}_call_failures_total"), "counter", help);
+    for (labels, counters) in sources {
+        for (number, count) in counters.failures.lock().iter() {
             if let Some(code) = Code::from_number(*number) {
-                text.sample("", &format!("{},code=\"{code}\"", labels(group)), count);
+                text.sample("", &and(labels, format!("code=\"{code}\"")), count);
             }
         }
     }
-    text.family(
-        "libraft_group_call_seconds",
-        "histogram",
-        "How long proposals and batches take. One in 64 is measured.",
-    );
-    groups.iter().for_each(|group| text.histogram(&labels(group), &group.metrics.call_times));
-    text.family(
-        "libraft_group_apply_seconds",
-        "histogram",
-        "How long the state machine takes for a batch of entries.",
-    );
-    groups.iter().for_each(|group| text.histogram(&labels(group), &group.metrics.apply_times));
+    let help = "How long proposals and batches take. One in 64 is measured.";
+    text.family(&format!("{prefix}_call_seconds"), "histogram", help);
+    sources.iter().for_each(|(labels, counters)| text.histogram(labels, &counters.call_times));
+    let help = "How long a state machine takes for a batch of entries.";
+    text.family(&format!("{prefix}_apply_seconds"), "histogram", help);
+    sources.iter().for_each(|(labels, counters)| text.histogram(labels, &counters.apply_times));
 }
 
 /// Metrics that only leaders report.
 fn leader_metrics(text: &mut Text, groups: &[GroupView<'_>]) {
-    let led = || groups.iter().filter(|group| group.status.role == Role::Leader);
+    let led = || groups.iter().filter(|group| group.leads());
     text.family(
         "libraft_group_failures_tolerated",
         "gauge",
@@ -388,7 +438,7 @@ fn leader_metrics(text: &mut Text, groups: &[GroupView<'_>]) {
     }
     text.family("libraft_group_voters", "gauge", "Members that vote. Only the leader knows it.");
     for group in led() {
-        text.sample("", &labels(group), voters(group).count());
+        text.sample("", &labels(group), group.voters());
     }
     type Value = fn(&GroupView<'_>, &Member) -> u64;
     let values: [(&str, &str, Value); 3] = [
@@ -428,15 +478,14 @@ fn leader_metrics(text: &mut Text, groups: &[GroupView<'_>]) {
 
 /// The leader runs the schedule, so only it reports on the backups.
 fn backup_metrics(text: &mut Text, groups: &[GroupView<'_>]) {
-    fn interval_ms(group: &GroupView<'_>) -> u64 {
-        group.metrics.backup_interval_ms.load(Ordering::Relaxed)
-    }
     type Value = fn(&GroupView<'_>) -> f64;
     let values: [(&str, &str, Value); 3] = [
         ("age_seconds", "How long ago a verified backup last held the current state.", |group| {
             seconds(group.status.backup_age_ms)
         }),
-        ("interval_seconds", "How often a backup is due.", |group| seconds(interval_ms(group))),
+        ("interval_seconds", "How often a backup is due.", |group| {
+            seconds(group.backup_interval_ms())
+        }),
         (
             "failed",
             "1 if the last scheduled backup or prune failed. The status says why.",
@@ -445,8 +494,8 @@ fn backup_metrics(text: &mut Text, groups: &[GroupView<'_>]) {
     ];
     for (name, help, value) in values {
         text.family(&format!("libraft_group_backup_{name}"), "gauge", help);
-        for group in groups.iter().filter(|it| it.status.role == Role::Leader) {
-            if interval_ms(group) > 0 {
+        for group in groups.iter().filter(|it| it.leads()) {
+            if group.backup_interval_ms() > 0 {
                 text.sample("", &labels(group), value(group));
             }
         }
@@ -460,10 +509,6 @@ fn newest_members<'a>(group: &'a GroupView<'_>) -> impl Iterator<Item = &'a Memb
         let mut of_node = group.members.iter().filter(|other| other.node_id == member.node_id);
         of_node.all(|other| other.raft_id <= member.raft_id)
     })
-}
-
-fn voters<'a>(group: &'a GroupView<'_>) -> impl Iterator<Item = &'a Member> + Clone {
-    group.members.iter().filter(|member| member.role != MemberRole::Learner)
 }
 
 fn labels(group: &GroupView<'_>) -> String {
@@ -521,6 +566,13 @@ impl Text {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::types::status::{GroupStatus, MemberRole, Role};
+
+    fn text_of(group: GroupView<'_>) -> String {
+        let (counters, sync) = (&Counters::default(), &Histogram::default());
+        let metrics = NodeMetrics { counters, sync, round_trips: &BTreeMap::new() };
+        text(&NodeStatus::default(), true, 0, &metrics, &Overview::of([group]))
+    }
 
     fn member(node_id: u64, role: MemberRole, last_contact_ms: u64) -> Member {
         Member {
@@ -549,8 +601,7 @@ mod tests {
             let status =
                 GroupStatus { group_id: 7, role, failures_tolerated: 2, ..Default::default() };
             let group = GroupView { status, members: Vec::new(), metrics: &metrics };
-            let times = NodeTimes { sync: &Histogram::default(), round_trips: &BTreeMap::new() };
-            let text = text(&NodeStatus::default(), true, 0, &times, &[group]);
+            let text = text_of(group);
             let says_it = text.contains("libraft_group_failures_tolerated{group=\"7\"} 2\n");
             assert_eq!(says_it, role == Role::Leader, "{text}");
         }
@@ -564,8 +615,7 @@ mod tests {
         let status =
             GroupStatus { group_id: 7, last_index: 100, role: Role::Leader, ..Default::default() };
         let group = GroupView { status, members, metrics: &Default::default() };
-        let times = NodeTimes { sync: &Histogram::default(), round_trips: &BTreeMap::new() };
-        let text = text(&NodeStatus::default(), true, 0, &times, &[group]);
+        let text = text_of(group);
         assert_eq!(text.matches("peer=\"3\"").count(), 4, "{text}");
         assert!(text.contains("libraft_member_lag_entries{group=\"7\",peer=\"3\"} 70\n"), "{text}");
     }
@@ -578,14 +628,15 @@ mod tests {
         }
         let trip = Histogram::default();
         trip.observe(Duration::from_micros(300));
-        let times = NodeTimes { sync: &sync, round_trips: &BTreeMap::from([(3, trip)]) };
+        let round_trips = &BTreeMap::from([(3, trip)]);
+        let of_node = NodeMetrics { counters: &Counters::default(), sync: &sync, round_trips };
         let node = NodeStatus { cluster: "a \"b\"\n".to_string(), ..Default::default() };
         let metrics = GroupMetrics::default();
         metrics.note_snapshot(40, || 1_000);
         metrics.note_snapshot(40, || 1_900);
         let status = GroupStatus { group_id: 7, snapshot_index: 40, ..Default::default() };
         let group = GroupView { status, members: Vec::new(), metrics: &metrics };
-        let text = text(&node, true, 2_000, &times, &[group]);
+        let text = text(&node, true, 2_000, &of_node, &Overview::of([group]));
         for line in [
             "libraft_disk_sync_seconds_bucket{le=\"0.0001\"} 1",
             "libraft_disk_sync_seconds_bucket{le=\"0.00025\"} 3",

@@ -3,6 +3,7 @@
 use std::fmt::Write;
 
 use crate::backup::Backup;
+use crate::diagnostics::overview::GroupCounts;
 use crate::types::error::{Code, Error, Leader, Outcome};
 use crate::types::event::GroupEvent;
 use crate::types::ids::Uuid;
@@ -47,6 +48,9 @@ objects! {
     Member {
         raft_id, node_id, incarnation, address, role, match_index, applied_index, last_contact_ms, sent_snapshot_bytes,
         sent_snapshot_total_bytes, different_at_index, text, machine_version, feature_level, problem,
+    }
+    GroupCounts {
+        groups, led, unhealthy, leaderless, failed, at_risk, troubled, pending_calls, pending_bytes,
     }
     Health { healthy, can_stop, problems }
     Leader { node_id, address }

@@ -11,6 +11,8 @@
 //! The requests, and their answers:
 //!
 //! - `status`: the node, its health, and all its groups with their members.
+//! - `summary`: the same in a bounded space: counts, some problems, and at most 16 groups.
+//! - `groups`: all groups with their members, one per line.
 //! - `refresh`: wakes all groups; `{}` once they have fresh answers from their members.
 //! - `group` GROUP: one group, as its leader sees it if the leader is reachable.
 //! - `change` GROUP, then five words for each step (kind, node, address, incarnation, `force`): the
@@ -60,12 +62,14 @@ mod channel;
 mod client;
 mod forwarding;
 mod json;
+mod status;
 
 pub use channel::ControlClient;
 pub use client::{ask, Answer};
 pub(super) use forwarding::forward_change;
 use forwarding::{leads, Forwarder};
 use json::{object, snake_case, ToJson};
+use status::described;
 
 /// The longest request in bytes.
 const REQUEST_BYTES_MAX: usize = 64 << 10;
@@ -263,7 +267,9 @@ impl Request<'_> {
             return Err(refuse("another node may not ask for this"));
         }
         match self.words {
-            ["status"] => client.line(&self.status()?),
+            ["status"] => client.line(&status::whole(self.node)),
+            ["summary"] => client.line(&status::summary(self.node)),
+            ["groups"] => self.node.groups().iter().try_for_each(|it| client.line(&described(it))),
             ["refresh"] => {
                 let (sender, refreshed) = mpsc::sync_channel(1);
                 let done = Box::new(move |result| drop(sender.try_send(result)));
@@ -372,7 +378,9 @@ impl Request<'_> {
 
     fn of_group(&self, group: &Group, client: &mut Client) -> Result<String> {
         match self.words {
-            ["group", _] => described(group),
+            ["group", _] => {
+                Ok(status::group(group.generation(), &group.status()?, &group.members()?))
+            }
             ["transfer", _, node_id] => {
                 let node_id = number_in(node_id)?;
                 call(client, group.transfer_leadership(node_id))?;
@@ -393,18 +401,6 @@ impl Request<'_> {
             }
             _ => Err(refuse("the request has too many words or too few")),
         }
-    }
-
-    fn status(&self) -> Result<String> {
-        self.node.refresh_free_space();
-        let mut groups = Vec::new();
-        for handle in self.node.groups() {
-            groups.push(Json(described(&Group::new(self.node.clone(), handle))?));
-        }
-        let mut line = String::new();
-        let (node, health) = (self.node.status(), self.node.health());
-        object(&mut line, &[("node", &node), ("health", &health), ("groups", &groups)]);
-        Ok(line)
     }
 
     fn events(&self, mut number: u64, follow: bool, client: &mut Client) -> Result<()> {
@@ -436,21 +432,6 @@ impl Request<'_> {
         let archive = Arc::new(DirectoryStorage::open(disk, 0)?);
         call(client, group.backup(archive))
     }
-}
-
-/// Text that is JSON already.
-struct Json(String);
-
-impl ToJson for Json {
-    fn write(&self, out: &mut String) {
-        out.push_str(&self.0);
-    }
-}
-
-fn described(group: &Group) -> Result<String> {
-    let mut text = String::new();
-    object(&mut text, &[("status", &group.status()?), ("members", &group.members()?)]);
-    Ok(text)
 }
 
 fn place(completion: &Completion) -> String {

@@ -8,6 +8,7 @@ use super::saving_state::OldStateSave;
 use super::subscriptions::Subscriptions;
 use super::{Done, GroupKey};
 use crate::diagnostics::metrics::GroupMetrics;
+use crate::diagnostics::overview::GroupView;
 use crate::options::GroupOptions;
 use crate::os::lock::{Mutex, MutexGuard};
 use crate::replica::{Condition, Wanted};
@@ -307,9 +308,7 @@ impl GroupHandle {
     pub(crate) fn health(&self) -> (Vec<String>, bool) {
         let saves_old_state = self.old_state_save.is_awaited();
         let view = self.view();
-        // The catalog is about to delete it.
-        let is_moved = |error: &Error| error.code == Code::Removed && self.charter.is_some();
-        if view.status.failure.as_ref().is_some_and(is_moved) {
+        if self.is_moved(&view.status) {
             return (Vec::new(), view.can_stop());
         }
         let mut problems = view.problems();
@@ -318,6 +317,17 @@ impl GroupHandle {
             problems.push(format!("{why} (`snapshot_reuse_state`)"));
         }
         (problems, view.can_stop())
+    }
+
+    /// The catalog is about to delete such a replica, so its failure is no problem.
+    fn is_moved(&self, status: &GroupStatus) -> bool {
+        self.charter.is_some() && status.failure.as_ref().is_some_and(|it| it.code == Code::Removed)
+    }
+
+    /// The replica as the metrics report it. `None` if it has moved away: that must raise no alert.
+    pub(crate) fn reported(&self) -> Option<GroupView<'_>> {
+        let (status, metrics) = (self.status(), &*self.metrics);
+        (!self.is_moved(&status)).then(|| GroupView { status, members: self.members(), metrics })
     }
 
     pub(crate) fn members(&self) -> Vec<Member> {

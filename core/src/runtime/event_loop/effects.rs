@@ -1,7 +1,6 @@
 //! Steps replicas and executes their effects: records go to the log, messages to peers, work to
 //! state machines, and completions to the program.
 
-use std::sync::atomic::Ordering;
 
 use super::super::background::catch_panic;
 use super::super::calls::completions::{Call, Delivered};
@@ -203,7 +202,7 @@ impl EventLoop {
     pub(super) fn group_event(&mut self, key: GroupKey, group_event: GroupEvent) {
         if let Some(hosted) = self.groups.get(&key) {
             if let GroupEvent::Leader { .. } = group_event {
-                hosted.group.metrics.leader_changes.fetch_add(1, Ordering::Relaxed);
+                hosted.group.metrics.count_leader_change();
             }
             self.deliveries.extend(self.node.events.record(&hosted.group, group_event));
         }

@@ -357,7 +357,7 @@ impl MachineQueue {
         let queue = self.clone();
         let reply = self.reply(move |results| {
             let length = queue.system.now().saturating_duration_since(begun);
-            queue.metrics.apply_times.observe(length);
+            queue.metrics.observe_apply(length);
             MachineAnswer::Applied(results)
         });
         self.call(Request::Apply(Apply { entries, reply }));

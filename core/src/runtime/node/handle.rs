@@ -31,7 +31,8 @@ use super::super::system::System;
 use super::super::timers::Timers;
 use super::super::watched_store::WatchedStore;
 use super::health::{self, NodeFacts};
-use crate::diagnostics::metrics::{self, GroupView, Histogram, NodeTimes};
+use crate::diagnostics::metrics::{self, Counters, GroupMetrics, Histogram, NodeMetrics};
+use crate::diagnostics::overview::Overview;
 use crate::directory::Identity;
 use crate::disk::Disk;
 use crate::log::FinishedMaintenance;
@@ -69,6 +70,8 @@ pub(crate) struct NodeHandle {
     pub(in crate::runtime) transfers: Arc<Transfers>,
     pub(in crate::runtime) backups: Arc<Backups>,
     backup_schedule: Arc<BackupSchedule>,
+    /// The sums of the metrics of all groups.
+    counters: Arc<Counters>,
     /// Time to write and sync the log.
     pub(in crate::runtime) sync_times: Histogram,
     /// Round-trip time to each peer.
@@ -208,6 +211,7 @@ impl NodeHandle {
             audit_failure: Mutex::default(),
             system,
             security,
+            counters: Arc::default(),
             sync_times: Histogram::default(),
             round_trips: Mutex::default(),
             wants_free_space: AtomicBool::new(false),
@@ -267,8 +271,9 @@ impl NodeHandle {
         machine: Box<dyn RequestHandler>,
     ) -> Result<Arc<GroupHandle>> {
         let key = self.next_key.fetch_add(1, Ordering::Relaxed);
-        let group =
-            Arc::new(GroupHandle::new(key, options, self.options.tick_ms).with_charter(charter));
+        let mut group = GroupHandle::new(key, options, self.options.tick_ms).with_charter(charter);
+        group.metrics = Arc::new(GroupMetrics::new(self.counters.clone()));
+        let group = Arc::new(group);
         // This runs the program's code. If that panics, the group id must remain free.
         let machine = NewMachine::new(machine);
         self.groups.add(&group)?;
@@ -458,17 +463,11 @@ impl NodeHandle {
     pub(crate) fn metrics(&self) -> String {
         self.refresh_free_space();
         let (groups, healthy) = (self.groups(), self.health().healthy);
-        let views: Vec<GroupView<'_>> = groups
-            .iter()
-            .map(|group| GroupView {
-                status: group.status(),
-                members: group.members(),
-                metrics: &group.metrics,
-            })
-            .collect();
+        let overview = Overview::of(groups.iter().filter_map(|group| group.reported()));
         let of_program = metrics::text_of_program(self.handlers.metrics());
-        let times = NodeTimes { sync: &self.sync_times, round_trips: &self.round_trips.lock() };
-        metrics::text(&self.status(), healthy, self.system.unix_seconds(), &times, &views)
+        let (counters, sync) = (&*self.counters, &self.sync_times);
+        let metrics = NodeMetrics { counters, sync, round_trips: &self.round_trips.lock() };
+        metrics::text(&self.status(), healthy, self.system.unix_seconds(), &metrics, &overview)
             + &of_program
     }
 
@@ -479,7 +478,7 @@ impl NodeHandle {
             let begun = system.now();
             move || {
                 let length = system.now().saturating_duration_since(begun);
-                metrics.call_times.observe(length);
+                metrics.observe_call(length);
             }
         })
     }
