@@ -69,7 +69,7 @@ public final class Lease implements AutoCloseable {
      * @return completes when the keys are deleted; if it fails, the lease expires
      */
     public Pending<Void> revoke() {
-        return holder.release(done -> null);
+        return holder.revoke();
     }
 
     /**

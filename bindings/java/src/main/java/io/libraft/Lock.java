@@ -105,7 +105,7 @@ public final class Lock implements AutoCloseable {
      *     expires
      */
     public Pending<Boolean> unlock() {
-        return holder.release(FlatReader::readBoolean);
+        return holder.unlock();
     }
 
     /**

@@ -20,6 +20,10 @@ final class NativeHolder {
     private static final int RENEW = 2;
     private static final int ABANDON = 3;
 
+    // Linked in advance, so that a release reaches its handler of a full heap.
+    private static final Function<FlatReader, Void> NOTHING = done -> null;
+    private static final Function<FlatReader, Boolean> WAS_VALID = FlatReader::readBoolean;
+
     /** How late {@link #awaitLost} may notice a loss that is not delivered. */
     private static final long POLL_NANOS = TimeUnit.MILLISECONDS.toNanos(50);
 
@@ -80,8 +84,22 @@ final class NativeHolder {
         return call(RENEW, done -> null);
     }
 
-    <T> Pending<T> release(Function<FlatReader, T> decode) {
-        return call(RELEASE, decode);
+    Pending<Void> revoke() {
+        return release(NOTHING);
+    }
+
+    /** For a lock: the result is whether it was still valid. */
+    Pending<Boolean> unlock() {
+        return release(WAS_VALID);
+    }
+
+    private <T> Pending<T> release(Function<FlatReader, T> decode) {
+        try {
+            return call(RELEASE, decode);
+        } catch (Error e) {
+            abandon();
+            throw e;
+        }
     }
 
     /** Releases, and waits for that where it can. A failure is harmless: the lease expires. */
@@ -89,18 +107,22 @@ final class NativeHolder {
         try {
             releaseAndWait();
         } catch (Error e) {
-            // This needs no heap. Without it, the lease would be renewed forever.
-            call(pointer, calls.handle.pointer(), 0, ABANDON);
+            abandon();
             if (!Shortage.caused(e)) {
                 throw e;
             }
         }
     }
 
+    /** Releases without using the heap. The lease would otherwise be renewed forever. */
+    private void abandon() {
+        call(pointer, calls.handle.pointer(), 0, ABANDON);
+    }
+
     private void releaseAndWait() {
         // After a loss, the group may be out of reach for the whole timeout of the call.
         boolean isValid = !validFor().isZero();
-        Pending<Void> release = release(done -> null);
+        Pending<Void> release = revoke();
         if (!isValid || release.wouldDeadlock()) {
             return;
         }

@@ -226,10 +226,12 @@ public final class Pending<T> extends CompletableFuture<T> {
         if (call == null || call.abandonedBy != null || call.isCompletedExceptionally()) {
             throw error;
         }
+        // First, so that a result that loses the decision finds it.
+        call.abandonedBy = error;
         if (call.decide()) {
-            call.abandonedBy = error;
             throw error;
         }
+        call.abandonedBy = null;
         if (call != this) {
             throw error;
         }

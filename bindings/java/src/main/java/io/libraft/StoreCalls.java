@@ -220,7 +220,7 @@ final class StoreCalls {
                     granted.adopt();
                 }
                 if (!pending.succeed(result) && granted != null) {
-                    granted.release(done -> null);
+                    granted.revoke();
                 }
             }
             // The garbage collector must not close a store that has a call in flight.
