@@ -78,6 +78,8 @@ def note_stale_cursor(error: BaseException) -> None:
     """A SELECT has failed after a write. A join reports a row that was deleted as damage."""
     if getattr(error, "sqlite_errorcode", None) == sqlite3.SQLITE_CORRUPT:
         vars(error)[_OF_STALE_CURSOR] = True
+        cause = "the command may have deleted a row that this SELECT was reading"
+        error.args = (f"{error}, or {cause}: call `fetchall()` before you write",)
 
 
 def is_of_stale_cursor(error: BaseException) -> bool:
