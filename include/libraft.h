@@ -13,6 +13,7 @@
  * survives the loss of any minority of the voters.
  *
  * A program that needs only keys, watches and locks writes no state machine: see THE STORE.
+ * A program whose groups come and go while it runs leaves them to a catalog: see THE CATALOG.
  *
  * This file is generated from the sources in ffi/src; edit those.
  *
@@ -153,8 +154,8 @@
  *
  * Callbacks run on the library's threads, which block all signals. Only the log callback,
  * `destroy`, `release_snapshot` and the callbacks of a storage may also run inside a call that the
- * program makes to the library, and so may a completion of a store that is closed. A callback must
- * not unwind: no C++ exception and no longjmp may leave it.
+ * program makes to the library, and so may a completion of a store, a catalog or a drain after
+ * the close. A callback must not unwind: no C++ exception and no longjmp may leave it.
  *
  * Under ThreadSanitizer, use the suppressions that are installed with the library:
  *
@@ -194,6 +195,40 @@
  * In the same way, a state machine can answer a request later: its callback returns
  * LIBRAFT_PENDING, and the program calls libraft_request_complete, from any thread. A libraft_queue
  * can also deliver all requests to a state machine, in place of its callbacks.
+ *
+ *
+ * THE CATALOG
+ *
+ * A libraft_catalog is a group that every node runs. It records which other groups exist, and which
+ * nodes have their replicas. Each node starts the groups that the catalog gives it, and deletes
+ * those that it takes away, through the callbacks of a libraft_group_factory. docs/groups.md is the
+ * guide.
+ *
+ *   libraft_catalog_start          starts it on a node, and with it the node's groups
+ *   libraft_catalog_create_group   creates a group, if a majority of its members runs
+ *   libraft_node_group             gets a group of this node, to propose to it
+ *   libraft_catalog_move_replica   moves a replica to another node
+ *   libraft_catalog_delete_group   deletes a group and its data on all members
+ *
+ * The callback `start` gives each group its options and its state machine:
+ *
+ *   static int32_t start(void *user_data, libraft_request *request,
+ *                        const libraft_catalog_group *group, libraft_replica *replica) {
+ *     libraft_group_options options;
+ *     libraft_group_options_init(&options);
+ *     options.group_id = group->group_id;
+ *     libraft_state_machine machine = new_room(group->data, group->data_len);
+ *     return libraft_replica_set(replica, &options, &machine, NULL);
+ *   }
+ *
+ * Results reach the program as those of THE STORE do.
+ *
+ * Errors of every call of a catalog. The function itself fails only with
+ * LIBRAFT_ERR_INVALID_ARGUMENT, LIBRAFT_ERR_INVALID_SIZE, LIBRAFT_ERR_INVALID_HANDLE,
+ * LIBRAFT_ERR_FORKED or LIBRAFT_ERR_BUSY. All other errors are those of the completion. Any node of
+ * the catalog can make any call, if a majority of its voters runs. Otherwise the call fails as a
+ * proposal to the catalog's group does. After an error with an unknown outcome, the decision may be
+ * recorded. The nodes then carry it out, and keep trying until another call replaces it.
  *
  *
  * THE STORE
@@ -921,6 +956,11 @@
 typedef struct libraft_bytes libraft_bytes;
 
 /**
+ * The catalog of a cluster, on one node: see THE CATALOG at the top of this file.
+ */
+typedef struct libraft_catalog libraft_catalog;
+
+/**
  * A store for `checkpoint_store` in libraft_node_options. It is made by
  * libraft_checkpoint_store_open.
  */
@@ -989,6 +1029,12 @@ typedef struct libraft_node libraft_node;
  * program polls it.
  */
 typedef struct libraft_queue libraft_queue;
+
+/**
+ * A replica that is about to start. The callback `start` of a libraft_group_factory gives it its
+ * options and its state machine, with libraft_replica_set.
+ */
+typedef struct libraft_replica libraft_replica;
 
 /**
  * A request to a state machine, or to a storage. Valid until it is answered.
@@ -2474,6 +2520,173 @@ typedef struct {
 } libraft_stopped_group;
 
 /**
+ * What the catalog records of a group.
+ */
+typedef struct {
+  /**
+   * The size of this struct in bytes, as the library knows it.
+   */
+  size_t size;
+  /**
+   * The group's id.
+   */
+  uint64_t group_id;
+  /**
+   * Higher than that of any earlier group of the catalog, and less than 2^48.
+   */
+  uint64_t generation;
+  /**
+   * The nodes that have its voters, or are to get them, in ascending order. There are none in
+   * `delete_state`.
+   */
+  const uint64_t *members;
+  /**
+   * How many `members` there are.
+   */
+  size_t members_count;
+  /**
+   * The nodes that keep their replicas until a move is complete.
+   */
+  const uint64_t *leaving;
+  /**
+   * How many nodes are `leaving`.
+   */
+  size_t leaving_count;
+  /**
+   * 1 if exactly `members` vote. 0 while the group forms, moves, or takes an emptied node back.
+   */
+  int32_t settled;
+  /**
+   * Zero.
+   */
+  int32_t reserved;
+  /**
+   * Why the last attempt to settle has failed; empty if none has. It is repeated. Ends with a
+   * NUL.
+   */
+  const char *problem;
+  /**
+   * The `data` with which it was created, followed by a NUL.
+   */
+  const void *data;
+  /**
+   * The length of `data` in bytes, without that NUL.
+   */
+  size_t data_len;
+} libraft_catalog_group;
+
+/**
+ * Supplies the options and the state machine of a group that is about to start on this node: after
+ * its creation, a move, or a restart of the node. It calls libraft_replica_set.
+ */
+typedef int32_t (*libraft_group_start_callback)(void *user_data,
+                                                libraft_request *request,
+                                                const libraft_catalog_group *group,
+                                                libraft_replica *replica);
+
+/**
+ * Deletes the state of a group that was deleted or moved away, durably. Its state machine has been
+ * destroyed, and its log and snapshots are gone. The id does not start on this node again until
+ * this has succeeded.
+ *
+ * It is repeated after a crash, and also called if the group never started here. So a state that
+ * does not exist is no error.
+ */
+typedef int32_t (*libraft_group_delete_callback)(void *user_data,
+                                                 libraft_request *request,
+                                                 const libraft_catalog_group *group);
+
+/**
+ * Supplies the state machines of the groups that the catalog gives this node, and deletes their
+ * states: a table of callbacks. Initialize it with libraft_group_factory_init.
+ *
+ * Each call has a thread of the library, and may block. Up to 32 run at once, never two for one
+ * group id. Closing the node waits for them.
+ *
+ * A callback returns LIBRAFT_OK, or any error code after libraft_request_set_message. It cannot
+ * answer later. After an error the node fails its health check, and the call is repeated.
+ */
+typedef struct {
+  /**
+   * The size of this struct in bytes; set by libraft_group_factory_init.
+   */
+  size_t size;
+  /**
+   * Passed to every callback.
+   */
+  void *user_data;
+  /**
+   * Frees `user_data`. Called exactly once, when the catalog has stopped and no callback runs;
+   * at the latest, when the node closes. The state machines that `start` has supplied may
+   * outlive it. If libraft_catalog_start fails, it is called before that function returns,
+   * unless the pointer to this struct is NULL or the size is impossible. May be NULL.
+   */
+  libraft_destroy_callback destroy;
+  /**
+   * Required.
+   */
+  libraft_group_start_callback start;
+  /**
+   * May be NULL if no state machine keeps anything outside the library.
+   */
+  libraft_group_delete_callback delete_state;
+} libraft_group_factory;
+
+/**
+ * A group that is to be created. Initialize it with libraft_group_spec_init.
+ */
+typedef struct {
+  /**
+   * The size of this struct in bytes; set by libraft_group_spec_init.
+   */
+  size_t size;
+  /**
+   * Its id, which no other group of the cluster has, in the catalog or outside.
+   */
+  uint64_t group_id;
+  /**
+   * The nodes of its voters. Each is a member of the catalog, and a majority must run.
+   */
+  const uint64_t *members;
+  /**
+   * How many `members` there are: 1 to 15.
+   */
+  size_t members_count;
+  /**
+   * Application-defined bytes that every node can read, such as the kind of the group or its
+   * range of keys. They never change.
+   */
+  const void *data;
+  /**
+   * The length of `data` in bytes: at most 4 KiB.
+   */
+  size_t data_len;
+  /**
+   * The version of its state machine from the first entry on. It rises later, as that of any
+   * group: see `machine_version` in libraft_group_options.
+   */
+  uint64_t machine_version;
+} libraft_group_spec;
+
+/**
+ * All groups of a catalog.
+ */
+typedef struct {
+  /**
+   * The size of this struct in bytes, as the library knows it.
+   */
+  size_t size;
+  /**
+   * The groups, sorted by id. These are pointers, so that the struct of a group can grow.
+   */
+  const libraft_catalog_group *const *groups;
+  /**
+   * How many `groups` there are.
+   */
+  size_t groups_count;
+} libraft_catalog_groups;
+
+/**
  * A set of adjacent keys of a store. Keys are compared as bytes. Its size never changes.
  *
  * ```c
@@ -3393,14 +3606,20 @@ int32_t libraft_node_open(const libraft_node_options *options,
                           libraft_error **error);
 
 /**
- * Deletes this node's data of a group that could not form, so that the group can be formed again,
- * with other initial members. Stop the group first. The deletion is durable when this returns.
+ * Deletes this node's log and snapshots of a group on which no other member relies. Stop the group
+ * first. The deletion is durable when this returns. The files of an on-disk state machine are the
+ * program's to delete, afterwards. These groups can be forgotten:
+ *
+ * - One that could not form. It can then be formed again, with other initial members.
+ * - One from which this node was removed, if its status had `can_stop` when it was last stopped.
+ *   The node can be added again.
+ * - One whose only member is this node. Its id cannot form another group here.
  *
  * **Threads**: any thread, but not in a callback. Blocks for as long as a write to the disk takes.
  * **Ownership**: not transferred.
  * **Errors**: LIBRAFT_ERR_GROUP_NOT_FOUND; LIBRAFT_ERR_GROUP_EXISTS if the group runs;
- * LIBRAFT_ERR_MEMBERSHIP_INVALID if the group has formed, since its other members may then rely on
- * the data of this node; LIBRAFT_ERR_WOULD_DEADLOCK, LIBRAFT_ERR_CLOSED,
+ * LIBRAFT_ERR_MEMBERSHIP_INVALID if other members may rely on this node's data; LIBRAFT_ERR_BUSY
+ * if a snapshot is still being read: call again; LIBRAFT_ERR_WOULD_DEADLOCK, LIBRAFT_ERR_CLOSED,
  * LIBRAFT_ERR_INVALID_ARGUMENT, LIBRAFT_ERR_INVALID_HANDLE, LIBRAFT_ERR_FORKED; any code from 401
  * to 499.
  */
@@ -3574,6 +3793,20 @@ int32_t libraft_node_group(libraft_node *node,
                            uint64_t group_id,
                            libraft_group **group,
                            libraft_error **error);
+
+/**
+ * Gets the ids of all groups that run on this node, in ascending order. The catalog's own group is
+ * one of them. If there are none, `*ids` and `*memory` are NULL.
+ *
+ * **Threads**: any thread; never blocks for long.
+ * **Ownership**: `*ids` is valid until the caller frees `*memory` with libraft_bytes_free.
+ * **Errors**: LIBRAFT_ERR_INVALID_ARGUMENT, LIBRAFT_ERR_INVALID_HANDLE, LIBRAFT_ERR_FORKED.
+ */
+int32_t libraft_node_groups(libraft_node *node,
+                            const uint64_t **ids,
+                            size_t *ids_count,
+                            libraft_bytes **memory,
+                            libraft_error **error);
 
 /**
  * Fills group options with their defaults. Do not call this function directly:
@@ -3922,7 +4155,8 @@ void libraft_members_free(libraft_members *members);
 
 /**
  * Changes the membership: all `count` steps take effect together, or none. The call completes when
- * the new membership has taken effect. Only the leader can do this.
+ * the new membership has taken effect. Any member may make the call: a follower forwards it to the
+ * leader, up to 16 at a time on each node.
  *
  * Before a node can be added, it must be running, and the group must be started on it with an
  * empty list of `initial_members`. For example, this replaces node 3 by node 4:
@@ -3950,11 +4184,12 @@ void libraft_members_free(libraft_members *members);
  * LIBRAFT_ERR_ADDRESS_INVALID, LIBRAFT_ERR_BUSY, LIBRAFT_ERR_STOPPED, LIBRAFT_ERR_CLOSED, the
  * error that stopped the group, LIBRAFT_ERR_INVALID_ARGUMENT, LIBRAFT_ERR_INVALID_SIZE,
  * LIBRAFT_ERR_INVALID_UTF8, LIBRAFT_ERR_INVALID_HANDLE or LIBRAFT_ERR_FORKED. The completion may
- * carry LIBRAFT_ERR_NOT_LEADER (the error names the leader, if it is known),
- * LIBRAFT_ERR_NO_LEADER, LIBRAFT_ERR_FORMING, LIBRAFT_ERR_MEMBERSHIP_BUSY,
- * LIBRAFT_ERR_MEMBERSHIP_INVALID, LIBRAFT_ERR_UNKNOWN_MEMBER, LIBRAFT_ERR_OVERWRITTEN,
- * LIBRAFT_ERR_UNREACHABLE if a node to be added does not respond, LIBRAFT_ERR_HANDSHAKE_REFUSED if
- * it is not the expected node, LIBRAFT_ERR_TIMEOUT, and the error that stopped the group.
+ * carry LIBRAFT_ERR_NO_LEADER, LIBRAFT_ERR_NOT_LEADER if the leadership moves meanwhile,
+ * LIBRAFT_ERR_FORMING, LIBRAFT_ERR_MEMBERSHIP_BUSY, LIBRAFT_ERR_MEMBERSHIP_INVALID (also for any
+ * change of a group that a catalog has created), LIBRAFT_ERR_UNKNOWN_MEMBER,
+ * LIBRAFT_ERR_OVERWRITTEN, LIBRAFT_ERR_UNREACHABLE if the connection to the leader fails or a node
+ * to be added does not respond, LIBRAFT_ERR_HANDSHAKE_REFUSED if that is not the expected node,
+ * LIBRAFT_ERR_TIMEOUT, and the error that stopped the group.
  */
 int32_t libraft_group_change_membership(libraft_group *group,
                                         const libraft_change *changes,
@@ -3977,7 +4212,8 @@ int32_t libraft_group_change_membership_wait(libraft_group *group,
 
 /**
  * Transfers leadership to another voter. The call completes when another member leads the group.
- * Only the leader can do this.
+ * That one keeps the leadership, whatever its `priority`, until it fails, stops or is drained.
+ * Only the leader can make this call.
  *
  * **Threads**: any thread; never blocks.
  * **Ownership**: not transferred. The call completes once, possibly before this function returns.
@@ -4005,6 +4241,45 @@ int32_t libraft_group_transfer_leadership(libraft_group *group,
 int32_t libraft_group_transfer_leadership_wait(libraft_group *group,
                                                uint64_t to_node_id,
                                                libraft_error **error);
+
+/**
+ * Moves the leadership of all groups to other nodes, and keeps it away until libraft_node_undrain
+ * or a restart. The node keeps its votes, and leads a group only if no other member can. The call
+ * completes when the node leads no group that has another voter. `timeout_ms` may be
+ * LIBRAFT_WAIT_FOREVER.
+ *
+ * **Threads**: any thread; never blocks. A callback runs on the completion thread, even if the
+ * completer is `quick`.
+ * **Ownership**: not transferred. The call completes once, possibly before this function returns.
+ * **Errors**: if this function fails, the call does not complete. It fails with LIBRAFT_ERR_BUSY,
+ * LIBRAFT_ERR_INVALID_ARGUMENT, LIBRAFT_ERR_INVALID_SIZE, LIBRAFT_ERR_INVALID_HANDLE or
+ * LIBRAFT_ERR_FORKED. The completion may carry LIBRAFT_ERR_CLOSED, or LIBRAFT_ERR_TIMEOUT, which
+ * names a group that the node still leads; the node then stays drained.
+ */
+int32_t libraft_node_drain(libraft_node *node,
+                           uint64_t timeout_ms,
+                           const libraft_completer *completer,
+                           void *user_data,
+                           libraft_error **error);
+
+/**
+ * Like libraft_node_drain, but waits until the node leads no group that has another voter.
+ *
+ * **Threads**: any thread, but not in a callback. Blocks.
+ * **Ownership**: not transferred.
+ * **Errors**: as libraft_node_drain and its completion; LIBRAFT_ERR_WOULD_DEADLOCK.
+ */
+int32_t libraft_node_drain_wait(libraft_node *node, uint64_t timeout_ms, libraft_error **error);
+
+/**
+ * Lets a drained node lead again. Returns at once. For any other node it has no effect.
+ *
+ * **Threads**: any thread; never blocks.
+ * **Ownership**: not transferred.
+ * **Errors**: LIBRAFT_ERR_CLOSED, LIBRAFT_ERR_INVALID_ARGUMENT, LIBRAFT_ERR_INVALID_HANDLE,
+ * LIBRAFT_ERR_FORKED.
+ */
+int32_t libraft_node_undrain(libraft_node *node, libraft_error **error);
 
 /**
  * Fills a table of callbacks with zeros and NULL. Do not call this function directly:
@@ -4615,6 +4890,254 @@ int32_t libraft_inspection_members(const libraft_inspection *inspection,
  * **Errors**: none; an invalid handle is ignored.
  */
 void libraft_inspection_free(libraft_inspection *inspection);
+
+/**
+ * Starts the catalog on a node, and from then on the groups that it gives this node. Returns at
+ * once. A node has at most one catalog. It runs until its group is stopped or the node is closed.
+ *
+ * `options` are those of the catalog's own group, the same on all nodes: `initial_members` lists
+ * its voters, and `machine_version` is ignored. Any other node waits until it is added to that
+ * group, usually as a learner.
+ *
+ * **Threads**: any thread; never blocks. The callbacks may run before this function returns.
+ * **Ownership**: the caller owns `*catalog`, and frees it with libraft_catalog_free. The options
+ * and the table of callbacks are copied. The library uses the factory's `user_data` until it calls
+ * `destroy`.
+ * **Errors**: as libraft_group_start; LIBRAFT_ERR_GROUP_EXISTS also if the node has a catalog.
+ */
+int32_t libraft_catalog_start(libraft_node *node,
+                              const libraft_group_options *options,
+                              const libraft_group_factory *factory,
+                              libraft_catalog **catalog,
+                              libraft_error **error);
+
+/**
+ * Gets a new handle to the catalog's own group. Change its members to add a node to the cluster,
+ * or to remove one. Stopping it leaves the other groups running.
+ *
+ * **Threads**: any thread; never blocks.
+ * **Ownership**: the caller owns `*group`, and frees it with libraft_group_free.
+ * **Errors**: LIBRAFT_ERR_INVALID_ARGUMENT, LIBRAFT_ERR_INVALID_HANDLE, LIBRAFT_ERR_FORKED.
+ */
+int32_t libraft_catalog_get_group(libraft_catalog *catalog,
+                                  libraft_group **group,
+                                  libraft_error **error);
+
+/**
+ * Waits until the catalog has caught up on this node, and libraft_node_group finds each of the
+ * node's groups. They may not have a leader yet. Waits for up to `timeout_ms` milliseconds, or
+ * without limit if that is LIBRAFT_WAIT_FOREVER.
+ *
+ * **Threads**: any thread, but not in a callback. Blocks.
+ * **Ownership**: not transferred.
+ * **Errors**: as libraft_group_wait_ready; LIBRAFT_ERR_OPEN_FAILED if a group could not be started
+ * or deleted.
+ */
+int32_t libraft_catalog_wait_ready(libraft_catalog *catalog,
+                                   uint64_t timeout_ms,
+                                   libraft_error **error);
+
+/**
+ * Frees the handle of a catalog. The catalog itself keeps running, and its pending calls complete.
+ * NULL is allowed.
+ *
+ * **Threads**: any thread; never blocks.
+ * **Ownership**: takes the handle.
+ * **Errors**: none; an invalid handle is ignored.
+ */
+void libraft_catalog_free(libraft_catalog *catalog);
+
+/**
+ * Fills the specification of a group with zeros. Do not call this function directly:
+ * libraft_group_spec_init calls it with the right size.
+ *
+ * **Threads**: any thread; never blocks.
+ * **Ownership**: the caller owns the struct.
+ * **Errors**: LIBRAFT_ERR_INVALID_ARGUMENT for NULL, LIBRAFT_ERR_INVALID_SIZE.
+ */
+int32_t libraft_group_spec_init_sized(libraft_group_spec *spec, size_t size);
+
+/**
+ * Fills a table of callbacks with zeros and NULL. Do not call this function directly:
+ * libraft_group_factory_init calls it with the right size.
+ *
+ * **Threads**: any thread; never blocks.
+ * **Ownership**: the caller owns the struct.
+ * **Errors**: LIBRAFT_ERR_INVALID_ARGUMENT for NULL, LIBRAFT_ERR_INVALID_SIZE.
+ */
+int32_t libraft_group_factory_init_sized(libraft_group_factory *factory, size_t size);
+
+/**
+ * Sets the options and the state machine of a replica, in place of any that were set before. The
+ * options have the group's id, and neither `initial_members` nor `restore_from`. The replica
+ * starts after the callback has returned LIBRAFT_OK.
+ *
+ * **Threads**: any thread, until the callback returns; never blocks.
+ * **Ownership**: the options and the table of callbacks are copied. The library calls the state
+ * machine's `destroy` exactly once, also if the replica does not start. If this function fails, it
+ * does so before the function returns.
+ * **Errors**: LIBRAFT_ERR_INVALID_ARGUMENT, LIBRAFT_ERR_INVALID_SIZE, LIBRAFT_ERR_INVALID_UTF8,
+ * LIBRAFT_ERR_INVALID_HANDLE, LIBRAFT_ERR_FORKED. The callback may return the code: the health of
+ * the node then has this error's message.
+ */
+int32_t libraft_replica_set(libraft_replica *replica,
+                            const libraft_group_options *options,
+                            const libraft_state_machine *machine,
+                            libraft_error **error);
+
+/**
+ * Creates a group, which begins empty. The call completes when the group has a leader, and runs on
+ * this node if that is a member. Members that are down start it when they return. The `result` of
+ * the completion is a libraft_catalog_group.
+ *
+ * **Threads**: any thread; never blocks.
+ * **Ownership**: the specification is copied.
+ * **Errors**: LIBRAFT_ERR_GROUP_EXISTS; LIBRAFT_ERR_UNKNOWN_MEMBER for a node that is not in the
+ * catalog; LIBRAFT_ERR_INVALID_ARGUMENT, LIBRAFT_ERR_TOO_LARGE; LIBRAFT_ERR_TIMEOUT with an
+ * unknown outcome if no majority has started the group in time; those of every call of a catalog.
+ */
+int32_t libraft_catalog_create_group(libraft_catalog *catalog,
+                                     const libraft_group_spec *spec,
+                                     const libraft_completer *completer,
+                                     void *user_data,
+                                     libraft_error **error);
+
+/**
+ * Like libraft_catalog_create_group, but waits for the result. `group` and `memory` may both
+ * be NULL.
+ *
+ * **Threads**: any thread, but not in a callback. Blocks.
+ * **Ownership**: `*group` is valid until the caller frees `*memory` with libraft_bytes_free.
+ * **Errors**: as libraft_catalog_create_group; LIBRAFT_ERR_WOULD_DEADLOCK.
+ */
+int32_t libraft_catalog_create_group_wait(libraft_catalog *catalog,
+                                          const libraft_group_spec *spec,
+                                          const libraft_catalog_group **group,
+                                          libraft_bytes **memory,
+                                          libraft_error **error);
+
+/**
+ * Moves a group's replica from one node to another. The call completes when the new member has the
+ * state and votes, and the old one is removed. That node deletes its replica next, or when it
+ * returns. The timeout is paused while the state is transferred. The `result` of the completion is
+ * a libraft_catalog_group.
+ *
+ * The call may be repeated. To abandon a move that cannot complete, move the replica back, or on
+ * to a third node.
+ *
+ * **Threads**: any thread; never blocks.
+ * **Ownership**: not transferred.
+ * **Errors**: LIBRAFT_ERR_GROUP_NOT_FOUND; LIBRAFT_ERR_UNKNOWN_MEMBER if the first node is not a
+ * member, or the second is not in the catalog; LIBRAFT_ERR_MEMBERSHIP_INVALID if both are members;
+ * LIBRAFT_ERR_TIMEOUT with an unknown outcome, which says what is missing; LIBRAFT_ERR_OVERWRITTEN
+ * if another call has undone the move; those of every call of a catalog.
+ */
+int32_t libraft_catalog_move_replica(libraft_catalog *catalog,
+                                     uint64_t group_id,
+                                     uint64_t from_node_id,
+                                     uint64_t to_node_id,
+                                     const libraft_completer *completer,
+                                     void *user_data,
+                                     libraft_error **error);
+
+/**
+ * Like libraft_catalog_move_replica, but waits for the result. `group` and `memory` may both
+ * be NULL.
+ *
+ * **Threads**: any thread, but not in a callback. Blocks.
+ * **Ownership**: `*group` is valid until the caller frees `*memory` with libraft_bytes_free.
+ * **Errors**: as libraft_catalog_move_replica; LIBRAFT_ERR_WOULD_DEADLOCK.
+ */
+int32_t libraft_catalog_move_replica_wait(libraft_catalog *catalog,
+                                          uint64_t group_id,
+                                          uint64_t from_node_id,
+                                          uint64_t to_node_id,
+                                          const libraft_catalog_group **group,
+                                          libraft_bytes **memory,
+                                          libraft_error **error);
+
+/**
+ * Like libraft_catalog_move_replica, for any new set of members, also a larger or a smaller one.
+ *
+ * **Threads**: any thread; never blocks.
+ * **Ownership**: the node ids are copied.
+ * **Errors**: as libraft_catalog_move_replica; LIBRAFT_ERR_INVALID_ARGUMENT unless there are 1 to
+ * 15 different nodes.
+ */
+int32_t libraft_catalog_set_members(libraft_catalog *catalog,
+                                    uint64_t group_id,
+                                    const uint64_t *members,
+                                    size_t members_count,
+                                    const libraft_completer *completer,
+                                    void *user_data,
+                                    libraft_error **error);
+
+/**
+ * Like libraft_catalog_set_members, but waits for the result. `group` and `memory` may both
+ * be NULL.
+ *
+ * **Threads**: any thread, but not in a callback. Blocks.
+ * **Ownership**: `*group` is valid until the caller frees `*memory` with libraft_bytes_free.
+ * **Errors**: as libraft_catalog_set_members; LIBRAFT_ERR_WOULD_DEADLOCK.
+ */
+int32_t libraft_catalog_set_members_wait(libraft_catalog *catalog,
+                                         uint64_t group_id,
+                                         const uint64_t *members,
+                                         size_t members_count,
+                                         const libraft_catalog_group **group,
+                                         libraft_bytes **memory,
+                                         libraft_error **error);
+
+/**
+ * Deletes a group and its data for good. The call completes when every member that this node can
+ * reach has deleted its replica. The others do so when they return. Backups stay.
+ *
+ * **Threads**: any thread; never blocks.
+ * **Ownership**: not transferred.
+ * **Errors**: LIBRAFT_ERR_GROUP_NOT_FOUND; LIBRAFT_ERR_TIMEOUT with an unknown outcome if a member
+ * is late; those of every call of a catalog.
+ */
+int32_t libraft_catalog_delete_group(libraft_catalog *catalog,
+                                     uint64_t group_id,
+                                     const libraft_completer *completer,
+                                     void *user_data,
+                                     libraft_error **error);
+
+/**
+ * Like libraft_catalog_delete_group, but waits until the call completes.
+ *
+ * **Threads**: any thread, but not in a callback. Blocks.
+ * **Ownership**: not transferred.
+ * **Errors**: as libraft_catalog_delete_group; LIBRAFT_ERR_WOULD_DEADLOCK.
+ */
+int32_t libraft_catalog_delete_group_wait(libraft_catalog *catalog,
+                                          uint64_t group_id,
+                                          libraft_error **error);
+
+/**
+ * Reads all groups of the cluster's catalog linearizably. The `result` of the completion is a
+ * libraft_catalog_groups.
+ *
+ * **Threads**: any thread; never blocks.
+ * **Ownership**: not transferred.
+ * **Errors**: those of every call of a catalog.
+ */
+int32_t libraft_catalog_list_groups(libraft_catalog *catalog,
+                                    const libraft_completer *completer,
+                                    void *user_data,
+                                    libraft_error **error);
+
+/**
+ * Like libraft_catalog_list_groups, but waits for the result.
+ *
+ * **Threads**: any thread, but not in a callback. Blocks.
+ * **Ownership**: `*groups` is valid until the caller frees `*memory` with libraft_bytes_free.
+ * **Errors**: as libraft_catalog_list_groups; LIBRAFT_ERR_WOULD_DEADLOCK.
+ */
+int32_t libraft_catalog_list_groups_wait(libraft_catalog *catalog,
+                                         const libraft_catalog_groups **groups,
+                                         libraft_bytes **memory,
+                                         libraft_error **error);
 
 /**
  * Opens a node that runs a store and nothing else. `group_options` are those of the store's group;
@@ -5754,6 +6277,14 @@ static inline int32_t libraft_backup_init(libraft_backup *backup) {
 
 static inline int32_t libraft_queue_options_init(libraft_queue_options *options) {
   return libraft_queue_options_init_sized(options, sizeof(*options));
+}
+
+static inline int32_t libraft_group_factory_init(libraft_group_factory *factory) {
+  return libraft_group_factory_init_sized(factory, sizeof(*factory));
+}
+
+static inline int32_t libraft_group_spec_init(libraft_group_spec *spec) {
+  return libraft_group_spec_init_sized(spec, sizeof(*spec));
 }
 
 static inline int32_t libraft_query_init(libraft_query *query) {

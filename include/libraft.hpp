@@ -7,7 +7,8 @@
  * on the node, each with a state machine that it derives from StateMachine, and proposes entries.
  * Every member of a group applies the same entries in the same order. Acknowledged entries survive
  * the loss of a minority of the members. A program that needs only keys, watches and locks writes
- * no state machine: it opens a Store (libraft/store.hpp).
+ * no state machine: it opens a Store (libraft/store.hpp). A program whose groups come and go while
+ * it runs leaves them to a Catalog (libraft/catalog.hpp).
  *
  * The C++ API consists of headers only and needs C++17 or later. It is built on the C API in
  * libraft.h and uses the same names. What is not explained here is explained there.
@@ -89,6 +90,7 @@
 #include "libraft/backup.hpp"
 #include "libraft/batch.hpp"
 #include "libraft/bytes.hpp"
+#include "libraft/catalog.hpp"
 #include "libraft/checkpoint_store.hpp"
 #include "libraft/completion.hpp"
 #include "libraft/code.hpp"
@@ -96,6 +98,7 @@
 #include "libraft/error.hpp"
 #include "libraft/event.hpp"
 #include "libraft/group.hpp"
+#include "libraft/group_factory.hpp"
 #include "libraft/log.hpp"
 #include "libraft/membership.hpp"
 #include "libraft/credentials.hpp"

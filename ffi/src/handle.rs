@@ -55,6 +55,8 @@ pub struct Tables {
     pub lookups: Table<crate::checkpoint_store::LookupObject>,
     pub inspections: Table<crate::stopped::InspectionObject>,
     pub connectors: Table<crate::connector::ForeignConnector>,
+    pub catalogs: Table<libraft::Catalog>,
+    pub replicas: Table<crate::catalog::factory::ReplicaObject>,
     pub leases: Table<crate::store::held::Held<libraft::store::Lease>>,
     pub locks: Table<crate::store::held::Held<libraft::store::Lock>>,
 }

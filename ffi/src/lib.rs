@@ -21,6 +21,7 @@ pub mod handle;
 /// cbindgen:ignore
 #[cfg(feature = "injected-faults")]
 mod injected_faults;
+mod reply;
 mod sanitizer;
 mod wait;
 
@@ -47,6 +48,8 @@ pub mod read;
 
 pub mod membership;
 
+pub mod drain;
+
 pub mod machine;
 
 pub mod request;
@@ -66,6 +69,8 @@ pub mod checkpoint_store;
 pub mod connector;
 
 pub mod stopped;
+
+pub mod catalog;
 
 pub mod store;
 

@@ -216,7 +216,8 @@ pub unsafe extern "C" fn libraft_members_free(members: *mut libraft_members) {
 }
 
 /// Changes the membership: all `count` steps take effect together, or none. The call completes when
-/// the new membership has taken effect. Only the leader can do this.
+/// the new membership has taken effect. Any member may make the call: a follower forwards it to the
+/// leader, up to 16 at a time on each node.
 ///
 /// Before a node can be added, it must be running, and the group must be started on it with an
 /// empty list of `initial_members`. For example, this replaces node 3 by node 4:
@@ -244,11 +245,12 @@ pub unsafe extern "C" fn libraft_members_free(members: *mut libraft_members) {
 /// LIBRAFT_ERR_ADDRESS_INVALID, LIBRAFT_ERR_BUSY, LIBRAFT_ERR_STOPPED, LIBRAFT_ERR_CLOSED, the
 /// error that stopped the group, LIBRAFT_ERR_INVALID_ARGUMENT, LIBRAFT_ERR_INVALID_SIZE,
 /// LIBRAFT_ERR_INVALID_UTF8, LIBRAFT_ERR_INVALID_HANDLE or LIBRAFT_ERR_FORKED. The completion may
-/// carry LIBRAFT_ERR_NOT_LEADER (the error names the leader, if it is known),
-/// LIBRAFT_ERR_NO_LEADER, LIBRAFT_ERR_FORMING, LIBRAFT_ERR_MEMBERSHIP_BUSY,
-/// LIBRAFT_ERR_MEMBERSHIP_INVALID, LIBRAFT_ERR_UNKNOWN_MEMBER, LIBRAFT_ERR_OVERWRITTEN,
-/// LIBRAFT_ERR_UNREACHABLE if a node to be added does not respond, LIBRAFT_ERR_HANDSHAKE_REFUSED if
-/// it is not the expected node, LIBRAFT_ERR_TIMEOUT, and the error that stopped the group.
+/// carry LIBRAFT_ERR_NO_LEADER, LIBRAFT_ERR_NOT_LEADER if the leadership moves meanwhile,
+/// LIBRAFT_ERR_FORMING, LIBRAFT_ERR_MEMBERSHIP_BUSY, LIBRAFT_ERR_MEMBERSHIP_INVALID (also for any
+/// change of a group that a catalog has created), LIBRAFT_ERR_UNKNOWN_MEMBER,
+/// LIBRAFT_ERR_OVERWRITTEN, LIBRAFT_ERR_UNREACHABLE if the connection to the leader fails or a node
+/// to be added does not respond, LIBRAFT_ERR_HANDSHAKE_REFUSED if that is not the expected node,
+/// LIBRAFT_ERR_TIMEOUT, and the error that stopped the group.
 #[no_mangle]
 pub unsafe extern "C" fn libraft_group_change_membership(
     group: *mut libraft_group,
@@ -296,7 +298,8 @@ pub unsafe extern "C" fn libraft_group_change_membership_wait(
 }
 
 /// Transfers leadership to another voter. The call completes when another member leads the group.
-/// Only the leader can do this.
+/// That one keeps the leadership, whatever its `priority`, until it fails, stops or is drained.
+/// Only the leader can make this call.
 ///
 /// **Threads**: any thread; never blocks.
 /// **Ownership**: not transferred. The call completes once, possibly before this function returns.

@@ -2,7 +2,7 @@
 
 use std::ffi::{c_char, c_void};
 
-use libraft::{generate_cluster_key, Code, Credentials, Error, Health, Node};
+use libraft::{generate_cluster_key, Code, Credentials, Error, Group, Health, Node};
 
 use crate::boundary::{self, Out};
 use crate::bytes::libraft_bytes;
@@ -12,6 +12,7 @@ use crate::error::{libraft_error, own_error};
 use crate::group::{libraft_group, GroupObject};
 use crate::handle::{self, Handle, Table, Tables};
 use crate::interface::{libraft_node_options, libraft_node_status};
+use crate::reply::{self, BlockOut};
 use crate::sanitizer;
 
 /// A node: the membership of a process in a cluster. It has an identity, an address and a data
@@ -80,14 +81,20 @@ pub unsafe extern "C" fn libraft_node_open(
     }
 }
 
-/// Deletes this node's data of a group that could not form, so that the group can be formed again,
-/// with other initial members. Stop the group first. The deletion is durable when this returns.
+/// Deletes this node's log and snapshots of a group on which no other member relies. Stop the group
+/// first. The deletion is durable when this returns. The files of an on-disk state machine are the
+/// program's to delete, afterwards. These groups can be forgotten:
+///
+/// - One that could not form. It can then be formed again, with other initial members.
+/// - One from which this node was removed, if its status had `can_stop` when it was last stopped.
+///   The node can be added again.
+/// - One whose only member is this node. Its id cannot form another group here.
 ///
 /// **Threads**: any thread, but not in a callback. Blocks for as long as a write to the disk takes.
 /// **Ownership**: not transferred.
 /// **Errors**: LIBRAFT_ERR_GROUP_NOT_FOUND; LIBRAFT_ERR_GROUP_EXISTS if the group runs;
-/// LIBRAFT_ERR_MEMBERSHIP_INVALID if the group has formed, since its other members may then rely on
-/// the data of this node; LIBRAFT_ERR_WOULD_DEADLOCK, LIBRAFT_ERR_CLOSED,
+/// LIBRAFT_ERR_MEMBERSHIP_INVALID if other members may rely on this node's data; LIBRAFT_ERR_BUSY
+/// if a snapshot is still being read: call again; LIBRAFT_ERR_WOULD_DEADLOCK, LIBRAFT_ERR_CLOSED,
 /// LIBRAFT_ERR_INVALID_ARGUMENT, LIBRAFT_ERR_INVALID_HANDLE, LIBRAFT_ERR_FORKED; any code from 401
 /// to 499.
 #[no_mangle]
@@ -426,6 +433,33 @@ pub unsafe extern "C" fn libraft_node_group(
                 )
             })?;
             out.set(handle::insert(GroupObject { group })?);
+            Ok(())
+        })
+    }
+}
+
+/// Gets the ids of all groups that run on this node, in ascending order. The catalog's own group is
+/// one of them. If there are none, `*ids` and `*memory` are NULL.
+///
+/// **Threads**: any thread; never blocks for long.
+/// **Ownership**: `*ids` is valid until the caller frees `*memory` with libraft_bytes_free.
+/// **Errors**: LIBRAFT_ERR_INVALID_ARGUMENT, LIBRAFT_ERR_INVALID_HANDLE, LIBRAFT_ERR_FORKED.
+#[no_mangle]
+pub unsafe extern "C" fn libraft_node_groups(
+    node: *mut libraft_node,
+    ids: *mut *const u64,
+    ids_count: *mut usize,
+    memory: *mut *mut libraft_bytes,
+    error: *mut *mut libraft_error,
+) -> i32 {
+    // SAFETY: the pointers are as the crate's contract says.
+    unsafe {
+        boundary::call(error, || {
+            let out = BlockOut::new(ids, "ids", memory)?;
+            let ids_count = Out::required(ids_count, "ids_count")?;
+            let groups = handle::get(node)?.node.groups()?;
+            out.set(reply::numbers(groups.iter().map(Group::group_id).collect()))?;
+            ids_count.set(groups.len());
             Ok(())
         })
     }

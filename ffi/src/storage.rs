@@ -288,7 +288,7 @@ pub fn with_request(callback: impl FnOnce(*mut libraft_request) -> Option<i32>) 
 
 fn failure(code: i32, message: Option<String>) -> Error {
     let why = match (code, message) {
-        (LIBRAFT_PENDING, _) => "the callback of a storage cannot answer later".to_string(),
+        (LIBRAFT_PENDING, _) => "this callback cannot answer later".to_string(),
         (_, Some(message)) => message,
         _ => format!("the callback answered {code}"),
     };

@@ -204,13 +204,14 @@ class Group {
   }
 
   /// Changes the membership: all steps take effect together, or none. Completes when the new
-  /// membership has taken effect. Only the leader can do this.
+  /// membership has taken effect. Any member may make the call: a follower forwards it.
   ///
   /// The change waits until it is safe: until its new voters have caught up, and a majority of the
   /// future voters responds. The timeout is paused while they catch up.
   ///
-  /// Errors: Code::not_leader (the error names the leader, if it is known), Code::unknown_member,
-  /// Code::membership_invalid, Code::membership_busy, Code::unreachable, Code::timeout (the message
+  /// Errors: Code::no_leader; Code::not_leader if the leadership moves meanwhile;
+  /// Code::membership_invalid, also for any change of a group that a Catalog has created;
+  /// Code::unknown_member, Code::membership_busy, Code::unreachable, Code::timeout (the message
   /// names the missing members)...
   std::future<Result<void>> change_membership(const std::vector<Change> &changes) {
     const std::vector<libraft_change> steps = detail::to_c(changes);
@@ -224,8 +225,9 @@ class Group {
                                detail::changing(handle(), steps));
   }
 
-  /// Transfers leadership to another voter. Completes when another leader is known. Only the leader
-  /// can do this.
+  /// Transfers leadership to another voter. Completes when another leader is known. That one keeps
+  /// the leadership, whatever its `priority`, until it fails, stops or is drained. Only the leader
+  /// can make this call.
   ///
   /// Errors: Code::not_leader, Code::unknown_member, Code::busy; Code::timeout after an election
   /// timeout.

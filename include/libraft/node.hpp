@@ -2,6 +2,7 @@
 #ifndef LIBRAFT_NODE_HPP
 #define LIBRAFT_NODE_HPP
 
+#include <chrono>
 #include <cstdint>
 #include <map>
 #include <memory>
@@ -11,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "catalog.hpp"
 #include "credentials.hpp"
 #include "group.hpp"
 #include "health.hpp"
@@ -97,13 +99,18 @@ class Node {
   /// The handle, for the C API. This object keeps ownership.
   libraft_node *handle() const noexcept { return handle_.get(); }
 
-  /// Deletes this node's data of a group that could not form, so that it can be formed again, with
-  /// other initial members. Returns when that is durable. Stop the group first. Blocks for as long
-  /// as a write to the disk takes.
+  /// Deletes this node's log and snapshots of a group on which no other member relies. Stop the
+  /// group first. Blocks until the deletion is durable. The files of an on-disk state machine are
+  /// the program's to delete, afterwards. These groups can be forgotten:
   ///
-  /// Errors: Code::group_not_found; Code::group_exists if it runs; Code::membership_invalid if the
-  /// group has formed: then its other members may rely on this node's data; Code::would_deadlock in
-  /// a callback.
+  /// - One that could not form. It can then be formed again, with other initial members.
+  /// - One from which this node was removed, if its status had `can_stop` when it was last stopped.
+  ///   The node can be added again.
+  /// - One whose only member is this node. Its id cannot form another group here.
+  ///
+  /// Errors: Code::group_not_found; Code::group_exists if it runs; Code::membership_invalid if
+  /// other members may rely on this node's data; Code::busy if a snapshot is still being read: call
+  /// again; Code::would_deadlock in a callback.
   Result<void> forget_group(std::uint64_t group_id) {
     return detail::checked([&](libraft_error **error) {
       return libraft_node_forget_group(handle(), group_id, error);
@@ -151,6 +158,30 @@ class Node {
     return started ? Result<Store>(Store(store)) : started.error();
   }
 
+  /// Starts the catalog on this node, and from then on the groups that it gives this node. Returns
+  /// at once: see Catalog::wait_ready. The library shares the factory until the catalog has
+  /// stopped.
+  ///
+  /// `options` are those of the catalog's own group, the same on all nodes: `initial_members` lists
+  /// its voters, and `machine_version` is ignored. Any other node waits until it is added to that
+  /// group, usually as a learner.
+  ///
+  /// Errors: as `start_group`; Code::group_exists also if the node has a catalog.
+  Result<Catalog> start_catalog(const GroupOptions &options,
+                                std::shared_ptr<GroupFactory> factory) {
+    if (!factory) {
+      return Error(Code::invalid_argument, "the group factory is null: a catalog needs one");
+    }
+    std::vector<libraft_initial_member> members;
+    const libraft_group_options given = options.to_c(members);
+    const libraft_group_factory table = detail::FactoryTrampoline::table(std::move(factory));
+    libraft_catalog *catalog = nullptr;
+    const Result<void> started = detail::checked([&](libraft_error **error) {
+      return libraft_catalog_start(handle(), &given, &table, &catalog, error);
+    });
+    return started ? Result<Catalog>(Catalog(catalog)) : started.error();
+  }
+
   /// A new handle to a group that was started on this node.
   ///
   /// Errors: Code::group_not_found.
@@ -160,6 +191,54 @@ class Node {
       return libraft_node_group(handle(), group_id, &group, error);
     });
     return found ? Result<Group>(Group(group)) : found.error();
+  }
+
+  /// New handles to all groups that run on this node, sorted by id. The catalog's own group is one
+  /// of them.
+  ///
+  /// Errors: Code::invalid_handle, Code::forked.
+  Result<std::vector<Group>> groups() {
+    const std::uint64_t *ids = nullptr;
+    std::size_t count = 0;
+    detail::Handle<libraft_bytes, libraft_bytes_free> memory;
+    const Result<void> listed = detail::checked([&](libraft_error **error) {
+      return libraft_node_groups(handle(), &ids, &count, memory.out(), error);
+    });
+    if (!listed) {
+      return listed.error();
+    }
+    std::vector<Group> running;
+    for (std::size_t i = 0; i < count; ++i) {
+      Result<Group> found = group(ids[i]);
+      if (found) {
+        running.push_back(*std::move(found));
+      } else if (found.error().code() != Code::group_not_found) {  // it may have stopped since
+        return found.error();
+      }
+    }
+    return running;
+  }
+
+  /// Moves the leadership of all groups to other nodes, and keeps it away until `undrain` or a
+  /// restart. The node keeps its votes, and leads a group only if no other member can. Completes
+  /// when it leads no group that has another voter. Returns a future of a Result<void>, or passes
+  /// that Result to `callback`.
+  ///
+  /// Errors: Code::timeout, which names a group that it still leads; the node stays drained.
+  /// Code::closed.
+  template <typename Callback = use_future>
+  auto drain(std::chrono::milliseconds timeout, Callback &&callback = {}) {
+    return detail::replied(
+        detail::to_nothing, std::forward<Callback>(callback),
+        detail::calling(libraft_node_drain, handle(), detail::timeout_ms(timeout)));
+  }
+
+  /// Lets a drained node lead again. Returns at once.
+  ///
+  /// Errors: Code::closed.
+  Result<void> undrain() {
+    return detail::checked(
+        [&](libraft_error **error) { return libraft_node_undrain(handle(), error); });
   }
 
   /// Changes `snapshot_send_bytes_per_second` and `snapshot_receive_bytes_per_second` while the
@@ -262,9 +341,9 @@ class Node {
   ///
   /// Errors: Code::would_deadlock in a callback: the node still closes, asynchronously. With the
   /// following errors the node is closed, and they report failures that might otherwise go
-  /// unnoticed: the first close returns the failure of a state machine whose group was started here
-  /// (Code::apply_failed and others); Code::storage_failed or Code::io mean that the end of the log
-  /// could not be written.
+  /// unnoticed: the first close returns the failure of a state machine whose group `start_group`
+  /// started (Code::apply_failed and others); Code::storage_failed or Code::io mean that the end of
+  /// the log could not be written.
   Result<void> close() {
     const Result<void> closed =
         detail::checked([&](libraft_error **error) { return libraft_node_close(handle(), error); });

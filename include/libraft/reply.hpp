@@ -1,4 +1,4 @@
-// How the calls of a store return their results: through a future or a callback.
+// How the calls of a store or a catalog return their results: through a future or a callback.
 #ifndef LIBRAFT_REPLY_HPP
 #define LIBRAFT_REPLY_HPP
 
@@ -11,8 +11,8 @@
 
 LIBRAFT_NAMESPACE_BEGIN
 
-/// The default for the last argument of a call of a Store, a Lease or a Lock: it returns a future
-/// instead of calling a callback.
+/// The default for the last argument of a call of a Store, a Lease, a Lock or a Catalog: it returns
+/// a future instead of calling a callback.
 struct use_future {};
 
 namespace detail {

@@ -134,22 +134,29 @@ static void all_members_apply_the_same_whoever_proposes(void) {
   close_cluster(c);
 }
 
-static void only_the_leader_changes_the_membership_and_the_error_names_it(void) {
+static void a_follower_forwards_a_membership_change_but_not_a_transfer(void) {
   cluster *c = form();
   int leader = leader_of(c), follower = (leader + 1) % NODES;
   libraft_change change = {LIBRAFT_CHANGE_DEMOTE, 0, (uint64_t)follower + 1, NULL, {0}, 0};
   libraft_error *error = NULL;
   uint64_t node_id = 0;
   const char *address = NULL;
-  int32_t code = libraft_group_change_membership_wait(c->group[follower], &change, 1, &error);
+  int32_t code =
+      libraft_group_transfer_leadership_wait(c->group[follower], change.node_id, &error);
   record_code(code);
   CHECK_EQ(code, LIBRAFT_ERR_NOT_LEADER);
   CHECK_EQ(libraft_error_leader(error, &node_id, &address), LIBRAFT_OK);
   CHECK_EQ(node_id, leader + 1);
   CHECK(strcmp(address, c->address[leader]) == 0);
   libraft_error_free(error);
-  EXPECT(LIBRAFT_ERR_NOT_LEADER,
-         libraft_group_transfer_leadership_wait(c->group[follower], node_id, &failure));
+  OK(libraft_group_change_membership_wait(c->group[follower], &change, 1, &failure));
+  libraft_members *members = NULL;
+  OK(libraft_group_members(c->group[leader], &members, &failure));
+  for (size_t i = 0; i < NODES; i++) {
+    const libraft_member *member = libraft_members_at(members, i);
+    CHECK_EQ(member->role == LIBRAFT_MEMBER_LEARNER, member->node_id == change.node_id);
+  }
+  libraft_members_free(members);
   close_cluster(c);
 }
 
@@ -504,7 +511,7 @@ int main(void) {
   RUN(the_cluster_key_is_changed_while_the_cluster_works);
   RUN(a_node_takes_a_list_of_cluster_keys);
   RUN(all_members_apply_the_same_whoever_proposes);
-  RUN(only_the_leader_changes_the_membership_and_the_error_names_it);
+  RUN(a_follower_forwards_a_membership_change_but_not_a_transfer);
   RUN(leadership_moves_to_where_it_is_asked_to);
   RUN(a_member_is_added_caught_up_promoted_and_removed);
   RUN(impossible_changes_are_refused);

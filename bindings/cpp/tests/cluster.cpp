@@ -76,15 +76,15 @@ TEST_CASE("any member proposes, the leader changes, a newcomer gets the state") 
   ok(get(cluster.groups[1].propose("b")));
 
   const std::size_t leader = cluster.leader(), follower = 1 - leader;
-  const libraft::Error error =
-      get(cluster.groups[follower].change_membership({Change::remove(1)})).error();
+  const libraft::Error error = get(cluster.groups[follower].transfer_leadership(1)).error();
   CHECK(error.code() == Code::not_leader);
   CHECK(error.retriable());
   REQUIRE(error.leader());
   CHECK(error.leader()->node_id == leader + 1);
   CHECK(error.leader()->address == cluster.addresses[leader]);
 
-  ok(get(cluster.groups[leader].change_membership({Change::add_learner(3, cluster.addresses[2])})));
+  const Change add = Change::add_learner(3, cluster.addresses[2]);
+  ok(get(cluster.groups[follower].change_membership({add})));
   ok(cluster.groups[2].wait_ready(timeout));
   cluster.promote(leader, 3);
   CHECK(ok(cluster.groups[leader].members()).size() == 3);

@@ -6,13 +6,13 @@ use bytes::Bytes;
 use libraft::store::{Changes, Event, EventKind};
 
 use super::range::{describe_item, libraft_item, libraft_range, read_range};
-use super::reply::{self, Block, BlockOut};
 use super::{libraft_store, registry};
 use crate::boundary::{self, Out};
 use crate::bytes::libraft_bytes;
 use crate::completion::libraft_completer;
 use crate::error::libraft_error;
 use crate::group::timeout;
+use crate::reply::{self, Block, BlockOut};
 use crate::wait;
 
 /// The key of a libraft_store_event was created or modified.

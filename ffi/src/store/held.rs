@@ -12,10 +12,10 @@ use libraft::lock::Mutex;
 use libraft::store::Canceller;
 use libraft::{Code, Error, Pending, Result};
 
-use super::reply;
 use crate::boundary::{self, Out};
 use crate::completion::{libraft_completer, Destination};
 use crate::handle::{self, Handle};
+use crate::reply;
 use crate::sanitizer;
 
 pub struct Held<T>(Mutex<State<T>>);

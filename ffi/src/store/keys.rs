@@ -6,12 +6,12 @@ use libraft::store::{Operation, OperationResult, Txn, TxnResult};
 use libraft::{Code, Error, Result};
 
 use super::range::{item_block, libraft_item, libraft_range, read_range};
-use super::reply::BlockOut;
 use super::txn::keyed;
 use super::{libraft_store, registry};
 use crate::boundary::{self, Out};
 use crate::bytes::libraft_bytes;
 use crate::error::libraft_error;
+use crate::reply::BlockOut;
 use crate::wait;
 
 /// Reads one key linearizably. If it does not exist, `*item` and `*memory` are NULL. The

@@ -8,11 +8,12 @@ use libraft::store::{Lease, Renewal};
 use libraft::{Pending, Result};
 
 use super::held::{self, Held};
-use super::{libraft_store, registry, reply};
+use super::{libraft_store, registry};
 use crate::boundary::{self, Out};
 use crate::completion::libraft_completer;
 use crate::error::libraft_error;
 use crate::handle::{self, Handle, Table, Tables};
+use crate::reply;
 use crate::wait;
 
 /// A lease that this process holds. Keys that are put with its id are deleted when it ends. A

@@ -7,12 +7,12 @@ use libraft::store::{Item, LeaseInfo};
 
 use super::lease::milliseconds;
 use super::range::{describe_item, libraft_item};
-use super::reply::{self, BlockOut};
 use super::{libraft_store, registry};
 use crate::boundary::{self, Out};
 use crate::bytes::libraft_bytes;
 use crate::completion::libraft_completer;
 use crate::error::libraft_error;
+use crate::reply::{self, BlockOut};
 use crate::wait;
 
 /// The status of a lease.

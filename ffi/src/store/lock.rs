@@ -10,7 +10,6 @@ use libraft::Result;
 use super::held::{self, Held};
 use super::lease::milliseconds;
 use super::range::{item_block, libraft_item};
-use super::reply::{self, BlockOut};
 use super::txn::{libraft_compare, LIBRAFT_RELATION_EQUAL, LIBRAFT_TARGET_CREATE_REVISION};
 use super::{libraft_store, registry};
 use crate::boundary::{self, Out, SizeFirst};
@@ -20,6 +19,7 @@ use crate::error::libraft_error;
 use crate::group::timeout;
 use crate::handle::{self, Handle, Table, Tables};
 use crate::queue::LIBRAFT_WAIT_FOREVER;
+use crate::reply::{self, BlockOut};
 use crate::wait;
 
 /// A lock of a store. The library renews it until it is unlocked or freed. A forked child does not

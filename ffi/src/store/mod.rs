@@ -18,7 +18,6 @@ pub mod status;
 
 pub mod held;
 mod registry;
-mod reply;
 
 use std::ffi::{c_char, c_void};
 

@@ -6,12 +6,12 @@ use bytes::Bytes;
 use libraft::store::{Item, KeyRange, Page, Query};
 use libraft::Result;
 
-use super::reply::{self, Block, BlockOut};
 use super::{libraft_store, registry};
 use crate::boundary::{self, SizeFirst};
 use crate::bytes::libraft_bytes;
 use crate::completion::libraft_completer;
 use crate::error::libraft_error;
+use crate::reply::{self, Block, BlockOut};
 use crate::wait;
 
 /// A libraft_range of exactly one key.

@@ -6,12 +6,13 @@ use bytes::Bytes;
 use libraft::store::StoreStatus;
 use libraft::Health;
 
-use super::{libraft_store, registry, reply};
+use super::{libraft_store, registry};
 use crate::boundary::{self, Out, SizeFirst};
 use crate::bytes::libraft_bytes;
 use crate::completion::libraft_completer;
 use crate::error::libraft_error;
 use crate::node::problem_lines;
+use crate::reply;
 use crate::{handle, wait};
 
 /// A field of libraft_store_limits with this value leaves its limit as it is.

@@ -10,12 +10,12 @@ use libraft::Result;
 
 use super::range::{check_reserved, describe_page, libraft_page, libraft_range};
 use super::range::{read_range, unknown};
-use super::reply::{self, Block, BlockOut};
 use super::{libraft_store, registry};
 use crate::boundary::{self, SizeFirst};
 use crate::bytes::libraft_bytes;
 use crate::completion::libraft_completer;
 use crate::error::libraft_error;
+use crate::reply::{self, Block, BlockOut};
 use crate::wait;
 
 /// A libraft_compare examines the value of its key. If the key does not exist, it does not hold.

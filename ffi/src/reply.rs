@@ -1,4 +1,4 @@
-//! How the result of a call of the store reaches the program.
+//! How the result of a call of the store or the catalog reaches the program.
 //!
 //! A result is one block of memory: a struct, followed by everything that it points to. So a
 //! completion or a `libraft_bytes` can own it, and a queue counts its whole size.
