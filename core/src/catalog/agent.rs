@@ -144,7 +144,10 @@ impl Agent {
     }
 
     pub fn metrics(&self) -> Vec<Metric> {
-        let (groups, unsettled, evictions) = self.applied.state().counts();
+        // A node that has left the catalog never reports a deletion, which must raise no alert.
+        let nodes: Vec<NodeId> =
+            self.group.members().iter().flatten().map(|it| it.node_id).collect();
+        let (groups, unsettled, evictions) = self.applied.state().counts(&nodes);
         let gauges = [
             ("libraft_catalog_groups", "Groups in the catalog.", groups),
             ("libraft_catalog_unsettled_groups", "Groups that form or move.", unsettled),

@@ -156,10 +156,11 @@ impl State {
         hosted.map(|(group_id, _)| group_id).chain(evicted.map(|((_, group_id, _), _)| *group_id))
     }
 
-    /// How many groups there are, how many have not settled, and how many replicas are evicted.
-    pub fn counts(&self) -> (usize, usize, usize) {
+    /// How many groups there are, how many have not settled, and how many evictions `nodes` have.
+    pub fn counts(&self, nodes: &[NodeId]) -> (usize, usize, usize) {
         let unsettled = self.groups.values().filter(|record| !record.is_settled()).count();
-        (self.groups.len(), unsettled, self.evictions.len())
+        let evictions = self.evictions.keys().filter(|(node_id, ..)| nodes.contains(node_id));
+        (self.groups.len(), unsettled, evictions.count())
     }
 
     fn create(

@@ -65,6 +65,8 @@ pub struct StoppedGroup {
     /// Whether a state that this node has stored may have the effect of a skipped entry. A recovery
     /// continues from such a state if there is no other.
     pub may_keep_skipped: bool,
+    /// The generation that a catalog has given the group; 0 if none has created it.
+    pub generation: u64,
 }
 
 impl StoppedNode {
@@ -139,6 +141,7 @@ impl StoppedNode {
         Ok(StoppedGroup {
             group_id: group.group_id,
             raft_id: held.raft_id.raw(),
+            generation: held.generation,
             formation: held.formation,
             former_formations: held.former_formations,
             members: held.members,
