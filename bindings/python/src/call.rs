@@ -3,6 +3,7 @@
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
+use libraft::catalog::CatalogGroup;
 use libraft::lock::{Condvar, Mutex, MutexGuard};
 use libraft::runtime::is_library_thread;
 use libraft::{Code, Error};
@@ -12,12 +13,13 @@ use pyo3::sync::PyOnceLock;
 use pyo3::types::PyList;
 
 use crate::backup;
+use crate::catalog;
 use crate::error::{invalid, new_exception, to_exception, OrRaise};
 use crate::future::Completion;
 use crate::interpreter::Process;
 use crate::item::ToPython;
-use crate::lifecycle::GroupState;
 use crate::mailbox::Mailbox;
+use crate::started::GroupState;
 
 /// How often a waiting thread checks for signals, such as Ctrl-C.
 const BETWEEN_SIGNAL_CHECKS: Duration = Duration::from_millis(100);
@@ -31,6 +33,8 @@ pub enum Value {
     Batch(Vec<Result<libraft::Completion, Error>>),
     Index(u64),
     Backup(libraft::Backup),
+    CatalogGroup(CatalogGroup),
+    CatalogGroups(Vec<CatalogGroup>),
     Store(Box<dyn ToPython>),
     Nothing,
 }
@@ -213,6 +217,8 @@ impl Value {
             }
             Value::Index(index) => Ok(index.into_pyobject(py)?.into_any()),
             Value::Backup(backup) => backup::to_python(py, backup),
+            Value::CatalogGroup(group) => catalog::to_python(py, group),
+            Value::CatalogGroups(groups) => catalog::to_list(py, groups),
             Value::Store(value) => value.to_python(py),
             Value::Nothing => Ok(py.None().into_bound(py)),
         }

@@ -16,10 +16,10 @@ use crate::event::EventHub;
 use crate::future::{seconds, Future};
 use crate::interface;
 use crate::interpreter::Process;
-use crate::lifecycle::GroupState;
+use crate::started::{GroupState, StartedGroup};
 use crate::storage::storage;
 
-/// How long `wait_ready` and `wait_for_room` wait by default.
+/// How long `wait_ready`, `wait_for_room` and `drain` wait by default.
 const READY_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A group that runs on a node. Proposals, reads and membership changes are made through it.
@@ -38,12 +38,8 @@ pub struct Group {
 }
 
 impl Group {
-    pub fn new(
-        owner: Arc<dyn Send + Sync>,
-        group: libraft::Group,
-        events: Arc<EventHub>,
-        state: Arc<GroupState>,
-    ) -> Group {
+    pub fn new(owner: Arc<dyn Send + Sync>, started: StartedGroup) -> Group {
+        let StartedGroup { group, events, state } = started;
         Group { _owner: owner, process: Process::default(), group, events, state }
     }
 
@@ -150,25 +146,29 @@ impl Group {
 
     /// Changes the membership. All steps take effect together.
     ///
-    /// Call this on the leader. Nodes to be added must be running. The change waits until it is
-    /// safe: until the new voters have caught up, and a majority of the future voters responds. The
-    /// timeout is paused while the new voters catch up.
+    /// You can call this on any member: a follower forwards it to the leader. Nodes to be added
+    /// must be running. The change waits until it is safe: until the new voters have caught up, and
+    /// a majority of the future voters responds. The timeout is paused while the new voters catch
+    /// up.
     ///
     /// Returns a Future of the index at which the new membership takes effect.
     ///
     /// Raises:
-    ///     NotLeaderError: Another node leads; `leader` says which, if it is known.
+    ///     NotLeaderError: The leadership has moved meanwhile: call again.
     ///     UnavailableError: Another change is in progress (Code.MEMBERSHIP_BUSY), or the members
     ///         that the message names do not answer or have not caught up (Code.TIMEOUT).
     ///     OutcomeUnknownError: The change was proposed, and may still take effect.
-    ///     UsageError: The change is impossible.
+    ///     UsageError: The change is impossible, or a catalog decides on the group's members: use
+    ///         `Catalog.set_members`.
     fn change_membership(&self, py: Python<'_>, changes: &Bound<'_, PyAny>) -> PyResult<Future> {
         let steps = steps(changes)?;
         self.start(py, index_of, self.group.change_membership(steps))
     }
 
-    /// Transfers the leadership to the node `to`. Call this on the leader. Returns a Future of
-    /// None.
+    /// Transfers the leadership to the node `to`. Call this on the leader.
+    ///
+    /// Returns a Future of None, which is done when another member leads. That one keeps the
+    /// leadership, whatever its `priority`, until it fails, stops or is drained.
     fn transfer_leadership(&self, py: Python<'_>, to: &Bound<'_, PyAny>) -> PyResult<Future> {
         let to = number(to, "`to`")?;
         self.start(py, |_| Value::Nothing, self.group.transfer_leadership(to))
@@ -226,12 +226,21 @@ impl Group {
         self.start(py, |()| Value::Nothing, self.group.stop())
     }
 
+    /// Objects are equal if they are of the same start of a group.
+    fn __eq__(&self, other: &Group) -> bool {
+        Arc::ptr_eq(&self.events, &other.events)
+    }
+
+    fn __hash__(&self) -> u64 {
+        self.group.group_id()
+    }
+
     fn __repr__(&self) -> String {
         format!("<libraft.Group {}>", self.group.group_id())
     }
 }
 
-fn timeout_of(timeout: Option<&Bound<'_, PyAny>>) -> PyResult<Duration> {
+pub fn timeout_of(timeout: Option<&Bound<'_, PyAny>>) -> PyResult<Duration> {
     match timeout {
         Some(_) => Ok(seconds(timeout)?.unwrap_or(Duration::MAX)),
         None => Ok(READY_TIMEOUT),

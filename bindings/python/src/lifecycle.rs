@@ -4,13 +4,12 @@
 //! nodes first. It releases the interpreter while it waits, because running callbacks need it to
 //! finish.
 
-use std::collections::{BTreeMap, HashSet};
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use libraft::fork::fork_generation;
-use libraft::ids::GroupId;
 use libraft::lock::{Condvar, Mutex, MutexGuard};
 use libraft::process_local::ProcessLocal;
 use libraft::{Code, Error, GroupOptions, NodeOptions, Store};
@@ -18,6 +17,7 @@ use pyo3::prelude::*;
 
 use crate::interpreter::{self, Process};
 use crate::log;
+use crate::started::{Started, StartedGroup};
 
 /// How long the end of the interpreter waits for running callbacks. The process then ends without
 /// those that take longer, as in a crash.
@@ -27,52 +27,18 @@ const GRACE_AT_EXIT: Duration = Duration::from_secs(3);
 pub struct OpenNode {
     pub node: libraft::Node,
     pub process: Process,
+    pub started: Arc<Started>,
     number: u64,
-    started: Arc<Started>,
-}
-
-/// The groups that were started on a node.
-#[derive(Default)]
-struct Started(Mutex<StartedState>);
-
-#[derive(Default)]
-struct StartedState {
-    groups: BTreeMap<GroupId, (libraft::Group, Arc<GroupState>)>,
-    /// Like groups, they run on when the program drops them.
-    stores: BTreeMap<GroupId, Store>,
-    /// The addresses of the event loops that callbacks of its groups run on.
-    callback_loops: HashSet<usize>,
 }
 
 /// An open store. Its group, watches, leases and locks refer to it too. Unless it is on a node of
 /// the program, it begins to close when the last reference is dropped.
 pub struct OpenStore {
     store: Store,
-    node: Option<Arc<OpenNode>>,
+    /// The node of the program that it is on, and its group there.
+    node: Option<(Arc<OpenNode>, StartedGroup)>,
     /// The fork generation of the process that has registered it last.
     registered_in: AtomicU64,
-}
-
-/// The state that all calls of a group share.
-pub struct GroupState {
-    /// The address of the event loop on which the group's callbacks run, or 0. A call that blocked
-    /// this event loop would wait for itself.
-    pub callback_loop: usize,
-    /// Whether the program has got the failure of a callback, from a call or from `close`.
-    failure_raised: AtomicBool,
-}
-
-impl GroupState {
-    pub fn new(callback_loop: usize) -> Arc<GroupState> {
-        Arc::new(GroupState { callback_loop, failure_raised: AtomicBool::new(false) })
-    }
-
-    /// Records that the program gets this error.
-    pub fn mark_raised(&self, error: &Error) {
-        if of_callback(error) {
-            self.failure_raised.store(true, Ordering::Relaxed);
-        }
-    }
 }
 
 static NODES: ProcessLocal<Mutex<Nodes>> = ProcessLocal::new();
@@ -107,19 +73,6 @@ impl OpenNode {
         Ok(open)
     }
 
-    /// Remembers a group that was started. It replaces an earlier group with the same id.
-    pub fn started(&self, group: libraft::Group, state: Arc<GroupState>) {
-        let mut started = self.started.lock();
-        if state.callback_loop != 0 {
-            started.callback_loops.insert(state.callback_loop);
-        }
-        started.groups.insert(group.group_id(), (group, state));
-    }
-
-    pub fn callback_loops(&self) -> HashSet<usize> {
-        self.started.lock().callback_loops.clone()
-    }
-
     /// Begins to close, and calls `done` when the node is closed. If a failed callback has stopped
     /// a group and no call has raised the failure, the first close reports it.
     pub fn close_async(
@@ -127,6 +80,9 @@ impl OpenNode {
         done: impl FnOnce(Result<(), Error>) + Send + 'static,
     ) -> Result<(), Error> {
         let started = self.started.clone();
+        // Only the failures of groups that were looked up can be read after the close.
+        started.all(&self.node)?;
+        started.begin_close();
         self.node.close().on_complete(move |closed| {
             done(closed.and_then(|()| started.take_failure()));
         })
@@ -142,17 +98,20 @@ impl OpenStore {
     }
 
     pub fn start(node: &Arc<OpenNode>, options: GroupOptions) -> Result<Arc<OpenStore>, Error> {
-        let group_id = options.group_id;
         let store = Store::start(&node.node, options)?;
-        let replaced = node.started.lock().stores.insert(group_id, store.clone());
-        drop(replaced);
-        Ok(Arc::new(OpenStore { store, node: Some(node.clone()), registered_in: u64::MAX.into() }))
+        let node = Some((node.clone(), node.started.add_store(&store)?));
+        Ok(Arc::new(OpenStore { store, node, registered_in: u64::MAX.into() }))
+    }
+
+    /// Its group, if it is on a node of the program.
+    pub fn group_on_node(&self) -> Option<StartedGroup> {
+        self.node.as_ref().map(|(_, group)| group.clone())
     }
 
     /// The store, for a call. A forked child gets threads of its own with its first call, so from
     /// then on it must deliver their log records, and close the store at its end.
     pub fn store(self: &Arc<OpenStore>) -> Result<&Store, Error> {
-        if let Some(node) = &self.node {
+        if let Some((node, _)) = &self.node {
             node.process.check()?;
         } else if !self.is_registered() {
             log::start();
@@ -175,37 +134,12 @@ fn shutting_down() -> Error {
     Error::rejected(Code::Closed, "the interpreter is shutting down")
 }
 
-impl Started {
-    fn take_failure(&self) -> Result<(), Error> {
-        let state = self.lock();
-        let unknown = state.groups.values().filter(|(_, state)| {
-            let raised = state.failure_raised.swap(true, Ordering::Relaxed);
-            !raised
-        });
-        // Visit all of them, so that a second close raises nothing.
-        let statuses: Vec<_> = unknown.filter_map(|(group, _)| group.status().ok()).collect();
-        let mut failures = statuses.into_iter().filter_map(|status| status.failure);
-        failures.find(of_callback).map_or(Ok(()), Err)
-    }
-
-    fn lock(&self) -> MutexGuard<'_, StartedState> {
-        self.0.lock()
-    }
-}
-
-fn of_callback(failure: &Error) -> bool {
-    matches!(
-        failure.code,
-        Code::ApplyFailed | Code::OpenFailed | Code::RestoreFailed | Code::SyncFailed
-    )
-}
-
 impl Drop for OpenNode {
     fn drop(&mut self) {
         // In a forked child there is nothing to close.
         if self.process.is_current() {
             lock().open.remove(&self.number);
-            begin_close(&self.node);
+            begin_close(self);
         }
     }
 }
@@ -219,9 +153,10 @@ impl Drop for OpenStore {
     }
 }
 
-fn begin_close(node: &libraft::Node) {
+fn begin_close(open: &OpenNode) {
+    open.started.begin_close();
     lock().closing += 1;
-    if let Err(error) = node.close().on_complete(on_closed) {
+    if let Err(error) = open.node.close().on_complete(on_closed) {
         on_closed(Err(error));
     }
 }
@@ -252,7 +187,7 @@ pub fn close_all_at_exit(py: Python<'_>) {
             begin_close_store(&open.store);
         }
         for node in &open {
-            begin_close(&node.node);
+            begin_close(node);
         }
         wait_closed(deadline);
         log::finish(deadline);

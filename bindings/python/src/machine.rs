@@ -1,8 +1,10 @@
 //! Passes the core's requests to the program's state machine.
 
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use libraft::cancellation::Cancellation;
+use libraft::lock::{Condvar, Mutex};
 use libraft::machine::{
     Argument, MachineKind, Opened, Reply, Request, RequestHandler, Saved, SnapshotSaver,
     SnapshotWriter,
@@ -26,6 +28,7 @@ pub struct Program {
     machine: Option<Py<PyAny>>,
     event_loop: Option<Py<PyAny>>,
     kind: MachineKind,
+    destroyed: Arc<Destroyed>,
 }
 
 /// The state machine that the core owns.
@@ -40,22 +43,20 @@ pub struct Checked {
 }
 
 impl Checked {
-    pub fn new(machine: &Bound<'_, PyAny>) -> PyResult<Checked> {
+    /// `event_loop` is the one on which the program has called the method `caller`.
+    pub fn new(
+        machine: &Bound<'_, PyAny>,
+        event_loop: Option<Py<PyAny>>,
+        caller: &str,
+    ) -> PyResult<Checked> {
         let py = machine.py();
         let kind = kind_of(machine)?;
-        let event_loop = py.import("asyncio")?.call_method0("_get_running_loop")?;
-        let event_loop = Some(event_loop).filter(|found| !found.is_none()).map(Bound::unbind);
-        let is_coroutine = py.import("inspect")?.getattr("iscoroutinefunction")?;
-        let mut asynchronous = false;
-        for name in callbacks(kind) {
-            let callback = machine.getattr(*name)?;
-            asynchronous |= is_coroutine.call1((callback,))?.is_truthy()?;
-        }
+        let asynchronous = has_coroutines(machine, callbacks(kind))?;
         if asynchronous && event_loop.is_none() {
             return Err(invalid(
                 py,
                 format!(
-                    "{} has callbacks that are coroutines: call start_group from a coroutine, \
+                    "{} has callbacks that are coroutines: call {caller} from a coroutine, \
                      on whose event loop they can run",
                     type_name(machine)
                 ),
@@ -70,13 +71,54 @@ impl Checked {
         event_loop.map_or(0, |event_loop| event_loop.as_ptr() as usize)
     }
 
-    pub fn into_machine(self) -> libraft::Machine {
-        libraft::Machine::deferred(PythonMachine(Arc::new(Program {
+    pub fn into_machine(self) -> (libraft::Machine, Arc<Destroyed>) {
+        let destroyed = Arc::<Destroyed>::default();
+        let program = Program {
             machine: Some(self.machine),
             event_loop: self.event_loop,
             kind: self.kind,
-        })))
+            destroyed: destroyed.clone(),
+        };
+        (libraft::Machine::deferred(PythonMachine(Arc::new(program))), destroyed)
     }
+}
+
+/// Whether `destroy` of a state machine has returned.
+#[derive(Default)]
+pub struct Destroyed(Mutex<bool>, Condvar);
+
+impl Destroyed {
+    /// Returns false after `timeout`.
+    pub fn wait(&self, timeout: Duration) -> bool {
+        let (deadline, mut is_destroyed) = (Instant::now() + timeout, self.0.lock());
+        while !*is_destroyed && Instant::now() < deadline {
+            let left = deadline.saturating_duration_since(Instant::now());
+            is_destroyed = self.1.wait_timeout(is_destroyed, left);
+        }
+        *is_destroyed
+    }
+
+    fn set(&self) {
+        *self.0.lock() = true;
+        self.1.notify_all();
+    }
+}
+
+/// The event loop that runs on this thread.
+pub fn running_loop(py: Python<'_>) -> PyResult<Option<Py<PyAny>>> {
+    let event_loop = py.import("asyncio")?.call_method0("_get_running_loop")?;
+    Ok(Some(event_loop).filter(|found| !found.is_none()).map(Bound::unbind))
+}
+
+/// Whether one of these methods is an `async def`.
+pub fn has_coroutines(object: &Bound<'_, PyAny>, methods: &[&str]) -> PyResult<bool> {
+    let py = object.py();
+    let is_coroutine = py.import("inspect")?.getattr("iscoroutinefunction")?;
+    let mut found = false;
+    for name in methods {
+        found |= call(&is_coroutine, &PyTuple::new(py, [object.getattr(*name)?])?)?.is_truthy()?;
+    }
+    Ok(found)
 }
 
 fn callbacks(kind: MachineKind) -> &'static [&'static str] {
@@ -180,6 +222,7 @@ impl Drop for Program {
             }
             drop(event_loop);
         });
+        self.destroyed.set();
     }
 }
 

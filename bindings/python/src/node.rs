@@ -10,16 +10,17 @@ use pyo3::types::{PyDict, PyTuple, PyType};
 
 use crate::arguments::{bytes, number, pem, text, type_name};
 use crate::call::{runs, would_deadlock, Call, Value};
+use crate::catalog::Catalog;
 use crate::connector::detach_socket;
 use crate::error::{to_exception, wrong_type, OrRaise};
-use crate::event::EventHub;
 use crate::future::{Future, Ready};
-use crate::group::Group;
+use crate::group::{timeout_of, Group};
 use crate::interface::{self, group_options, node_options};
 use crate::interface::{open_options, open_signature, start_group_options, start_group_signature};
-use crate::lifecycle::{GroupState, OpenNode, OpenStore};
+use crate::lifecycle::{OpenNode, OpenStore};
 use crate::log;
-use crate::machine::Checked;
+use crate::machine::{running_loop, Checked};
+use crate::started::GroupState;
 use crate::store::NativeStore;
 
 /// A member of a cluster: an address, a data directory, and the groups that run on it.
@@ -96,12 +97,36 @@ impl Node {
         let group_id = number(group_id, "`group_id`")?;
         let options = GroupOptions { group_id, ..group_options(py, options)? };
         self.open.process.check().or_raise(py)?;
-        let checked = Checked::new(machine)?;
+        let checked = Checked::new(machine, running_loop(py)?, "start_group")?;
         let state = GroupState::new(checked.callback_loop());
-        let group = self.open.node.start_group(options, checked.into_machine()).or_raise(py)?;
-        let events = EventHub::of(&group).or_raise(py)?;
-        self.open.started(group.clone(), state.clone());
-        Ok(Group::new(self.open.clone(), group, events, state))
+        let group = self.open.node.start_group(options, checked.into_machine().0).or_raise(py)?;
+        Ok(Group::new(self.open.clone(), self.open.started.add(group, state).or_raise(py)?))
+    }
+
+    /// Starts the catalog on this node, and from then on the groups that it gives this node.
+    ///
+    /// Returns at once. A node has at most one catalog. If callbacks of the factory or of its state
+    /// machines are coroutines, call this from a coroutine: they run on its event loop.
+    ///
+    /// The id and the options are those of `start_group`, for the catalog's own group, and the same
+    /// on all nodes. `initial_members` lists its voters, and `machine_version` is ignored. Any
+    /// other node waits until it is added to that group, usually as a learner.
+    ///
+    /// Raises:
+    ///     UsageError: An option is wrong, or the node has a catalog or a group with this id.
+    ///     ClosedError: The node is closed.
+    #[pyo3(signature = (group_id, factory, **options))]
+    fn start_catalog(
+        &self,
+        py: Python<'_>,
+        group_id: &Bound<'_, PyAny>,
+        factory: &Bound<'_, PyAny>,
+        options: Option<&Bound<'_, PyDict>>,
+    ) -> PyResult<Catalog> {
+        let group_id = number(group_id, "`group_id`")?;
+        let options = GroupOptions { group_id, ..group_options(py, options)? };
+        self.open.process.check().or_raise(py)?;
+        Catalog::start(&self.open, options, factory)
     }
 
     /// Starts a store as a group of this node, or resumes the one that is in its data directory.
@@ -128,21 +153,74 @@ impl Node {
         CLASS.import(py, "libraft.store", "Store")?.call_method1("_of", (store,))
     }
 
-    /// Deletes this node's data of a group that could not form. The group can then be formed again,
-    /// with other initial members. Stop the group first.
+    /// The group with this id, or None unless it runs on this node. The program or the catalog may
+    /// have started it.
+    fn group(&self, py: Python<'_>, group_id: &Bound<'_, PyAny>) -> PyResult<Option<Group>> {
+        let group_id = number(group_id, "`group_id`")?;
+        self.open.process.check().or_raise(py)?;
+        let found = self.open.started.find(&self.open.node, group_id).or_raise(py)?;
+        Ok(found.map(|group| Group::new(self.open.clone(), group)))
+    }
+
+    /// All groups that run on this node, sorted by id. Those of stores and of the catalog itself
+    /// are among them.
+    fn groups(&self, py: Python<'_>) -> PyResult<Vec<Group>> {
+        self.open.process.check().or_raise(py)?;
+        let groups = self.open.started.all(&self.open.node).or_raise(py)?;
+        Ok(groups.into_iter().map(|group| Group::new(self.open.clone(), group)).collect())
+    }
+
+    /// Moves the leadership of all groups to other nodes, and keeps it away until `undrain` or a
+    /// restart. The node keeps its votes, and leads a group only if no other member can.
+    ///
+    /// Returns a Future of None, which is done when the node leads no group that has another voter.
+    /// After `timeout` seconds it raises an error with Code.TIMEOUT, which names a group that the
+    /// node still leads. The node stays drained.
+    #[pyo3(signature = (timeout=None), text_signature = "($self, timeout=30.0)")]
+    fn drain(&self, py: Python<'_>, timeout: Option<&Bound<'_, PyAny>>) -> PyResult<Future> {
+        let timeout = timeout_of(timeout)?;
+        self.open.process.check().or_raise(py)?;
+        let call = Arc::new(Call::default());
+        let drained = call.clone();
+        let done = move |result: libraft::Result<()>| {
+            drained.complete(result.map(|()| Value::Nothing));
+        };
+        self.open.node.drain(timeout).on_complete_quick(done).or_raise(py)?;
+        Ok(Future(call))
+    }
+
+    /// Lets the node lead again. Returns at once.
+    fn undrain(&self, py: Python<'_>) -> PyResult<()> {
+        self.open.process.check().or_raise(py)?;
+        self.open.node.undrain().or_raise(py)
+    }
+
+    /// Deletes this node's log and snapshots of a group on which no other member relies.
+    ///
+    /// Stop the group first. Delete the files of an on-disk state machine yourself, afterwards.
+    /// These groups can be forgotten:
+    ///
+    /// - One that could not form. It can then be formed again, with other initial members.
+    /// - One from which this node was removed, if its status had `can_stop` when it was last
+    ///   stopped. The node can be added again.
+    /// - One whose only member is this node. Its id cannot form another group here.
     ///
     /// Returns a Future of None, which is done when the deletion is durable.
     ///
     /// Raises:
     ///     UsageError: This node has no data of the group (Code.GROUP_NOT_FOUND), or the group runs
-    ///         here (Code.GROUP_EXISTS), or it has formed, so that its other members may rely on
-    ///         the data of this node (Code.MEMBERSHIP_INVALID).
+    ///         here (Code.GROUP_EXISTS), or other members may rely on the data of this node
+    ///         (Code.MEMBERSHIP_INVALID).
+    ///     UnavailableError: A snapshot is still being read (Code.BUSY): call again.
     fn forget_group(&self, py: Python<'_>, group_id: &Bound<'_, PyAny>) -> PyResult<Future> {
         let group_id = number(group_id, "`group_id`")?;
         self.open.process.check().or_raise(py)?;
         let call = Arc::new(Call::default());
-        let forgotten = call.clone();
+        let (forgotten, remove) = (call.clone(), self.open.started.remover(group_id));
         let done = move |result: libraft::Result<()>| {
+            if result.is_ok() {
+                remove();
+            }
             forgotten.complete(result.map(|()| Value::Nothing));
         };
         if let Err(error) = self.open.node.forget_group(group_id).on_complete(done) {
@@ -340,7 +418,7 @@ impl Node {
     }
 
     fn callbacks_run_here(&self, py: Python<'_>) -> PyResult<bool> {
-        for event_loop in self.open.callback_loops() {
+        for event_loop in self.open.started.callback_loops() {
             if runs(py, event_loop)? {
                 return Ok(true);
             }

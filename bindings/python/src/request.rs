@@ -83,7 +83,7 @@ impl Unanswered {
             }
             _ => return Ok(()),
         };
-        check_done(self.kind, value)?;
+        check_done(self.kind.name(), value)?;
         let (name, returned) = (self.kind.name(), type_name(value));
         let message = format!(
             "{name} returned {returned}, which would be discarded: if that is the state, {advice}. \
@@ -115,7 +115,7 @@ impl Unanswered {
                 Answer::of(reply, prepared)
             }
             AnyReply::Done(reply) => {
-                let done = returned.and_then(|value| check_done(self.kind, &value));
+                let done = returned.and_then(|value| check_done(self.kind.name(), &value));
                 Answer::of(reply, in_words(py, done))
             }
         }
@@ -136,7 +136,7 @@ fn opened(value: &Bound<'_, PyAny>) -> PyResult<Opened> {
 
 /// Returns an error if a callback returned its work instead of doing it: a generator, a
 /// `map`, a future or an awaitable. Other iterators, such as a database cursor, may have run.
-fn check_done(kind: RequestKind, value: &Bound<'_, PyAny>) -> PyResult<()> {
+pub fn check_done(name: &str, value: &Bound<'_, PyAny>) -> PyResult<()> {
     let has = |name| value.hasattr(name).unwrap_or(false);
     let advice = match () {
         () if value.is_none() => return Ok(()),
@@ -147,7 +147,7 @@ fn check_done(kind: RequestKind, value: &Bound<'_, PyAny>) -> PyResult<()> {
         }
         () => return Ok(()),
     };
-    let (name, returned) = (kind.name(), type_name(value));
+    let returned = type_name(value);
     Err(wrong_type(value.py(), &format!("{name} returned {returned}, which has not run: {advice}")))
 }
 
@@ -171,8 +171,8 @@ pub fn await_on(
         // Close the coroutine, or Python warns that it was never awaited.
         let _ = awaitable.call_method0("close");
         let error = PyRuntimeError::new_err(
-            "a callback returned an awaitable, but start_group was not called from a coroutine: \
-             there is no event loop to await it on",
+            "a callback returned an awaitable, but start_group or start_catalog was not called \
+             from a coroutine: there is no event loop to await it on",
         );
         return Some(request.answer(py, program, Err(error)));
     };

@@ -19,8 +19,9 @@ use crate::interface::{group_options, node_options};
 use crate::interpreter::Process;
 use crate::item::ToPython;
 use crate::lease::{NativeLease, NativeLock};
-use crate::lifecycle::{GroupState, OpenStore};
+use crate::lifecycle::OpenStore;
 use crate::log;
+use crate::started::{GroupState, StartedGroup};
 use crate::txn::{lease_id, parts, query, Argument, Compare, KeyRange, Operation};
 use crate::wait::NativeWait;
 use crate::watch::NativeWatch;
@@ -77,10 +78,13 @@ impl NativeStore {
     /// See `Store.group`.
     fn group(&self, py: Python<'_>) -> PyResult<Group> {
         let group = self.store(py)?.group().or_raise(py)?;
+        if let Some(started) = self.open.group_on_node() {
+            return Ok(Group::new(self.open.clone(), started));
+        }
         let known = self.events.lock().clone().filter(|(process, _)| process.is_current());
         let events = known.map_or_else(|| EventHub::of(&group), |(_, hub)| Ok(hub)).or_raise(py)?;
         *self.events.lock() = Some((Process::default(), events.clone()));
-        Ok(Group::new(self.open.clone(), group, events, GroupState::new(0)))
+        Ok(Group::new(self.open.clone(), StartedGroup { group, events, state: GroupState::new(0) }))
     }
 
     /// See `Store.status`.

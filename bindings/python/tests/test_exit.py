@@ -311,3 +311,27 @@ for _ in range(20):
     )
     assert set(done.stdout.split()) == {"MainThread"}
     assert os.path.isdir(tmp_path / "node")
+
+
+@pytest.mark.parametrize("kind", ["def", "async def"])
+def test_the_program_ends_while_a_callback_of_the_catalog_runs(tmp_path: Path, kind: str) -> None:
+    waits = "time.sleep(600)" if kind == "def" else "await asyncio.sleep(600)"
+    program = f"""
+import asyncio
+
+class Stuck(libraft.GroupFactory):
+    {kind} start(self, group):
+        entered.set()
+        {waits}
+    def delete(self, group):
+        pass
+
+async def main():
+    catalog = node.start_catalog(2, Stuck(), initial_members={{1: "127.0.0.1:0"}})
+    catalog.create_group(7, [1])
+    await asyncio.to_thread(entered.wait)
+
+asyncio.run(main())
+"""
+    assert not run(program, tmp_path).stderr
+    assert count_of(tmp_path) == 1

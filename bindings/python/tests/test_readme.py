@@ -172,3 +172,17 @@ def test_the_other_pieces_are_python(tmp_path: Path) -> None:
     for piece in re.findall(r"^```python\n(.*?)^```", README.read_text(), re.S | re.M)[1:]:
         body = "".join(f"    {line}\n" for line in piece.splitlines())
         compile(f"async def piece():\n{body}", "README.md", "exec")
+
+
+def test_the_program_with_a_catalog_creates_and_deletes_a_group(tmp_path: Path) -> None:
+    [program] = [program for program in PROGRAMS if "start_catalog" in program]
+    (tmp_path / "hello.py").write_text(PROGRAMS[0])
+    done = subprocess.run(
+        [sys.executable, "-c", program],
+        cwd=tmp_path,
+        capture_output=True,
+        text=True,
+        timeout=TIMEOUT_S,
+        check=False,
+    )
+    assert (done.stdout, done.returncode) == ("the lobby is gone\n", 0), done.stderr

@@ -17,6 +17,7 @@ import time as _time
 # This import must come first: it raises a clear error on unsupported interpreters.
 from libraft import _support as _support  # isort: skip
 from libraft._libraft import (
+    Catalog,
     Completion,
     Entry,
     Group,
@@ -30,6 +31,7 @@ from libraft._libraft import (
     version,
 )
 from libraft.backup import ArchivedBackup, Backup, BackupList
+from libraft.catalog import CatalogGroup, GroupFactory
 from libraft.codes import Code, Leader, Outcome
 from libraft.credentials import Certificate, ClusterKey
 from libraft.errors import Error
@@ -63,6 +65,8 @@ __all__ = [
     "AsyncStore",
     "Backup",
     "BackupList",
+    "Catalog",
+    "CatalogGroup",
     "Certificate",
     "Change",
     "ClosedError",
@@ -79,6 +83,7 @@ __all__ = [
     "Events",
     "Future",
     "Group",
+    "GroupFactory",
     "GroupStatus",
     "Health",
     "InternalError",

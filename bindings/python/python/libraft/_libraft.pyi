@@ -13,6 +13,7 @@ from _typeshed import ReadableBuffer
 from typing_extensions import disjoint_base
 
 from libraft.backup import Backup, BackupList
+from libraft.catalog import CatalogGroup, GroupFactory
 from libraft.credentials import Certificate, ClusterKey
 from libraft.errors import Error
 from libraft.events import Event
@@ -42,6 +43,7 @@ __all__ = [
     "remove_backup",
     "Node",
     "Group",
+    "Catalog",
     "NativeFuture",
     "CompletionQueue",
     "Entry",
@@ -494,6 +496,53 @@ class Node:
             ClosedError: The node is closed.
         """
 
+    def start_catalog(
+        self,
+        group_id: int,
+        factory: GroupFactory,
+        *,
+        initial_members: Mapping[int, str] = {},
+        proposal_bytes_max: int = 8388608,
+        pending_bytes_max: int = 268435456,
+        pending_count_max: int = 1048576,
+        unapplied_bytes_max: int = 268435456,
+        inflight_bytes_max: int = 16777216,
+        entry_cache_bytes: int = 33554432,
+        snapshot_entries: int = 100000,
+        snapshot_log_bytes: int = 134217728,
+        retained_entries: int = 10000,
+        proposal_timeout_ms: int = 10000,
+        snapshot_transfer_timeout_ms: int = 600000,
+        snapshot_restore_timeout_ms: int = 600000,
+        priority: int = 0,
+        restore_from: Storage | None = None,
+        restore_index: int = 0,
+        snapshot_interval_ms: int = 0,
+        state_comparison_interval_ms: int = 0,
+        snapshot_reuse_state: bool = False,
+        refuse_emptied_nodes: bool = False,
+        standby_after_ms: int = 0,
+        member_text: str = "",
+        machine_version: int = 0,
+        backup_to: Storage | None = None,
+        backup_interval_ms: int = 3600000,
+        retained_backups: int = 0,
+        retained_backup_days: int = 0,
+    ) -> Catalog:
+        """Starts the catalog on this node, and from then on the groups that it gives this node.
+
+        Returns at once. A node has at most one catalog. If callbacks of the factory or of its state
+        machines are coroutines, call this from a coroutine: they run on its event loop.
+
+        The id and the options are those of `start_group`, for the catalog's own group, and the same
+        on all nodes. `initial_members` lists its voters, and `machine_version` is ignored. Any
+        other node waits until it is added to that group, usually as a learner.
+
+        Raises:
+            UsageError: An option is wrong, or the node has a catalog or a group with this id.
+            ClosedError: The node is closed.
+        """
+
     def start_store(
         self,
         group_id: int,
@@ -537,17 +586,50 @@ class Node:
             ClosedError: The node is closed.
         """
 
-    def forget_group(self, group_id: int) -> Future[None]:
-        """Deletes this node's data of a group that could not form.
+    def group(self, group_id: int) -> Group | None:
+        """The group with this id, or None unless it runs on this node.
 
-        The group can then be formed again, with other initial members. Stop the group first.
+        The program or the catalog may have started it.
+        """
+
+    def groups(self) -> list[Group]:
+        """All groups that run on this node, sorted by id.
+
+        Those of stores and of the catalog itself are among them.
+        """
+
+    def drain(self, timeout: float = 30.0) -> Future[None]:
+        """Moves the leadership of all groups to other nodes, and keeps it away until `undrain` or a
+        restart.
+
+        The node keeps its votes, and leads a group only if no other member can.
+
+        Returns a Future of None, which is done when the node leads no group that has another voter.
+        After `timeout` seconds it raises an error with Code.TIMEOUT, which names a group that the
+        node still leads. The node stays drained.
+        """
+
+    def undrain(self) -> None:
+        """Lets the node lead again. Returns at once."""
+
+    def forget_group(self, group_id: int) -> Future[None]:
+        """Deletes this node's log and snapshots of a group on which no other member relies.
+
+        Stop the group first. Delete the files of an on-disk state machine yourself, afterwards.
+        These groups can be forgotten:
+
+        - One that could not form. It can then be formed again, with other initial members. - One
+        from which this node was removed, if its status had `can_stop` when it was last stopped. The
+        node can be added again. - One whose only member is this node. Its id cannot form another
+        group here.
 
         Returns a Future of None, which is done when the deletion is durable.
 
         Raises:
             UsageError: This node has no data of the group (Code.GROUP_NOT_FOUND), or the group runs
-                here (Code.GROUP_EXISTS), or it has formed, so that its other members may rely on
-                the data of this node (Code.MEMBERSHIP_INVALID).
+                here (Code.GROUP_EXISTS), or other members may rely on the data of this node
+                (Code.MEMBERSHIP_INVALID).
+            UnavailableError: A snapshot is still being read (Code.BUSY): call again.
         """
 
     def limit_snapshots(self, *, send_bytes_per_second: int, receive_bytes_per_second: int) -> None:
@@ -726,24 +808,29 @@ class Group:
 
         All steps take effect together.
 
-        Call this on the leader. Nodes to be added must be running. The change waits until it is
-        safe: until the new voters have caught up, and a majority of the future voters responds. The
-        timeout is paused while the new voters catch up.
+        You can call this on any member: a follower forwards it to the leader. Nodes to be added
+        must be running. The change waits until it is safe: until the new voters have caught up, and
+        a majority of the future voters responds. The timeout is paused while the new voters catch
+        up.
 
         Returns a Future of the index at which the new membership takes effect.
 
         Raises:
-            NotLeaderError: Another node leads; `leader` says which, if it is known.
+            NotLeaderError: The leadership has moved meanwhile: call again.
             UnavailableError: Another change is in progress (Code.MEMBERSHIP_BUSY), or the members
                 that the message names do not answer or have not caught up (Code.TIMEOUT).
             OutcomeUnknownError: The change was proposed, and may still take effect.
-            UsageError: The change is impossible.
+            UsageError: The change is impossible, or a catalog decides on the group's members: use
+                `Catalog.set_members`.
         """
 
     def transfer_leadership(self, to: int) -> Future[None]:
         """Transfers the leadership to the node `to`.
 
-        Call this on the leader. Returns a Future of None.
+        Call this on the leader.
+
+        Returns a Future of None, which is done when another member leads. That one keeps the
+        leadership, whatever its `priority`, until it fails, stops or is drained.
         """
 
     def take_snapshot(self) -> Future[int]:
@@ -781,6 +868,111 @@ class Group:
         """Stops the group on this node, and keeps its data.
 
         Returns a Future that is done when the library no longer uses the state machine.
+        """
+
+    def __eq__(self, other: object, /) -> bool: ...
+    def __hash__(self) -> int: ...
+
+@final
+class Catalog:
+    """The catalog of a cluster, on one node.
+
+    It creates, moves and deletes groups.
+
+    Start one with `Node.start_catalog`. It runs until its `group` is stopped or the node is closed.
+    Every method may be called from any thread, and none blocks.
+
+    Any node of the catalog can make any call, if a majority of its voters runs. Otherwise the call
+    fails as `Group.propose` does. After an OutcomeUnknownError the decision may be recorded. The
+    nodes then carry it out, and keep trying until another call replaces it.
+    """
+
+    @property
+    def group(self) -> Group:
+        """The catalog's own group.
+
+        Change its members to add a node to the cluster, or to remove one. Do not propose to it.
+        Stopping it leaves the other groups running.
+        """
+
+    def wait_ready(self, timeout: float = 30.0) -> Future[None]:
+        """Waits until the catalog has caught up on this node, and `Node.group` has each of the
+        node's groups.
+
+        They may not have a leader yet.
+
+        Returns a Future of None. It raises UnavailableError after `timeout` seconds, or an error
+        with Code.OPEN_FAILED if a group could not be started or deleted.
+        """
+
+    def create_group(
+        self,
+        group_id: int,
+        members: Iterable[int],
+        *,
+        data: ReadableBuffer = b"",
+        machine_version: int = 0,
+    ) -> Future[CatalogGroup]:
+        """Creates a group, which begins empty.
+
+        Members that are down start it when they return.
+
+        Returns a Future of a CatalogGroup. It is done when the group has a leader, and runs on this
+        node if that is a member.
+
+        Args:
+            group_id: An id that no other group of the cluster has, in the catalog or outside.
+            members: The node ids of its voters, at most 15. Each is a member of the catalog, and a
+                majority must run.
+            data: Bytes that every node can read, such as the kind of the group or its range of
+                keys. At most 4 KiB. They never change.
+            machine_version: The version of its state machine from the first entry on.
+
+        Raises:
+            UsageError: The group exists (Code.GROUP_EXISTS), a node is not in the catalog
+                (Code.UNKNOWN_MEMBER), or an argument is wrong.
+            OutcomeUnknownError: No majority has started the group in time.
+        """
+
+    def move_replica(self, group_id: int, from_node: int, to_node: int) -> Future[CatalogGroup]:
+        """Moves a group's replica from one node to another.
+
+        Returns a Future of a CatalogGroup. It is done when the new member has the state and votes,
+        and the old one is removed. That node deletes its replica next, or when it returns. The
+        timeout is paused while the state is transferred.
+
+        The call may be repeated. To abandon a move that cannot complete, move the replica back, or
+        on to a third node.
+
+        Raises:
+            UsageError: There is no such group (Code.GROUP_NOT_FOUND), `from_node` is not a member
+                or `to_node` is not in the catalog (Code.UNKNOWN_MEMBER), or both are members
+                (Code.MEMBERSHIP_INVALID).
+            OutcomeUnknownError: The move is late, and the message says what is missing
+                (Code.TIMEOUT), or another call has undone it (Code.OVERWRITTEN).
+        """
+
+    def set_members(self, group_id: int, members: Iterable[int]) -> Future[CatalogGroup]:
+        """Like `move_replica`, for any new set of node ids, also a larger or a smaller one."""
+
+    def delete_group(self, group_id: int) -> Future[None]:
+        """Deletes a group and its data for good.
+
+        Backups stay.
+
+        Returns a Future of None. It is done when every member that this node can reach has deleted
+        its replica. The others do so when they return.
+
+        Raises:
+            UsageError: There is no such group (Code.GROUP_NOT_FOUND).
+            OutcomeUnknownError: A member is late; its health says why.
+        """
+
+    def list_groups(self) -> Future[list[CatalogGroup]]:
+        """Returns a Future of a list with a CatalogGroup for each group of the catalog, sorted by
+        id.
+
+        The read is linearizable.
         """
 
 @final

@@ -1,0 +1,243 @@
+"""Groups that a catalog creates, moves and deletes."""
+
+import asyncio
+import gc
+import threading
+import weakref
+from typing import Any
+
+import libraft
+import pytest
+from conftest import ALONE, TIMEOUT_S, Counter, OpenNode, fails, wait_for
+from libraft import CatalogGroup, Code
+
+PATIENT: dict[str, Any] = {"proposal_timeout_ms": 60_000}
+ROOM = 7
+
+
+class Rooms(libraft.GroupFactory):
+    def __init__(self) -> None:
+        self.machines: dict[int, Counter] = {}
+        # Each deleted group, and how often its state machine had been destroyed by then.
+        self.deleted: list[tuple[CatalogGroup, int]] = []
+        self.failing = ""
+
+    def start(self, group: CatalogGroup) -> Any:
+        if self.failing == "start":
+            raise OSError("the volume is missing")
+        machine = self.machines[group.group_id] = Counter()
+        return machine, {"no_such_option": 1} if self.failing == "options" else PATIENT
+
+    def delete(self, group: CatalogGroup) -> None:
+        if self.failing == "delete":
+            raise OSError("the volume is read-only")
+        self.deleted.append((group, self.machines.pop(group.group_id, Counter()).destroyed))
+
+
+def start_alone(node: libraft.Node, factory: libraft.GroupFactory) -> libraft.Catalog:
+    return node.start_catalog(1, factory, initial_members=ALONE, **PATIENT)
+
+
+def room_on(node: libraft.Node) -> libraft.Group:
+    wait_for(lambda: node.group(ROOM))
+    room = node.group(ROOM)
+    assert room is not None
+    return room
+
+
+def problems(node: libraft.Node) -> str:
+    return "\n".join(node.health().problems)
+
+
+def test_a_group_is_created_while_a_node_is_down_and_then_moved_and_deleted(
+    open_node: OpenNode,
+) -> None:
+    nodes = {node_id: open_node(node_id) for node_id in (1, 2, 3)}
+    voters = {node_id: node.status().address for node_id, node in nodes.items()}
+    rooms = {node_id: Rooms() for node_id in nodes}
+
+    def start(node_id: int) -> libraft.Catalog:
+        return nodes[node_id].start_catalog(1, rooms[node_id], initial_members=voters, **PATIENT)
+
+    catalogs = {node_id: start(node_id) for node_id in nodes}
+    for catalog in catalogs.values():
+        catalog.wait_ready(TIMEOUT_S).result()
+    nodes[3].drain(TIMEOUT_S).result()
+    assert (nodes[3].status().drained, nodes[3].status().led_groups) == (True, 0)
+    nodes[3].undrain()
+    wait_for(lambda: not nodes[3].status().drained)
+    nodes[3].close()
+
+    created = catalogs[1].create_group(ROOM, [3, 1, 2], data=b"lobby").result()
+    assert (created.group_id, created.members, created.data) == (ROOM, [1, 2, 3], b"lobby")
+    assert nodes[1].groups() == [catalogs[1].group, nodes[1].group(ROOM)]
+    room_on(nodes[1]).propose(b"x").result()
+    nodes[3] = open_node(3, listen_address=voters[3])
+    catalogs[3] = start(3)
+    room_on(nodes[3]).read_index().result()
+    assert rooms[3].machines[ROOM].count == 1
+
+    assert catalogs[2].set_members(ROOM, {1, 3}).result().members == [1, 3]
+    moved = catalogs[2].move_replica(ROOM, 1, 2).result()
+    assert (moved.members, moved.leaving, moved.settled) == ([2, 3], [], True)
+    assert catalogs[3].list_groups().result() == [moved]
+    room_on(nodes[2]).read_index().result()
+    assert rooms[2].machines[ROOM].count == 1
+    wait_for(lambda: rooms[1].deleted)
+    assert nodes[1].group(ROOM) is None
+
+    room = room_on(nodes[3])
+    events = room.events()
+    catalogs[3].delete_group(ROOM).result()
+    [(deleted, destroyed)] = rooms[3].deleted
+    assert (deleted.generation, deleted.data, destroyed) == (created.generation, b"lobby", 1)
+    list(events)  # They end with the group.
+    with fails(Code.STOPPED):
+        room.propose(b"x").result()
+    with fails(Code.GROUP_NOT_FOUND):
+        catalogs[1].delete_group(ROOM).result()
+
+
+def test_a_deleted_group_is_released_and_its_id_starts_empty(open_node: OpenNode) -> None:
+    node, rooms = open_node(), Rooms()
+    catalog = start_alone(node, rooms)
+    earlier = None
+    for _ in range(2):
+        catalog.create_group(ROOM, [1]).result()
+        assert room_on(node) != earlier
+        earlier = room_on(node)
+        earlier.propose(b"x").result()
+        assert rooms.machines[ROOM].count == 1
+        machine = weakref.ref(rooms.machines[ROOM])
+        catalog.delete_group(ROOM).result()
+        gc.collect()
+        assert machine() is None
+
+
+@pytest.mark.parametrize(
+    ("failing", "problem"),
+    [("start", "the volume is missing"), ("options", "no_such_option"), ("delete", "read-only")],
+)
+def test_a_callback_that_fails_is_reported_by_the_health_and_repeated(
+    open_node: OpenNode, failing: str, problem: str
+) -> None:
+    node, rooms = open_node(), Rooms()
+    rooms.failing = failing
+    catalog = start_alone(node, rooms)
+    call: libraft.Future[Any] = catalog.create_group(ROOM, [1])
+    if failing == "delete":
+        call.result()
+        call = catalog.delete_group(ROOM)
+    wait_for(lambda: problem in problems(node))
+    assert not call.done()
+    rooms.failing = ""
+    call.result()
+    wait_for(node.health)
+
+
+def test_close_raises_the_failure_of_a_group_that_the_program_never_looked_up(
+    open_node: OpenNode,
+) -> None:
+    class Unreadable(libraft.OnDiskStateMachine[None]):
+        def open(self) -> int:
+            raise OSError("the database is damaged")
+
+        apply = sync = prepare_snapshot = save_snapshot = restore_snapshot = open  # type: ignore[assignment]
+
+    class Damaged(Rooms):
+        def start(self, group: CatalogGroup) -> Any:
+            return Unreadable()
+
+    node = open_node()
+    start_alone(node, Damaged()).create_group(ROOM, [1])
+    wait_for(lambda: "the database is damaged" in problems(node))
+    with fails(Code.OPEN_FAILED, "the database is damaged"):
+        node.close()
+
+
+def test_close_waits_for_a_callback_and_destroys_what_it_returns(open_node: OpenNode) -> None:
+    entered, may_return = threading.Event(), threading.Event()
+
+    class Slow(Rooms):
+        def start(self, group: CatalogGroup) -> Any:
+            entered.set()
+            may_return.wait(TIMEOUT_S)
+            return super().start(group)
+
+    node, rooms = open_node(), Slow()
+    created = start_alone(node, rooms).create_group(ROOM, [1])
+    assert entered.wait(TIMEOUT_S)
+    closed = node.aclose()
+    assert created.exception(TIMEOUT_S) is not None
+    assert not closed.done()
+    may_return.set()
+    closed.result(TIMEOUT_S)
+    assert rooms.machines[ROOM].destroyed == 1
+
+
+def test_coroutines_run_on_the_event_loop_and_close_cancels_them(open_node: OpenNode) -> None:
+    async def main() -> None:
+        deleting, cancelled = asyncio.Event(), asyncio.Event()
+        applying, may_apply = asyncio.Event(), asyncio.Event()
+
+        class Suspended(Counter):
+            async def apply(self, entries: list[libraft.Entry]) -> Any:  # type: ignore[override]
+                applying.set()
+                await may_apply.wait()
+
+        machine = Suspended()
+
+        class Asynchronous(libraft.GroupFactory):
+            async def start(self, group: CatalogGroup) -> Counter:
+                return machine
+
+            async def delete(self, group: CatalogGroup) -> None:
+                deleting.set()
+                try:
+                    await asyncio.Event().wait()
+                finally:
+                    cancelled.set()
+
+        node = open_node()
+        catalog = start_alone(node, Asynchronous())
+        with fails(Code.WOULD_DEADLOCK):
+            catalog.create_group(8, [1, 2, 3]).result()
+        await catalog.create_group(ROOM, [1])
+        room_on(node).propose(b"x")
+        await applying.wait()
+        catalog.delete_group(ROOM)
+        await asyncio.to_thread(wait_for, lambda: "still runs" in problems(node))
+        assert not deleting.is_set()
+        may_apply.set()
+        await deleting.wait()
+        assert machine.destroyed == 1
+        await node.aclose()
+        await cancelled.wait()
+
+    asyncio.run(asyncio.wait_for(main(), TIMEOUT_S))
+
+
+def test_a_node_has_the_groups_of_the_program_and_of_its_stores(open_node: OpenNode) -> None:
+    node = open_node()
+    store = node.start_store(3, initial_members=ALONE)
+    group = node.start_group(2, Counter(), initial_members=ALONE)
+    assert node.groups() == [group, store.group]
+    group.wait_ready(TIMEOUT_S).result()
+    group.stop().result()
+    assert node.group(2) is None
+    node.forget_group(2).result()
+    with fails(Code.GROUP_NOT_FOUND):
+        node.forget_group(2).result()
+
+
+def test_wrong_arguments_are_explained(open_node: OpenNode) -> None:
+    node = open_node()
+    with fails(Code.INVALID_ARGUMENT, "GroupFactory, not the class Rooms itself"):
+        node.start_catalog(1, Rooms)  # type: ignore[arg-type]
+    catalog = start_alone(node, Rooms())
+    with fails(Code.GROUP_EXISTS):
+        node.start_catalog(2, Rooms())
+    with fails(Code.INVALID_ARGUMENT, "a list of node ids, not int"):
+        catalog.create_group(ROOM, 1)  # type: ignore[arg-type]
+    with fails(Code.UNKNOWN_MEMBER):
+        catalog.create_group(ROOM, [1, 9]).result()
