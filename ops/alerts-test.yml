@@ -157,3 +157,54 @@ tests:
           - exp_labels: {severity: warning, group: "1", instance: a}
             exp_annotations:
               summary: "The store in group 1 is almost full. Soon it refuses writes. `raftctl store` shows its limits."
+  - interval: 1m
+    input_series:
+      # Groups of a stay unhealthy, and their leaders keep changing. b restarts, and so has two
+      # changes in each group.
+      - {series: 'libraft_groups{instance="a"}', values: '1000x20'}
+      - {series: 'libraft_unhealthy_groups{instance="a"}', values: '40x20'}
+      - {series: 'libraft_leader_changes_total{instance="a"}', values: '0+1000x20'}
+      - {series: 'libraft_groups{instance="b"}', values: '1000x20'}
+      - {series: 'libraft_unhealthy_groups{instance="b"}', values: '0x14 900x2 0x2'}
+      - {series: 'libraft_leader_changes_total{instance="b"}', values: '0x14 2000x5'}
+    alert_rule_test:
+      - eval_time: 17m
+        alertname: LibraftGroupsNotHealthy
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a}
+            exp_annotations:
+              summary: "Groups that do not serve on a: 40. `raftctl status` says why."
+      - eval_time: 17m
+        alertname: LibraftLeadersChangeOften
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a}
+            exp_annotations:
+              summary: "The groups of a change their leaders again and again: look at the disks and the network."
+  - interval: 1m
+    input_series:
+      # Two moves and a deletion wait for a node that is down, and nobody ends the drain.
+      - {series: 'libraft_catalog_unsettled_groups{catalog="1",instance="a"}', values: '2x370'}
+      - {series: 'libraft_catalog_evictions{catalog="1",instance="a"}', values: '1x370'}
+      - {series: 'libraft_drained{instance="a"}', values: '1x370'}
+    alert_rule_test:
+      - {eval_time: 50m, alertname: LibraftCatalogUnsettled, exp_alerts: []}
+      - {eval_time: 50m, alertname: LibraftCatalogEvictionsPending, exp_alerts: []}
+      - {eval_time: 300m, alertname: LibraftNodeDrained, exp_alerts: []}
+      - eval_time: 70m
+        alertname: LibraftCatalogUnsettled
+        exp_alerts:
+          - exp_labels: {severity: warning, catalog: "1", instance: a}
+            exp_annotations:
+              summary: "Groups that still form or move: 2. `raftctl groups --unsettled` on a says why."
+      - eval_time: 70m
+        alertname: LibraftCatalogEvictionsPending
+        exp_alerts:
+          - exp_labels: {severity: warning, catalog: "1", instance: a}
+            exp_annotations:
+              summary: "Replicas that are still to be deleted: 1. Their node is down, or its `raftctl health` says why."
+      - eval_time: 365m
+        alertname: LibraftNodeDrained
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: a}
+            exp_annotations:
+              summary: "a is still drained. `raftctl undrain` lets it lead again."

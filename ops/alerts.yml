@@ -36,11 +36,41 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} does not serve. `raftctl health` says why."
+      - alert: LibraftGroupsNotHealthy
+        expr: libraft_unhealthy_groups > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Groups that do not serve on {{ $labels.instance }}: {{ $value }}. `raftctl status` says why."
       - alert: LibraftLeaderChangesOften
         expr: increase(libraft_group_leader_changes_total[15m]) > 10
         labels: {severity: warning}
         annotations:
           summary: "Group {{ $labels.group }} changes its leader again and again: look at the disks and the network."
+      # With more than 16 groups, a group has series of its own only while it has a problem.
+      - alert: LibraftLeadersChangeOften
+        expr: increase(libraft_leader_changes_total[15m]) > 10 * max_over_time(libraft_groups[15m]) and libraft_groups > 16
+        labels: {severity: warning}
+        annotations:
+          summary: "The groups of {{ $labels.instance }} change their leaders again and again: look at the disks and the network."
+      - alert: LibraftNodeDrained
+        expr: libraft_drained == 1
+        for: 6h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is still drained. `raftctl undrain` lets it lead again."
+      - alert: LibraftCatalogUnsettled
+        expr: libraft_catalog_unsettled_groups > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "Groups that still form or move: {{ $value }}. `raftctl groups --unsettled` on {{ $labels.instance }} says why."
+      - alert: LibraftCatalogEvictionsPending
+        expr: libraft_catalog_evictions > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "Replicas that are still to be deleted: {{ $value }}. Their node is down, or its `raftctl health` says why."
       - alert: LibraftMemberLags
         expr: libraft_member_lag_entries > 10000
         for: 10m
