@@ -6,6 +6,7 @@ use std::time::Duration;
 use clap::{Args, Parser, Subcommand, ValueEnum};
 use clap_complete::Shell;
 
+use crate::catalog::CatalogCommand;
 use crate::store::StoreCommand;
 
 /// Inspects and repairs libraft nodes, and benchmarks a host.
@@ -25,9 +26,10 @@ pub struct Arguments {
     pub command: Command,
     /// Give up after this many seconds, with exit code 1
     ///
-    /// The default is 10 for status, health, members, metrics, events, and each screen of top.
-    /// Changes, snapshots and backups run for as long as they make progress: the node applies its
-    /// own timeouts, and raftctl gives up on a node that is silent for 30 s.
+    /// The default is 10 for status, health, members, metrics, events, and each screen of top, 30
+    /// for groups, and 60 for drain. Changes, moves, snapshots and backups run for as long as they
+    /// make progress: the node applies its own timeouts. Except in calls of a catalog, raftctl
+    /// gives up on a node that is silent for 30 s.
     #[arg(long, global = true, env = "LIBRAFT_TIMEOUT", value_name = "SECONDS", value_parser = positive_seconds)]
     pub timeout: Option<Duration>,
 }
@@ -73,7 +75,16 @@ pub struct StoppedTarget {
 #[derive(Subcommand)]
 pub enum Command {
     /// Show the node and its groups
-    Status(Target),
+    ///
+    /// More than 16 groups are summed up, and only some that have a problem are listed. With --json
+    /// all are listed.
+    Status {
+        #[command(flatten)]
+        target: Target,
+        /// List all groups and all problems
+        #[arg(long)]
+        all: bool,
+    },
     /// Exit with 0 if the node and its groups work, and with 1 if not
     ///
     /// Prints any problems. Use it as a readiness check, not to decide whether to restart a node: a
@@ -88,8 +99,14 @@ pub enum Command {
         /// node itself works
         #[arg(long)]
         can_stop: bool,
+        /// Print all problems, not only the first 20
+        #[arg(long)]
+        all: bool,
     },
     /// Show the members of a group and their replication progress
+    ///
+    /// On a node with several groups and without --group, shows in how many of them each node votes
+    /// and leads.
     Members(GroupTarget),
     /// Show the node and its groups again and again, until Ctrl-C
     Top {
@@ -143,19 +160,14 @@ pub enum Command {
     ///
     /// The old node keeps its vote until the new one has caught up. So the group never has fewer
     /// working voters than before.
+    ///
+    /// Without --group, the node is replaced in all groups of this node, and in all groups of its
+    /// catalog: the new node joins the catalog, gets the replicas of the old one, and then takes
+    /// its place in the catalog. If that is interrupted, repeat the command.
     #[command(after_help = "Examples:
   raftctl replace 3 4 10.0.0.4:4001    node 4 takes the place of node 3
   raftctl replace 3 3 10.0.0.3:4001    node 3 comes back with an empty data directory")]
-    Replace {
-        #[command(flatten)]
-        group: GroupTarget,
-        /// The node to remove
-        old: u64,
-        /// The node that replaces it
-        new: u64,
-        /// The address at which the others reach the new node
-        address: String,
-    },
+    Replace(Replacement),
     /// Record the new address of a member that has moved
     ///
     /// Start the node at its new address first. Afterwards the others use that address, even
@@ -170,11 +182,22 @@ pub enum Command {
         address: String,
     },
     /// Transfer the leadership of a group to another node
+    ///
+    /// That node keeps it, whatever its `priority`, while it is fit to lead and not drained.
     Transfer {
         #[command(flatten)]
         group: GroupTarget,
         node: u64,
     },
+    /// Move the leadership of all groups away from the node, and keep it away
+    ///
+    /// The node keeps its votes, and leads a group only if no other member can. It stays drained
+    /// until `undrain` or a restart, even if the command times out.
+    Drain(Target),
+    /// Let a drained node lead again
+    Undrain(Target),
+    #[command(flatten)]
+    OnCatalog(CatalogCommand),
     /// Skip an entry that makes `apply` fail on all members of a group
     ///
     /// The group's error names the entry. Every member skips it from then on, even after restarts.
@@ -246,7 +269,8 @@ pub enum Command {
     ///
     /// If the group has formed, this data directory never forms or restores it again: it can only
     /// be added by a member that still has the group. So this command cannot be used to restore one
-    /// group from a backup.
+    /// group from a backup. To delete a catalog's group, or one of its replicas, use `delete-group`
+    /// or `set-members` on a running node.
     ForgetGroup {
         #[command(flatten)]
         target: StoppedTarget,
@@ -322,6 +346,21 @@ pub enum Command {
     /// Write the manual pages into a directory
     #[command(hide = true)]
     Man { directory: PathBuf },
+}
+
+#[derive(Args)]
+pub struct Replacement {
+    #[command(flatten)]
+    pub group: GroupTarget,
+    /// The node to remove
+    pub old: u64,
+    /// The node that replaces it
+    pub new: u64,
+    /// The address at which the others reach the new node; needed unless it is in the catalog
+    pub address: Option<String>,
+    /// How many groups are changed at a time
+    #[arg(long, default_value_t = 8, value_name = "GROUPS", value_parser = clap::value_parser!(u8).range(1..=16))]
+    pub concurrency: u8,
 }
 
 /// Manages the backups in a directory. No running node is needed.

@@ -7,12 +7,34 @@ use serde_json::Value;
 
 use crate::arguments::GroupTarget;
 use crate::bench::Outcome;
-use crate::text::shown;
+use crate::status::groups;
+use crate::text::{listed, number, shown};
 
 /// Sends a request with a single answer. [`libraft::control`] defines the requests and answers.
 pub fn ask(directory: &Path, words: &[&str]) -> Outcome<Value> {
     let first = lines(directory, words)?.next();
     first.ok_or("the node has closed the connection without an answer, so the outcome is unknown; its log may say why")?
+}
+
+/// The status of the node, with at most 16 of its groups. An older node sends all.
+pub fn summary(directory: &Path) -> Outcome<Value> {
+    match ask(directory, &["summary"]) {
+        Err(error) if is_unknown_request(&*error) => ask(directory, &["status"]),
+        answer => answer,
+    }
+}
+
+pub fn is_unknown_request(error: &dyn std::error::Error) -> bool {
+    error.to_string().contains("does not know the request")
+}
+
+/// How many groups a node runs, of which its `status` or `summary` may list only some.
+pub fn group_count(status: &Value) -> u64 {
+    status["counts"]["groups"].as_u64().unwrap_or(groups(status).len() as u64)
+}
+
+pub fn runs_several_groups(directory: &Path) -> Outcome<bool> {
+    Ok(group_count(&summary(directory)?) > 1)
 }
 
 /// Sends a request whose answer has several lines.
@@ -66,17 +88,14 @@ pub fn group_id(target: &GroupTarget) -> Outcome<String> {
     if let Some(group_id) = target.group {
         return Ok(group_id.to_string());
     }
-    let status = ask(&target.target.directory, &["status"])?;
-    let groups = status["groups"].as_array().cloned().unwrap_or_default();
-    let ids: Vec<String> =
-        groups.iter().map(|group| group["status"]["group_id"].to_string()).collect();
-    match &ids[..] {
-        [only] => Ok(only.clone()),
-        [] => Err("no group runs on this node".into()),
-        several => {
-            let message =
-                format!("the node runs the groups {}: choose one with --group", several.join(", "));
-            Err(message.into())
-        }
-    }
+    let status = summary(&target.target.directory)?;
+    let ids: Vec<u64> =
+        groups(&status).iter().map(|group| number(&group["status"]["group_id"])).collect();
+    let several = match (group_count(&status), &ids[..]) {
+        (0, _) => return Err("no group runs on this node".into()),
+        (1, [only]) => return Ok(only.to_string()),
+        (count, _) if count == ids.len() as u64 => format!("the groups {}", listed(&ids)),
+        (count, _) => format!("{count} groups"),
+    };
+    Err(format!("the node runs {several}: choose one with --group").into())
 }

@@ -9,12 +9,15 @@ use arguments::{Arguments, Command, GroupTarget, ManagedSnapshot, Target};
 use bench::Outcome;
 use timeout::Timeout;
 
+mod all_groups;
 mod arguments;
 mod ask;
 mod bench;
+mod catalog;
 mod disk;
 mod members;
 mod owner;
+mod replace;
 mod snapshot;
 mod status;
 mod stopped;
@@ -43,10 +46,11 @@ fn main() -> ExitCode {
 fn run(command: Command, timeout: Option<Duration>) -> Outcome<ExitCode> {
     let _timeout = Timeout::of(&command, timeout)?;
     match command {
-        Command::Health { target, can_stop: false } => return status::health(&target),
-        Command::Health { target, can_stop: true } => return status::can_stop(&target),
+        Command::Health { target, can_stop: false, all } => return status::health(&target, all),
+        Command::Health { target, can_stop: true, all } => return status::can_stop(&target, all),
         Command::OnStore(command) => return store::run(command, timeout),
-        Command::Status(target) => status::show(&target),
+        Command::OnCatalog(command) => catalog::run(command),
+        Command::Status { target, all } => status::show(&target, all),
         Command::Members(group) => members::show(&group),
         Command::Top { target, seconds, times } => top::run(&target, seconds, times, timeout),
         Command::Add { group, node, address, learner } => {
@@ -56,13 +60,13 @@ fn run(command: Command, timeout: Option<Duration>) -> Outcome<ExitCode> {
         Command::Remove { group, node, incarnation, force } => {
             members::remove(&group, node, incarnation.as_deref(), force)
         }
-        Command::Replace { group, old, new, address } => {
-            members::replace(&group, old, new, &address)
-        }
+        Command::Replace(replacement) => replace::run(&replacement),
         Command::SetAddress { group, node, address } => {
             members::set_address(&group, node, &address)
         }
         Command::Transfer { group, node } => members::transfer(&group, node),
+        Command::Drain(target) => all_groups::drain(&target, timeout),
+        Command::Undrain(target) => all_groups::undrain(&target),
         Command::Skip { group, index, yes } => members::skip(&group, index, yes),
         Command::Backup { group, archive } => snapshot::back_up(&group, &archive),
         Command::Snapshot { command: Some(command), .. } => manage(command),

@@ -2,12 +2,14 @@
 
 use std::io;
 use std::net::{TcpStream, ToSocketAddrs};
+use std::path::Path;
 use std::time::Duration;
 
 use serde_json::Value;
 
+use crate::all_groups;
 use crate::arguments::GroupTarget;
-use crate::ask::{ask, group_id};
+use crate::ask::{ask, group_id, runs_several_groups};
 use crate::bench::Outcome;
 use crate::text::{confirm, explain, number, print_table, size, text};
 
@@ -15,6 +17,9 @@ use crate::text::{confirm, explain, number, print_table, size, text};
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 
 pub fn show(group: &GroupTarget) -> Outcome<()> {
+    if group.group.is_none() && runs_several_groups(&group.target.directory)? {
+        return all_groups::members(&group.target);
+    }
     let found = of_group(group)?;
     match group.target.json {
         true => println!("{found}"),
@@ -27,8 +32,12 @@ pub fn of_group(group: &GroupTarget) -> Outcome<Value> {
     ask(&group.target.directory, &["group", &group_id(group)?])
 }
 
+pub fn members_of(group: &Value) -> &[Value] {
+    group["members"].as_array().map_or(&[], |members| members)
+}
+
 pub fn print(group: &Value) {
-    let (status, members) = (&group["status"], group["members"].as_array());
+    let (status, members) = (&group["status"], members_of(group));
     let leads = status["role"] == "leader";
     match leads {
         true => {
@@ -50,7 +59,6 @@ pub fn print(group: &Value) {
         }
     }
     let last_index = number(&status["last_index"]);
-    let members = members.map_or(&[][..], |members| members);
     let have_texts = members.iter().any(|member| !text(&member["text"]).is_empty());
     let names =
         ["NODE", "ROLE", "NOT RECEIVED", "NOT APPLIED", "LAST HEARD", "SNAPSHOT", "ADDRESS"];
@@ -136,8 +144,7 @@ pub fn feature_levels(group: &Value) -> Option<String> {
 /// What the newest members support but the group does not use yet, and which members it is waiting
 /// for. Only the leader knows the feature levels.
 pub fn pending_upgrades(group: &Value) -> Vec<String> {
-    let (status, members) = (&group["status"], group["members"].as_array());
-    let members = members.map_or(&[][..], |members| members);
+    let (status, members) = (&group["status"], members_of(group));
     let mut lines = Vec::new();
     for (field, what) in [
         ("machine_version", "version {} of the state machine"),
@@ -164,19 +171,23 @@ pub fn pending_upgrades(group: &Value) -> Vec<String> {
 }
 
 /// One step of a change, in the five words that a node reads.
-type Step = [String; 5];
+pub type Step = [String; 5];
 
-fn step(kind: &str, node: u64, address: &str, incarnation: &str, force: bool) -> Step {
+pub fn step(kind: &str, node: u64, address: &str, incarnation: &str, force: bool) -> Step {
     let force = if force { "force" } else { "" };
     [kind, &node.to_string(), address, incarnation, force].map(str::to_string)
 }
 
 /// Makes a membership change, and waits until it is in effect.
-fn change(group: &GroupTarget, steps: &[Step], done: &str) -> Outcome<()> {
-    let group_id = group_id(group)?;
+pub fn submit(directory: &Path, group_id: impl ToString, steps: &[Step]) -> Outcome<Value> {
+    let group_id = group_id.to_string();
     let mut words = vec!["change", &group_id];
     words.extend(steps.iter().flatten().map(String::as_str));
-    let changed = ask(&group.target.directory, &words)?;
+    ask(directory, &words)
+}
+
+fn change(group: &GroupTarget, steps: &[Step], done: &str) -> Outcome<()> {
+    let changed = submit(&group.target.directory, group_id(group)?, steps)?;
     match group.target.json {
         true => println!("{changed}"),
         false => println!("{done}, since index {}", changed["index"]),
@@ -208,9 +219,14 @@ pub fn remove(
 }
 
 pub fn replace(group: &GroupTarget, old: u64, new: u64, address: &str) -> Outcome<()> {
-    let found = of_group(group)?;
-    let members = found["members"].as_array().cloned().unwrap_or_default();
-    let of_node: Vec<_> = members.iter().filter(|member| member["node_id"] == old).collect();
+    let steps = replacement(&of_group(group)?, old, new, address)?;
+    change(group, &steps, &format!("node {new} has taken the place of node {old}"))
+}
+
+/// The change that replaces a voter of the group that was `found`.
+pub fn replacement(found: &Value, old: u64, new: u64, address: &str) -> Outcome<[Step; 2]> {
+    let of_node: Vec<_> =
+        members_of(found).iter().filter(|member| member["node_id"] == old).collect();
     if let [earlier, later] = of_node[..] {
         if old == new && later["role"] != "learner" {
             let regain = match earlier["role"] == "learner" {
@@ -245,9 +261,7 @@ pub fn replace(group: &GroupTarget, old: u64, new: u64, address: &str) -> Outcom
     }
     // The id of a node that replaces itself is ambiguous. Any other leaves with all its members.
     let incarnation = if old == new { text(&leaving["incarnation"]) } else { "" };
-    let steps =
-        [step("add_voter", new, address, "", false), step("remove", old, "", incarnation, false)];
-    change(group, &steps, &format!("node {new} has taken the place of node {old}"))
+    Ok([step("add_voter", new, address, "", false), step("remove", old, "", incarnation, false)])
 }
 
 pub fn set_address(group: &GroupTarget, node: u64, address: &str) -> Outcome<()> {

@@ -8,7 +8,7 @@ use libraft::Code;
 use serde_json::{json, Value};
 
 use crate::arguments::Target;
-use crate::ask::{ask, lines};
+use crate::ask::{ask, group_count, is_unknown_request, lines, summary};
 use crate::bench::Outcome;
 use crate::members;
 use crate::text::{number, print_table, size, text, utc};
@@ -16,13 +16,23 @@ use crate::text::{number, print_table, size, text, utc};
 /// The total time limit for querying leaders. A node may have thousands of groups.
 const LEADERS_TIME_MAX: Duration = Duration::from_secs(2);
 
-pub fn show(target: &Target) -> Outcome<()> {
-    let status = ask(&target.directory, &["status"])?;
+/// How many problems are printed without `--all`.
+const PROBLEMS_MAX: usize = 20;
+
+fn status_of(target: &Target, all: bool) -> Outcome<Value> {
+    match all {
+        true => ask(&target.directory, &["status"]),
+        false => summary(&target.directory),
+    }
+}
+
+pub fn show(target: &Target, all: bool) -> Outcome<()> {
+    let status = status_of(target, all || target.json)?;
     if target.json {
         println!("{status}");
         return Ok(());
     }
-    print(&status);
+    print(&status, all);
     for group in leader_views(&target.directory, groups(&status)) {
         for line in members::remarks(&group) {
             println!("* group {}: {line}", group["status"]["group_id"]);
@@ -47,7 +57,15 @@ pub fn leader_views<'a>(
     })
 }
 
-pub fn print(status: &Value) {
+pub fn print(status: &Value, all: bool) {
+    print_node(status);
+    print_groups(status);
+    for problem in problems(status, all) {
+        println!("! {problem}");
+    }
+}
+
+fn print_node(status: &Value) {
     let node = &status["node"];
     println!(
         "node {} of cluster '{}' at {}, {} other nodes connected",
@@ -63,12 +81,22 @@ pub fn print(status: &Value) {
         size(number(&node["snapshot_bytes"]))
     );
     if number(&node["groups"]) > 1 {
-        println!("groups: {}, of which {} sleep", node["groups"], number(&node["sleeping_groups"]));
+        let (sleeping, led) = (number(&node["sleeping_groups"]), number(&node["led_groups"]));
+        println!("groups: {}, of which {sleeping} sleep, and {led} are led here", node["groups"]);
+    }
+    if node["drained"] == true {
+        println!("drained: the node keeps leadership away until `raftctl undrain` or a restart");
     }
     let (sending, waiting) =
         (number(&node["sending_snapshots"]), number(&node["waiting_snapshots"]));
     if sending + waiting > 0 {
         println!("snapshots: {sending} being sent, {waiting} waiting for their turn");
+    }
+}
+
+fn print_groups(status: &Value) {
+    if !lists_all(status) {
+        println!("{}", sum_up(status));
     }
     let mut rows = vec![[
         "GROUP",
@@ -98,19 +126,40 @@ pub fn print(status: &Value) {
         ]);
     }
     match rows.len() {
-        1 => println!("no group runs on this node"),
+        1 if lists_all(status) => println!("no group runs on this node"),
+        1 => {}
         _ => print_table(&rows),
     }
     for group in groups(status) {
-        for line in
-            members::feature_levels(group).into_iter().chain(members::pending_upgrades(group))
-        {
+        let levels = members::feature_levels(group).filter(|_| lists_all(status));
+        for line in levels.into_iter().chain(members::pending_upgrades(group)) {
             println!("group {}: {line}", group["status"]["group_id"]);
         }
     }
-    for problem in problems(status) {
-        println!("! {problem}");
+}
+
+/// What a summary says of the groups that it does not list.
+fn sum_up(status: &Value) -> String {
+    let counts = &status["counts"];
+    if counts["troubled"] == 0 {
+        return "no group has a problem; `raftctl status --all` lists them".to_string();
     }
+    let kinds = [
+        ("failed", "out of service"),
+        ("leaderless", "without a leader"),
+        ("unhealthy", "not healthy here"),
+        ("at_risk", "led here with no voter to spare"),
+    ];
+    let kinds = kinds.iter().filter(|(name, _)| number(&counts[name]) > 0);
+    let kinds: String = kinds.map(|(name, what)| format!(", {} {what}", counts[name])).collect();
+    let (troubled, listed) = (number(&counts["troubled"]), groups(status).len() as u64);
+    let some = if listed < troubled { format!("; {listed} of them") } else { String::new() };
+    format!("groups with a problem: {troubled}{kinds}{some}:")
+}
+
+/// Whether the answer has all groups of the node.
+pub fn lists_all(status: &Value) -> bool {
+    groups(status).len() as u64 >= group_count(status)
 }
 
 pub fn groups(status: &Value) -> &[Value] {
@@ -118,19 +167,24 @@ pub fn groups(status: &Value) -> &[Value] {
 }
 
 /// The problems of the node and its groups, as sentences.
-fn problems(status: &Value) -> Vec<&str> {
-    match status["health"]["problems"].as_array() {
-        Some(problems) => problems.iter().map(text).collect(),
-        None => {
-            vec!["the libraft of this node is older than raftctl, and does not report its health"]
-        }
+fn problems(status: &Value, all: bool) -> Vec<String> {
+    let Some(problems) = status["health"]["problems"].as_array() else {
+        let old = "the libraft of this node is older than raftctl, and does not report its health";
+        return vec![old.to_string()];
+    };
+    let count = status["problem_count"].as_u64().map_or(problems.len(), |count| count as usize);
+    let shown = problems.iter().take(if all { count } else { PROBLEMS_MAX });
+    let mut lines: Vec<String> = shown.map(|problem| text(problem).to_string()).collect();
+    if let more @ 1.. = count.saturating_sub(lines.len()) {
+        lines.push(format!("and {more} more problems: `raftctl health --all` lists them"));
     }
+    lines
 }
 
 /// Prints any problems. The exit code is 0 if there are none.
-pub fn health(target: &Target) -> Outcome<ExitCode> {
-    let status = ask(&target.directory, &["status"])?;
-    let (problems, can_stop) = (problems(&status), status["health"]["can_stop"] == true);
+pub fn health(target: &Target, all: bool) -> Outcome<ExitCode> {
+    let status = status_of(target, all)?;
+    let (problems, can_stop) = (problems(&status, all), status["health"]["can_stop"] == true);
     if target.json {
         println!(
             "{}",
@@ -145,26 +199,28 @@ pub fn health(target: &Target) -> Outcome<ExitCode> {
 }
 
 /// Prints which groups need the node, and why. The exit code is 0 if none does.
-pub fn can_stop(target: &Target) -> Outcome<ExitCode> {
+pub fn can_stop(target: &Target, all: bool) -> Outcome<ExitCode> {
     // A node that does not know the request has no sleeping groups.
     match ask(&target.directory, &["refresh"]) {
-        Err(error) if !error.to_string().contains("does not know the request") => {
-            return Err(error)
-        }
+        Err(error) if !is_unknown_request(&*error) => return Err(error),
         _ => {}
     }
-    let status = ask(&target.directory, &["status"])?;
+    let status = status_of(target, all)?;
     let can_stop = status["health"]["can_stop"] == true;
-    let needing = groups(&status).iter().filter(|group| group["status"]["can_stop"] == false);
+    let listed = status["needing"].as_array().map_or(groups(&status), |needing| needing);
+    let needing = listed.iter().filter(|group| group["status"]["can_stop"] == false);
     let views = leader_views(&target.directory, needing.clone());
     let mut reasons: Vec<String> =
         needing.zip(views).map(|(own, view)| cannot_stop_reason(own, &view)).collect();
+    if let more @ 1.. = number(&status["needing_count"]).saturating_sub(listed.len() as u64) {
+        reasons.push(format!("and {more} more groups need this node: --all lists them"));
+    }
     if !can_stop {
         // Those of the node itself may be a reason too.
         let is_explained = !reasons.is_empty();
-        let own =
-            problems(&status).into_iter().filter(|it| !(is_explained && it.starts_with("group ")));
-        reasons.extend(own.map(str::to_string));
+        let is_of_groups = |line: &str| line.starts_with("group ") || line.starts_with("and ");
+        let own = problems(&status, all).into_iter();
+        reasons.extend(own.filter(|line| !(is_explained && is_of_groups(line))));
     }
     if target.json {
         println!("{}", json!({ "can_stop": can_stop, "reasons": reasons }));

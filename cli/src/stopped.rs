@@ -10,7 +10,7 @@ use serde_json::{json, Value};
 use crate::arguments::StoppedTarget;
 use crate::bench::Outcome;
 use crate::owner::become_owner_of;
-use crate::text::{confirm, explain, print_table, shown, size};
+use crate::text::{confirm, explain, print_table, shown, size, some_of};
 
 fn open(target: &StoppedTarget) -> Outcome<StoppedNode> {
     become_owner_of(&target.directory.join("identity"))?;
@@ -58,11 +58,13 @@ pub fn inspect(target: &StoppedTarget) -> Outcome<()> {
 fn print(groups: &[StoppedGroup]) {
     let names = ["GROUP", "TERM", "ENTRIES", "COMMITTED", "LAST ENTRY", "SNAPSHOT", "VOTERS"];
     let mut rows = vec![names.map(str::to_string).to_vec()];
+    let have_generations = groups.iter().any(|group| group.generation != 0);
+    rows[0].extend(have_generations.then(|| "GENERATION".to_string()));
     for group in groups {
         let (first, last) = (group.first_index, group.last_index);
         let snapshot =
             group.snapshots.last().map(|(index, bytes)| format!("{index} ({})", size(*bytes)));
-        rows.push(vec![
+        let mut row = vec![
             group.group_id.to_string(),
             group.term.to_string(),
             if last < first { "-".to_string() } else { format!("{first} to {last}") },
@@ -70,7 +72,12 @@ fn print(groups: &[StoppedGroup]) {
             position(group),
             snapshot.unwrap_or_else(|| "-".to_string()),
             voters(group),
-        ]);
+        ];
+        row.extend(have_generations.then(|| match group.generation {
+            0 => "-".to_string(),
+            generation => generation.to_string(),
+        }));
+        rows.push(row);
     }
     match groups.len() {
         0 => println!("it holds no group"),
@@ -122,6 +129,7 @@ fn json_of(group: &StoppedGroup) -> Value {
     let former: Vec<String> = group.former_formations.iter().map(ToString::to_string).collect();
     json!({
         "group_id": group.group_id,
+        "generation": group.generation,
         "raft_id": group.raft_id,
         "formation": group.formation.to_string(),
         "former_formations": former,
@@ -179,9 +187,8 @@ pub fn recover(target: &StoppedTarget, group_id: Option<u64>, yes: bool) -> Outc
         (None, []) => return Err("the node holds no group".into()),
         (None, all) => {
             let ids: Vec<u64> = all.iter().map(|group| group.group_id).collect();
-            return Err(
-                format!("the node holds the groups {ids:?}: choose one with --group").into()
-            );
+            let ids = some_of(&ids);
+            return Err(format!("the node holds the groups {ids}: choose one with --group").into());
         }
         (Some(id), all) => all
             .iter()
@@ -198,7 +205,10 @@ pub fn recover(target: &StoppedTarget, group_id: Option<u64>, yes: bool) -> Outc
     say("Recover a group only if a majority of its voters is lost for good. Do it on one node only: the one whose log");
     say("ends at the highest number. `raftctl inspect` shows it as LAST ENTRY, first the term, then the index.");
     say(&format!("Node {node_id} becomes the only member. Entries that only the others have are lost: those after {position}."));
-    say("The others are refused until `raftctl forget-group` was run on them, and they were added again.");
+    say(match group.generation {
+        0 => "The others are refused until `raftctl forget-group` was run on them, and they were added again.",
+        _ => "The others are refused, and delete their replicas once the catalog has this node as the only member.",
+    });
     if let Some(warning) = missing_snapshot(group) {
         say(&warning);
     }
@@ -222,6 +232,10 @@ pub fn recover(target: &StoppedTarget, group_id: Option<u64>, yes: bool) -> Outc
     }
     node.recover(group_id)?;
     let next = match &node.undecided_groups()?[..] {
+        [] if group.generation != 0 => format!(
+            "start it, tell the catalog with `raftctl set-members {group_id} {node_id}`, and then \
+             name all members in the same way"
+        ),
         [] => "start it, and add others with `raftctl add`".to_string(),
         undecided => format!(
             "the directory stays marked until the groups {undecided:?} are recovered or forgotten \

@@ -59,6 +59,37 @@ pub fn shown(text: &str) -> String {
     libraft::printable::printable(text, 8 << 10)
 }
 
+/// Escapes a program's bytes for printing.
+pub fn escaped(bytes: &[u8]) -> String {
+    let mut text = String::new();
+    for chunk in bytes.utf8_chunks() {
+        for letter in chunk.valid().chars() {
+            match letter {
+                '"' | '\'' => text.push(letter),
+                _ => text.extend(letter.escape_debug()),
+            }
+        }
+        text.extend(chunk.invalid().escape_ascii().map(char::from));
+    }
+    text
+}
+
+/// `1, 2, 3`, or `-` if there is none.
+pub fn listed(ids: &[u64]) -> String {
+    match ids {
+        [] => "-".to_string(),
+        _ => ids.iter().map(u64::to_string).collect::<Vec<String>>().join(", "),
+    }
+}
+
+/// As [`listed`], for a sentence about any number of groups.
+pub fn some_of(ids: &[u64]) -> String {
+    match ids.split_at_checked(16) {
+        Some((some, more @ [_, ..])) => format!("{} and {} more", listed(some), more.len()),
+        _ => listed(ids),
+    }
+}
+
 /// A number in an answer; 0 if it is missing.
 pub fn number(value: &Value) -> u64 {
     value.as_u64().unwrap_or(0)

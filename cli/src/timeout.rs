@@ -5,8 +5,10 @@ use std::sync::mpsc::{self, RecvTimeoutError, Sender};
 use std::thread;
 use std::time::Duration;
 
-use crate::arguments::{Command, GroupTarget};
+use crate::all_groups::DRAIN_TIMEOUT;
+use crate::arguments::{Command, GroupTarget, Replacement};
 use crate::bench::Outcome;
+use crate::catalog::CatalogCommand;
 use crate::members::of_group;
 use crate::store::StoreCommand;
 use crate::text::text;
@@ -50,15 +52,32 @@ impl Timeout {
             Command::Top { .. } => return Ok(None),
             // It limits only the wait for the lock.
             Command::OnStore(StoreCommand::Lock(_)) => return Ok(None),
-            Command::Status(_)
+            Command::Status { .. }
+            | Command::Undrain(_)
             | Command::Health { .. }
             | Command::Members(_)
             | Command::Metrics(_)
             | Command::Events { follow: false, .. } => (Some(OF_QUESTIONS), NO_ANSWER),
+            // The node's own timeout comes first, since its error has the cause.
+            Command::Drain(_) => {
+                let length = given.unwrap_or(DRAIN_TIMEOUT).saturating_add(Duration::from_secs(2));
+                return Timeout::start(length, NO_ANSWER).map(Some);
+            }
+            Command::OnCatalog(CatalogCommand::Groups { .. }) => {
+                (Some(3 * OF_QUESTIONS), NO_ANSWER)
+            }
+            Command::OnCatalog(_) => (None, MAY_CONTINUE),
+            Command::Replace(Replacement { group, .. }) => {
+                let group = group.clone();
+                let describe = move || match group.group {
+                    Some(_) => describe_change(group),
+                    None => format!("{}. {OF_REPLACEMENT}", describe_change(group)),
+                };
+                return given.map(|length| Timeout::start_with(length, describe)).transpose();
+            }
             Command::Add { group, .. }
             | Command::Promote { group, .. }
             | Command::Remove { group, .. }
-            | Command::Replace { group, .. }
             | Command::SetAddress { group, .. } => {
                 let group = group.clone();
                 let start = |length| Timeout::start_with(length, || describe_change(group));
@@ -76,6 +95,10 @@ impl Timeout {
 }
 
 pub const NO_ANSWER: &str = ": the node has not answered";
+const MAY_CONTINUE: &str =
+    ": the nodes carry on with what the catalog has recorded, which `raftctl groups` shows";
+const OF_REPLACEMENT: &str =
+    "Moves that a catalog has recorded continue. Repeat the command to finish";
 
 /// What a membership change has waited for, and what becomes of it.
 fn describe_change(group: GroupTarget) -> String {

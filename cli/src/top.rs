@@ -5,7 +5,7 @@ use std::thread;
 use std::time::Duration;
 
 use crate::arguments::Target;
-use crate::ask::ask;
+use crate::ask::{ask, summary};
 use crate::bench::Outcome;
 use crate::timeout::{Timeout, NO_ANSWER, OF_QUESTIONS};
 use crate::{members, status};
@@ -18,15 +18,16 @@ pub fn run(target: &Target, seconds: f64, times: u64, timeout: Option<Duration>)
     let mut shown = 0;
     loop {
         let screen = Timeout::start(timeout.unwrap_or(OF_QUESTIONS), NO_ANSWER)?;
-        let found = ask(&target.directory, &["status"])?;
         if target.json {
-            println!("{found}");
+            println!("{}", ask(&target.directory, &["status"])?);
         } else {
+            let found = summary(&target.directory)?;
             if std::io::stdout().is_terminal() {
                 print!("{CLEAR}");
             }
-            status::print(&found);
-            for group in status::leader_views(&target.directory, status::groups(&found)) {
+            status::print(&found, false);
+            let groups = if status::lists_all(&found) { status::groups(&found) } else { &[] };
+            for group in status::leader_views(&target.directory, groups) {
                 println!();
                 members::print(&group);
             }

@@ -14,7 +14,10 @@ use std::time::{Duration, Instant};
 use libraft::machine::{AppliedEntry, MachineResult, SnapshotReader, SnapshotWriter, StateMachine};
 use libraft::Bytes;
 use libraft::{CheckpointStore, Group, GroupOptions, InitialMember, Node, NodeOptions};
+use page::{documented, without_numbers};
 use serde_json::Value;
+
+mod page;
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -786,36 +789,6 @@ fn a_disk_is_measured_and_one_in_memory_is_refused() {
     assert!(raftctl("/dev/shm").contains("! this is tmpfs, memory"));
 }
 
-/// The commands of a page, each with the output that the page shows.
-fn documented(page: &str) -> Vec<(String, String)> {
-    let mut commands: Vec<(String, String)> = Vec::new();
-    let blocks = page.split("```console\n").skip(1).filter_map(|rest| rest.split("```").next());
-    for line in blocks.flat_map(str::lines) {
-        match (line.strip_prefix("$ raftctl "), commands.last_mut()) {
-            (Some(command), _) => commands.push((command.to_string(), String::new())),
-            (None, Some((_, output))) => *output += &format!("{line}\n"),
-            (None, None) => {}
-        }
-    }
-    commands
-}
-
-/// The text with `#` for each number, and single spaces.
-fn without_numbers(text: &str) -> String {
-    let mut shape = String::new();
-    for character in text.chars() {
-        let is_number =
-            character.is_ascii_digit() || ".:".contains(character) && shape.ends_with('#');
-        match character {
-            _ if is_number && shape.ends_with('#') => {}
-            _ if is_number => shape.push('#'),
-            ' ' if shape.ends_with([' ', '\n']) => {}
-            other => shape.push(other),
-        }
-    }
-    shape
-}
-
 #[test]
 fn the_page_for_operators_shows_what_raftctl_prints() {
     let mut cluster = Cluster::start("page");
@@ -835,8 +808,7 @@ fn the_page_for_operators_shows_what_raftctl_prints() {
     let address =
         |cluster: &Cluster, at: usize| cluster.members[at].0.status().expect("it runs").address;
     let (four, five) = (address(&cluster, 3), address(&cluster, 4));
-    let page = include_str!("../../docs/operations.md");
-    let commands = documented(page);
+    let commands = documented(page::parts().0);
     assert!(commands.len() >= 9, "{commands:?}");
     let mut failed = String::new();
     for (command, shown) in commands {

@@ -20,7 +20,7 @@ use self::arguments::{Keys, NewLimits};
 use crate::arguments::GroupTarget;
 use crate::ask::group_id;
 use crate::bench::Outcome;
-use crate::text::{confirm, size};
+use crate::text::{confirm, escaped, size};
 
 const OUTAGE_PAUSE: Duration = Duration::from_millis(200);
 
@@ -203,18 +203,4 @@ fn item_json(item: &Item) -> Value {
     object["version"] = item.version.into();
     object["lease"] = item.lease.into();
     object
-}
-
-fn escaped(bytes: &[u8]) -> String {
-    let mut text = String::new();
-    for chunk in bytes.utf8_chunks() {
-        for letter in chunk.valid().chars() {
-            match letter {
-                '"' | '\'' => text.push(letter),
-                _ => text.extend(letter.escape_debug()),
-            }
-        }
-        text.extend(chunk.invalid().escape_ascii().map(char::from));
-    }
-    text
 }

@@ -1,0 +1,115 @@
+//! `raftctl drain` and `undrain`, and `members` for all groups of a node.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use serde_json::{json, Value};
+
+use crate::arguments::Target;
+use crate::ask::{ask, lines};
+use crate::bench::Outcome;
+use crate::members::members_of;
+use crate::text::{number, print_table, text};
+
+/// How long `drain` waits without `--timeout`.
+pub const DRAIN_TIMEOUT: Duration = Duration::from_secs(60);
+
+pub fn drain(target: &Target, timeout: Option<Duration>) -> Outcome<()> {
+    let timeout_ms = timeout.unwrap_or(DRAIN_TIMEOUT).as_millis().min(u32::MAX.into());
+    let answer = ask(&target.directory, &["drain", &timeout_ms.to_string()])?;
+    match target.json {
+        true => println!("{answer}"),
+        false => println!("the node is drained: it leads no group that has another voter"),
+    }
+    Ok(())
+}
+
+pub fn undrain(target: &Target) -> Outcome<()> {
+    let answer = ask(&target.directory, &["undrain"])?;
+    match target.json {
+        true => println!("{answer}"),
+        false => println!("the node may lead again"),
+    }
+    Ok(())
+}
+
+/// What one node is in the groups of the node that is asked.
+#[derive(Default)]
+struct Share {
+    voter_in: u64,
+    learner_in: u64,
+    leads: u64,
+    /// Several, if `set-address` has reached only some groups.
+    addresses: BTreeSet<String>,
+    /// The number of groups in which it has a problem, and the first of them with that problem.
+    troubled_in: u64,
+    first_problem: Option<(u64, String)>,
+}
+
+/// Prints one row for each node. The groups are read one by one, so their number does not matter.
+pub fn members(target: &Target) -> Outcome<()> {
+    let (mut shares, mut groups, mut led) = (BTreeMap::<u64, Share>::new(), 0, 0);
+    for group in lines(&target.directory, &["groups"])? {
+        let group = group?;
+        groups += 1;
+        led += u64::from(group["status"]["role"] == "leader");
+        add(&mut shares, &group);
+    }
+    if target.json {
+        let nodes: Vec<Value> = shares.iter().map(|(id, share)| json_of(*id, share)).collect();
+        println!("{}", json!({ "groups": groups, "led_groups": led, "nodes": nodes }));
+        return Ok(());
+    }
+    println!("the members of this node's {groups} groups; it sees problems in the {led} it leads");
+    let names = ["NODE", "VOTER IN", "LEARNER IN", "LEADS", "ADDRESS"];
+    let mut rows = vec![names.map(str::to_string).to_vec()];
+    for (node_id, Share { voter_in, learner_in, leads, addresses, .. }) in &shares {
+        let mut row = [node_id, voter_in, learner_in, leads].map(u64::to_string).to_vec();
+        row.push(Vec::from_iter(addresses.iter().cloned()).join(", "));
+        rows.push(row);
+    }
+    print_table(&rows);
+    for (node_id, share) in &shares {
+        let Some((group_id, problem)) = &share.first_problem else { continue };
+        match share.troubled_in - 1 {
+            0 => println!("* group {group_id}: node {node_id} {problem}"),
+            more => println!(
+                "* group {group_id}: node {node_id} {problem}; it has a problem in {more} more"
+            ),
+        }
+    }
+    Ok(())
+}
+
+fn add(shares: &mut BTreeMap<u64, Share>, group: &Value) {
+    let status = &group["status"];
+    if let Some(leader) = status["leader"]["node_id"].as_u64() {
+        shares.entry(leader).or_default().leads += 1;
+    }
+    for member in members_of(group) {
+        let share = shares.entry(number(&member["node_id"])).or_default();
+        match member["role"] == "learner" {
+            true => share.learner_in += 1,
+            false => share.voter_in += 1,
+        }
+        share.addresses.insert(text(&member["address"]).to_string());
+        let problem = text(&member["problem"]);
+        if !problem.is_empty() {
+            share.troubled_in += 1;
+            share.first_problem.get_or_insert((number(&status["group_id"]), problem.to_string()));
+        }
+    }
+}
+
+fn json_of(node_id: u64, share: &Share) -> Value {
+    let problem = |(id, problem): &(u64, String)| json!({ "group_id": id, "problem": problem });
+    json!({
+        "node_id": node_id,
+        "voter_in": share.voter_in,
+        "learner_in": share.learner_in,
+        "leads": share.leads,
+        "addresses": share.addresses,
+        "troubled_in": share.troubled_in,
+        "first_problem": share.first_problem.as_ref().map(problem),
+    })
+}

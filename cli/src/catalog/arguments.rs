@@ -1,0 +1,81 @@
+//! The arguments of the commands for a catalog, and their help texts.
+
+use std::ffi::OsString;
+
+use clap::Subcommand;
+
+use crate::arguments::Target;
+
+#[derive(Subcommand)]
+pub enum CatalogCommand {
+    /// List the groups of the cluster's catalog
+    ///
+    /// A majority of the catalog's voters must run. `status --all` lists the groups of one node.
+    Groups {
+        #[command(flatten)]
+        target: Target,
+        /// Only the groups that have a replica on this node
+        #[arg(long, value_name = "ID")]
+        node: Option<u64>,
+        /// Only the groups that form or move
+        #[arg(long)]
+        unsettled: bool,
+    },
+    /// Create an empty group through the catalog
+    ///
+    /// A majority of its nodes must run. The others start it when they return.
+    #[command(after_help = "Example:\n  raftctl create 17 1 2 3 --data lobby")]
+    Create {
+        #[command(flatten)]
+        target: Target,
+        /// The id of the new group
+        group: u64,
+        /// The nodes of its voters
+        #[arg(required = true)]
+        nodes: Vec<u64>,
+        /// What the application's `start` callback receives, such as the kind of the group
+        #[arg(long, value_name = "TEXT")]
+        data: Option<OsString>,
+        /// The version of its state machine from the first entry on
+        #[arg(long, default_value_t = 0, value_name = "VERSION")]
+        machine_version: u64,
+    },
+    /// Move a replica of a catalog's group to another node
+    ///
+    /// Returns when the new member has the state and votes. The old node then deletes its replica.
+    /// The move continues if the command is interrupted: repeat the command to wait for it, or move
+    /// the replica back.
+    #[command(after_help = "Example:\n  raftctl move 17 3 4")]
+    Move {
+        #[command(flatten)]
+        target: Target,
+        group: u64,
+        /// The node that has the replica
+        from: u64,
+        /// The node that gets it, a member of the catalog
+        to: u64,
+    },
+    /// Give a catalog's group any set of voters
+    ///
+    /// The nodes that are not named delete their replicas, once the others have the state.
+    #[command(after_help = "Example:\n  raftctl set-members 17 1 2 3 4 5")]
+    SetMembers {
+        #[command(flatten)]
+        target: Target,
+        group: u64,
+        /// All nodes of its voters
+        #[arg(required = true)]
+        nodes: Vec<u64>,
+    },
+    /// Delete a catalog's group and its data for good, on all nodes
+    ///
+    /// Shows what is lost, and asks for confirmation before it changes anything.
+    DeleteGroup {
+        #[command(flatten)]
+        target: Target,
+        group: u64,
+        /// Do not ask for confirmation
+        #[arg(long)]
+        yes: bool,
+    },
+}

@@ -1,0 +1,58 @@
+//! A connection to the catalog of a running node.
+
+use std::path::{Path, PathBuf};
+
+use libraft::catalog::{CatalogGroup, Request, HANDLER_NAME};
+use libraft::{Code, ControlClient, Scheduler};
+
+use crate::ask::ask;
+use crate::bench::Outcome;
+use crate::text::{shown, text};
+use crate::timeout::OF_QUESTIONS;
+
+/// Any number of threads may make calls at once.
+pub struct Catalog {
+    client: ControlClient,
+    directory: PathBuf,
+}
+
+impl Catalog {
+    pub fn connect(directory: &Path) -> Outcome<Catalog> {
+        Catalog::find(directory)?.ok_or_else(|| {
+            "no catalog runs on this node: its program starts the groups itself. `raftctl status` \
+             lists them, and `add`, `remove` and `replace` change their members"
+                .into()
+        })
+    }
+
+    /// `None` if the node runs no catalog.
+    pub fn find(directory: &Path) -> Outcome<Option<Catalog>> {
+        match ControlClient::connect(&Scheduler::new()?, directory, HANDLER_NAME, OF_QUESTIONS) {
+            Ok(client) => Ok(Some(Catalog { client, directory: directory.to_path_buf() })),
+            Err(error) if error.code == Code::NotFound => Ok(None),
+            Err(error) => Err(error.message.into()),
+        }
+    }
+
+    /// Waits for as long as the node does: a move may take hours.
+    pub fn call(&self, request: &Request) -> Outcome<Vec<CatalogGroup>> {
+        // Other nodes supply parts of a message.
+        let answer = self.client.call(&request.encode()).wait().map_err(|it| shown(&it.message))?;
+        Ok(Request::decode_answer(&answer)?)
+    }
+
+    pub fn list(&self) -> Outcome<Vec<CatalogGroup>> {
+        self.call(&Request::List).map_err(|error| format!("the catalog: {error}").into())
+    }
+
+    /// The id of the catalog's own group, and how many replicas its nodes have yet to delete.
+    pub fn id_and_evictions(&self) -> Outcome<(u64, u64)> {
+        let metrics = ask(&self.directory, &["metrics"])?;
+        let parse = |line: &str| {
+            let rest = line.strip_prefix("libraft_catalog_evictions{catalog=\"")?;
+            let (group_id, count) = rest.split_once("\"} ")?;
+            group_id.parse().ok().zip(count.parse().ok())
+        };
+        text(&metrics).lines().find_map(parse).ok_or_else(|| "the catalog has stopped".into())
+    }
+}

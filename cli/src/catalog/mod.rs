@@ -1,0 +1,143 @@
+//! The commands for a catalog: `groups`, `create`, `move`, `set-members` and `delete-group`.
+
+mod arguments;
+mod client;
+
+use std::os::unix::ffi::OsStringExt;
+
+use libraft::catalog::{CatalogGroup, GroupSpec, Request};
+use serde_json::{json, Value};
+
+pub use self::arguments::CatalogCommand;
+pub use self::client::Catalog;
+
+use crate::arguments::Target;
+use crate::bench::Outcome;
+use crate::text::{confirm, escaped, explain, listed, print_table, shown};
+
+/// How much of a group's `data` a table shows.
+const DATA_CHARS_MAX: usize = 40;
+
+pub fn run(command: CatalogCommand) -> Outcome<()> {
+    match command {
+        CatalogCommand::Groups { target, node, unsettled } => list(&target, node, unsettled),
+        CatalogCommand::Create { target, group, nodes, data, machine_version } => {
+            let spec = GroupSpec::new(group, nodes).with_data(data.unwrap_or_default().into_vec());
+            place(&target, &Request::Create(GroupSpec { machine_version, ..spec }))
+        }
+        CatalogCommand::Move { target, group, from, to } => {
+            place(&target, &Request::Move { group_id: group, from, to })
+        }
+        CatalogCommand::SetMembers { target, group, nodes } => {
+            place(&target, &Request::SetMembers { group_id: group, members: nodes })
+        }
+        CatalogCommand::DeleteGroup { target, group, yes } => delete(&target, group, yes),
+    }
+}
+
+fn list(target: &Target, node: Option<u64>, unsettled: bool) -> Outcome<()> {
+    let mut groups = Catalog::connect(&target.directory)?.list()?;
+    let total = groups.len();
+    groups.retain(|group| node.is_none_or(|node| is_on(group, node)));
+    groups.retain(|group| !(unsettled && group.settled));
+    if target.json {
+        println!("{}", json!({ "groups": groups.iter().map(json_of).collect::<Vec<Value>>() }));
+        return Ok(());
+    }
+    let names = ["GROUP", "GENERATION", "STATE", "MEMBERS", "LEAVING", "DATA"];
+    let mut rows = vec![names.map(str::to_string).to_vec()];
+    rows.extend(groups.iter().map(|group| {
+        vec![
+            group.group_id.to_string(),
+            group.generation.to_string(),
+            if group.settled { "settled" } else { "unsettled" }.to_string(),
+            listed(&group.members),
+            listed(&group.leaving),
+            short_data(group),
+        ]
+    }));
+    match (groups.len(), total) {
+        (0, 0) => println!("the catalog has no group"),
+        (0, _) => println!("the catalog has no such group among its {total}"),
+        _ => print_table(&rows),
+    }
+    for group in groups.iter().filter(|group| !group.problem.is_empty()) {
+        println!("* group {}: {}", group.group_id, shown(&group.problem));
+    }
+    Ok(())
+}
+
+/// Whether a node has a replica of the group, or is to get one.
+pub fn is_on(group: &CatalogGroup, node: u64) -> bool {
+    group.members.contains(&node) || group.leaving.contains(&node)
+}
+
+/// Makes a call that ends when its group has settled.
+fn place(target: &Target, request: &Request) -> Outcome<()> {
+    for group in Catalog::connect(&target.directory)?.call(request)? {
+        match target.json {
+            true => println!("{}", json_of(&group)),
+            false => println!("group {} has the voters {}", group.group_id, listed(&group.members)),
+        }
+    }
+    Ok(())
+}
+
+fn delete(target: &Target, group_id: u64, yes: bool) -> Outcome<()> {
+    let catalog = Catalog::connect(&target.directory)?;
+    let find = || -> Outcome<CatalogGroup> {
+        let found = catalog.list()?.into_iter().find(|group| group.group_id == group_id);
+        found.ok_or_else(|| format!("the catalog has no group {group_id}").into())
+    };
+    let (group, say) = (find()?, |line: &str| explain(target.json, line));
+    let data = match group.data.is_empty() {
+        true => String::new(),
+        false => format!(" ('{}')", short_data(&group)),
+    };
+    let nodes = listed(&[&group.members[..], &group.leaving].concat());
+    say(&format!("Group {group_id}{data} has replicas on the nodes {nodes}."));
+    say("Each of them deletes its log, its snapshots and its state for good. Only backups stay.");
+    if !yes {
+        if !confirm(&group_id.to_string())? {
+            return Err("nothing was deleted".into());
+        }
+        // The question may have been open for long.
+        if find()?.generation != group.generation {
+            return Err("nothing was deleted: another group has this id by now".into());
+        }
+    }
+    catalog.call(&Request::Delete(group_id))?;
+    match target.json {
+        true => println!("{}", json!({ "group_id": group_id, "generation": group.generation })),
+        false => {
+            println!("group {group_id} is deleted; a node that is down follows when it returns")
+        }
+    }
+    Ok(())
+}
+
+fn short_data(group: &CatalogGroup) -> String {
+    let data = escaped(&group.data);
+    match data.char_indices().nth(DATA_CHARS_MAX) {
+        Some((end, _)) => format!("{}...", &data[..end]),
+        None => data,
+    }
+}
+
+/// `data` that is not UTF-8 is in hexadecimal, under another name.
+fn json_of(group: &CatalogGroup) -> Value {
+    let CatalogGroup { group_id, generation, members, leaving, settled, problem, data } = group;
+    let mut object = json!({
+        "group_id": group_id,
+        "generation": generation,
+        "members": members,
+        "leaving": leaving,
+        "settled": settled,
+        "problem": problem,
+    });
+    match std::str::from_utf8(data) {
+        Ok(text) => object["data"] = text.into(),
+        Err(_) => object["data_hex"] = format!("{data:x}").into(),
+    }
+    object
+}

@@ -1,0 +1,251 @@
+//! `raftctl replace` for all groups at once.
+//!
+//! Everything is checked before anything changes. Each step then begins from what it finds, so the
+//! command can be repeated after an error or an interruption.
+
+use std::io::IsTerminal;
+use std::path::Path;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::OnceLock;
+use std::thread;
+use std::time::{Duration, Instant};
+
+use libraft::catalog::{CatalogGroup, Request};
+use serde_json::{json, Value};
+
+use crate::arguments::{GroupTarget, Replacement};
+use crate::ask::{ask, lines, runs_several_groups};
+use crate::bench::Outcome;
+use crate::catalog::{is_on, Catalog};
+use crate::members::{self, members_of, replacement, step, submit};
+use crate::text::{number, some_of, text};
+
+/// The old node is left behind once it has deleted no replica for this long.
+const DELETION_PATIENCE: Duration = Duration::from_secs(5);
+const LOOK_EVERY: Duration = Duration::from_millis(100);
+
+const NEEDS_ADDRESS: &str = "name the address of the new node, after its id";
+
+pub fn run(arguments: &Replacement) -> Outcome<()> {
+    let Replacement { group, old, new, address, .. } = arguments;
+    let GroupTarget { target, group: named } = group;
+    let in_one_group =
+        || members::replace(group, *old, *new, address.as_ref().ok_or(NEEDS_ADDRESS)?);
+    if named.is_some() {
+        return in_one_group();
+    }
+    let catalog = match (runs_several_groups(&target.directory)?, Catalog::find(&target.directory))
+    {
+        (_, Ok(Some(catalog))) => Some((catalog.id_and_evictions()?.0, catalog)),
+        (true, Ok(None)) => None,
+        (false, Ok(None)) => return in_one_group(),
+        (false, Err(error)) if error.to_string().contains("libraft is older") => {
+            return in_one_group()
+        }
+        (_, Err(error)) => return Err(error),
+    };
+    let plan = Plan::make(arguments, catalog.as_ref())?;
+    let groups = plan.carry_out(catalog.as_ref()).map_err(|error| {
+        format!("{error}. Repair the cause, and repeat the command to finish the replacement")
+    })?;
+    let and_catalog = if plan.changes_catalog { " and in the catalog" } else { "" };
+    let noun = if groups == 1 { "group" } else { "groups" };
+    match target.json {
+        true => println!("{}", json!({ "groups": groups, "catalog": plan.changes_catalog })),
+        false => {
+            println!("node {new} has taken the place of node {old} in {groups} {noun}{and_catalog}")
+        }
+    }
+    Ok(())
+}
+
+struct Plan<'a> {
+    directory: &'a Path,
+    old: u64,
+    new: u64,
+    address: String,
+    concurrency: usize,
+    /// The groups of this node that its program has started itself, and that have the old node.
+    plain_groups: Vec<u64>,
+    /// Whether the old node is a member of the catalog.
+    changes_catalog: bool,
+}
+
+impl<'a> Plan<'a> {
+    /// `catalog` comes with the id of its own group.
+    fn make(arguments: &'a Replacement, catalog: Option<&(u64, Catalog)>) -> Outcome<Plan<'a>> {
+        let (old, new, directory) =
+            (arguments.old, arguments.new, &arguments.group.target.directory);
+        let (mut address, mut changes_catalog) = (arguments.address.clone(), false);
+        let (mut plain_groups, mut with_both, mut has_replicas) = (Vec::new(), Vec::new(), false);
+        let have_votes = |group: &Value| old != new && votes(group, old) && votes(group, new);
+        if let Some((catalog_id, catalog)) = catalog {
+            let (groups, own) = (catalog.list()?, view(directory, *catalog_id)?);
+            let known = || member(&own, new).map(|it| text(&it["address"]).to_string());
+            (address, changes_catalog) = (address.or_else(known), member(&own, old).is_some());
+            has_replicas = groups.iter().any(|group| is_on(group, old));
+            let has_both = |group: &&CatalogGroup| {
+                old != new && group.members.contains(&old) && group.members.contains(&new)
+            };
+            with_both.extend(have_votes(&own).then_some(*catalog_id));
+            with_both.extend(groups.iter().filter(has_both).map(|group| group.group_id));
+        }
+        let address = address.ok_or(NEEDS_ADDRESS)?;
+        for group in lines(directory, &["groups"])? {
+            let group = group?;
+            let group_id = number(&group["status"]["group_id"]);
+            if number(&group["generation"]) != 0 || catalog.is_some_and(|(id, _)| *id == group_id) {
+                continue;
+            }
+            if members_of(&group).is_empty() {
+                let why = "this node does not know its members yet";
+                return Err(format!("group {group_id}: {why}. Nothing was changed").into());
+            }
+            if member(&group, old).is_some() {
+                replacement(&group, old, new, &address)
+                    .map_err(|why| format!("group {group_id}: {why}. Nothing was changed"))?;
+                with_both.extend(have_votes(&group).then_some(group_id));
+                plain_groups.push(group_id);
+            }
+        }
+        if !with_both.is_empty() {
+            return Err(format!(
+                "nodes {old} and {new} both vote in the groups {}, which would lose a voter. Give \
+                 these another node first, with `raftctl move` or `raftctl replace --group`. \
+                 Nothing was changed",
+                some_of(&with_both)
+            )
+            .into());
+        }
+        if plain_groups.is_empty() && !changes_catalog && !has_replicas {
+            return Err(
+                format!("node {old} is not a member of any group that this node knows").into()
+            );
+        }
+        let concurrency = arguments.concurrency.into();
+        Ok(Plan { directory, old, new, address, concurrency, plain_groups, changes_catalog })
+    }
+
+    /// Returns the number of groups that it has changed, beside the catalog.
+    fn carry_out(&self, catalog: Option<&(u64, Catalog)>) -> Outcome<usize> {
+        // An emptied node returns to the catalog's groups by itself, once it is back in the catalog.
+        let moved = match catalog.filter(|_| self.old != self.new) {
+            Some((catalog_id, catalog)) => self.move_replicas(*catalog_id, catalog)?,
+            None => 0,
+        };
+        self.for_each(&self.plain_groups, |group_id| {
+            self.replace_voter(*group_id).map_err(|error| format!("group {group_id}: {error}"))
+        })?;
+        if let Some((catalog_id, _)) = catalog.filter(|_| self.changes_catalog) {
+            self.replace_in_catalog(*catalog_id)
+                .map_err(|error| format!("the catalog: {error}"))?;
+        }
+        Ok(moved + self.plain_groups.len())
+    }
+
+    fn move_replicas(&self, catalog_id: u64, catalog: &Catalog) -> Outcome<usize> {
+        let Plan { directory, old, new, .. } = *self;
+        if member(&view(directory, catalog_id)?, new).is_none() {
+            submit(directory, catalog_id, &[step("add_learner", new, &self.address, "", false)])
+                .map_err(|error| format!("node {new} has not joined the catalog: {error}"))?;
+        }
+        let mut moved = 0;
+        // The program may create further groups on the old node meanwhile.
+        loop {
+            let mut groups = catalog.list()?;
+            groups.retain(|group| is_on(group, old));
+            if groups.is_empty() {
+                break;
+            }
+            self.for_each(&groups, |group| {
+                // A move that names a member only waits for the one that has begun.
+                let begun = group.members.first().filter(|_| group.leaving.contains(&old));
+                let (group_id, to) = (group.group_id, begun.copied().unwrap_or(new));
+                let called = catalog.call(&Request::Move { group_id, from: old, to });
+                let is_deleted =
+                    || catalog.list().is_ok_and(|all| all.iter().all(|it| it.group_id != group_id));
+                match called {
+                    Err(error) if !is_deleted() => Err(error.to_string()),
+                    _ => Ok(()),
+                }
+            })?;
+            moved += groups.len();
+        }
+        let own = view(directory, catalog_id)?;
+        if member(&own, old).is_some_and(|it| text(&it["problem"]).is_empty()) {
+            wait_for_deletions(catalog)?;
+        }
+        Ok(moved)
+    }
+
+    fn replace_voter(&self, group_id: u64) -> Outcome<()> {
+        let steps =
+            replacement(&view(self.directory, group_id)?, self.old, self.new, &self.address)?;
+        submit(self.directory, group_id, &steps).map(drop)
+    }
+
+    fn replace_in_catalog(&self, catalog_id: u64) -> Outcome<()> {
+        if self.old == self.new || votes(&view(self.directory, catalog_id)?, self.old) {
+            return self.replace_voter(catalog_id);
+        }
+        submit(self.directory, catalog_id, &[step("remove", self.old, "", "", false)]).map(drop)
+    }
+
+    /// Works on some items at a time. After an error it begins no further one.
+    fn for_each<T: Sync>(
+        &self,
+        items: &[T],
+        work: impl Fn(&T) -> Result<(), String> + Sync,
+    ) -> Outcome<()> {
+        let (next, done, failure) = (AtomicUsize::new(0), AtomicUsize::new(0), OnceLock::new());
+        let shows_progress = std::io::stderr().is_terminal() && !items.is_empty();
+        let take = || items.get(next.fetch_add(1, Ordering::Relaxed));
+        let worker = || {
+            while let Some(item) = take().filter(|_| failure.get().is_none()) {
+                if let Err(error) = work(item) {
+                    failure.get_or_init(|| error);
+                    return;
+                }
+                let done = done.fetch_add(1, Ordering::Relaxed) + 1;
+                if shows_progress {
+                    eprint!("\r{done} of {} groups", items.len());
+                }
+            }
+        };
+        thread::scope(|scope| {
+            let spawn = |_| thread::Builder::new().spawn_scoped(scope, worker).map(drop);
+            (0..self.concurrency.min(items.len())).try_for_each(spawn)
+        })?;
+        if shows_progress {
+            eprintln!();
+        }
+        failure.into_inner().map_or(Ok(()), |error| Err(error.into()))
+    }
+}
+
+/// A node learns only as a member of the catalog that it is to delete its replicas.
+fn wait_for_deletions(catalog: &Catalog) -> Outcome<()> {
+    let (mut fewest, mut fallen_at) = (u64::MAX, Instant::now());
+    while fallen_at.elapsed() < DELETION_PATIENCE {
+        match catalog.id_and_evictions()?.1 {
+            0 => break,
+            count if count < fewest => (fewest, fallen_at) = (count, Instant::now()),
+            _ => {}
+        }
+        thread::sleep(LOOK_EVERY);
+    }
+    Ok(())
+}
+
+/// A group as its leader sees it.
+fn view(directory: &Path, group_id: u64) -> Outcome<Value> {
+    ask(directory, &["group", &group_id.to_string()])
+}
+
+fn member(group: &Value, node_id: u64) -> Option<&Value> {
+    members_of(group).iter().rfind(|member| member["node_id"] == node_id)
+}
+
+fn votes(group: &Value, node_id: u64) -> bool {
+    members_of(group).iter().any(|it| it["node_id"] == node_id && it["role"] != "learner")
+}

@@ -1,0 +1,126 @@
+//! The commands for a catalog.
+
+use serde_json::json;
+
+use crate::cluster::{Cluster, CATALOG};
+use crate::page::{self, documented, without_numbers};
+
+#[test]
+fn a_group_is_created_moved_and_deleted_from_a_node_that_is_not_its_member() {
+    let mut cluster = Cluster::with_catalog("life", 4);
+    assert_eq!(cluster.raftctl(4, "groups"), "the catalog has no group\n");
+    let created = cluster.json(4, "create 7 2 1 --data lobby\x1b[J");
+    assert_eq!((&created["members"], &created["settled"]), (&json!([1, 2]), &json!(true)));
+    assert!(cluster.refused(4, "create 7 3").contains("group 7 exists already"));
+    assert!(cluster.refused(4, "create 8 9").contains("node 9 is not a member of the catalog"));
+    assert!(cluster.refused(1, "remove 2 --group 7").contains("`raftctl move`"));
+    cluster.write(1, 7, "hello");
+
+    assert_eq!(cluster.raftctl(4, "move 7 1 3"), "group 7 has the voters 2, 3\n");
+    assert_eq!(cluster.read(3, 7), "hello");
+    cluster.until_deleted(1, &[7]);
+    assert!(cluster.raftctl(4, "groups --node 3").ends_with("  lobby\\u{1b}[J\n"));
+    for filter in ["--node 1", "--unsettled"] {
+        assert_eq!(cluster.json(4, &format!("groups {filter}")), json!({ "groups": [] }));
+    }
+
+    cluster.close(3);
+    let held = cluster.json(3, "inspect")["groups"].take();
+    assert_eq!(
+        (&held[0]["generation"], &held[1]["generation"]),
+        (&json!(0), &created["generation"])
+    );
+    assert!(cluster.raftctl(3, "inspect").contains(&format!("  {}\n", created["generation"])));
+    cluster.open_with_catalog(3);
+
+    // The question gets no answer.
+    let asked = cluster.refused(4, "delete-group 7");
+    assert!(
+        asked.contains("on the nodes 2, 3") && asked.ends_with("nothing was deleted\n"),
+        "{asked}"
+    );
+    assert_eq!(cluster.read(2, 7), "hello");
+    cluster.raftctl(4, "delete-group 7 --yes");
+    [2, 3].iter().for_each(|node_id| cluster.until_deleted(*node_id, &[7]));
+    assert!(cluster.refused(4, "delete-group 7 --yes").contains("the catalog has no group 7"));
+}
+
+#[test]
+fn a_node_without_a_catalog_says_so() {
+    let mut cluster = Cluster::new("none");
+    assert!(cluster.refused(1, "groups").contains("no node is running"));
+    cluster.open(1);
+    for command in ["groups", "create 7 1", "move 7 1 2", "set-members 7 1", "delete-group 7"] {
+        assert!(cluster.refused(1, command).starts_with("raftctl: no catalog runs on this node"));
+    }
+}
+
+#[test]
+fn a_move_continues_after_its_command_has_timed_out() {
+    let mut cluster = Cluster::with_catalog("interrupted", 4);
+    cluster.raftctl(1, "create 7 1 2 3");
+    cluster.close(4);
+    cluster.refused(1, "move 7 3 4 --timeout 1");
+    let listed =
+        cluster.until(1, "groups --unsettled", "* group 7: adding the nodes [4] has failed");
+    assert!(without_numbers(&listed).contains("# # unsettled #, #, # #\n"), "{listed}");
+    cluster.until(1, "metrics", "libraft_catalog_unsettled_groups{catalog=\"1\"} 1\n");
+    cluster.open_with_catalog(4);
+    cluster.until_deleted(3, &[7]);
+    assert_eq!(cluster.raftctl(1, "move 7 3 4"), "group 7 has the voters 1, 2, 4\n");
+}
+
+#[test]
+fn a_node_is_replaced_in_all_groups_of_the_catalog_and_then_in_the_catalog() {
+    let mut cluster = Cluster::with_catalog("replace", 3);
+    let moved: Vec<u64> = (10..30).collect();
+    for group_id in &moved {
+        // Node 1, on which the command runs, is not a member.
+        cluster.raftctl(1, &format!("create {group_id} 2 3"));
+        cluster.write(2, *group_id, &format!("room {group_id}"));
+    }
+    cluster.raftctl(1, "create 7 1 2");
+    let refused = cluster.refused(1, "replace 3 2");
+    assert!(refused.contains("both vote in the groups 1, 10, 11, "), "{refused}");
+    assert!(cluster.refused(1, "replace 3 4").contains("name the address"));
+
+    let command = format!("replace 3 4 {}", cluster.address(4));
+    assert!(cluster.refused(1, &command).contains("node 4 has not joined the catalog"));
+    cluster.open_with_catalog(4);
+    let said = cluster.raftctl(1, &command);
+    assert_eq!(said, "node 4 has taken the place of node 3 in 20 groups and in the catalog\n");
+    assert_eq!(cluster.members(1, CATALOG), (vec![1, 2, 4], vec![]));
+    assert_eq!(cluster.members(1, 7).0, [1, 2]);
+    for group_id in &moved {
+        assert_eq!(cluster.read(4, *group_id), format!("room {group_id}"));
+    }
+    cluster.until_deleted(3, &moved);
+    assert!(cluster.refused(1, &command).contains("node 3 is not a member of any group"));
+}
+
+#[test]
+fn a_learner_that_is_gone_is_replaced_by_a_learner_and_leaves_no_alert() {
+    let mut cluster = Cluster::with_catalog("gone", 5);
+    cluster.raftctl(1, "create 7 1 2 4");
+    cluster.lose(4);
+    assert_eq!(cluster.json(2, "replace 4 5"), json!({ "groups": 1, "catalog": true }));
+    assert_eq!(cluster.members(1, CATALOG), (vec![1, 2, 3], vec![5]));
+    assert_eq!(cluster.members(1, 7), (vec![1, 2, 5], vec![]));
+    cluster.until(1, "metrics", "libraft_catalog_evictions{catalog=\"1\"} 0\n");
+}
+
+#[test]
+fn the_page_for_operators_shows_what_raftctl_prints_with_a_catalog() {
+    let mut cluster = Cluster::with_catalog("page", 3);
+    [4, 5].into_iter().for_each(|node_id| cluster.open_with_catalog(node_id));
+    let (commands, mut failed) = (documented(page::parts().1), String::new());
+    assert!(commands.len() >= 8, "{commands:?}");
+    for (command, shown) in commands {
+        let typed = command.replace("10.0.0.4:4001", &cluster.address(4));
+        let output = cluster.raftctl(1, &typed.replace("10.0.0.5:4001", &cluster.address(5)));
+        if without_numbers(&output) != without_numbers(&shown) {
+            failed += &format!("$ raftctl {command}\n{output}");
+        }
+    }
+    assert!(failed.is_empty(), "the page should say:\n{failed}");
+}

@@ -1,0 +1,76 @@
+//! The repairs with a catalog that `docs/operations.md` describes.
+
+use crate::cluster::{Cluster, CATALOG};
+
+#[test]
+fn a_group_of_the_catalog_that_lost_its_majority_is_recovered_and_gets_its_members_back() {
+    let mut cluster = Cluster::with_catalog("majority", 5);
+    cluster.raftctl(1, "create 7 1 2 3 4 5");
+    cluster.write(1, 7, "hello");
+    [3, 4].into_iter().for_each(|node_id| cluster.lose(node_id));
+    [5, 1].into_iter().for_each(|node_id| cluster.close(node_id));
+
+    let said = cluster.raftctl(1, "recover --group 7 --yes");
+    assert!(said.contains("`raftctl set-members 7 1`"), "{said}");
+    cluster.open_with_catalog(1);
+    assert_eq!(cluster.read(1, 7), "hello");
+    cluster.until(1, "set-members 7 1", "group 7 has the voters 1\n");
+    // Node 2 has survived with a replica of the old formation, and node 5 returns with one.
+    cluster.until_deleted(2, &[7]);
+    (3..=5).for_each(|node_id| cluster.open_with_catalog(node_id));
+    (3..=5).for_each(|node_id| cluster.until_deleted(node_id, &[7]));
+    (1..=5).for_each(|node_id| cluster.until_healthy(node_id));
+
+    cluster.raftctl(1, "set-members 7 1 2 3 4 5");
+    for node_id in 1..=5 {
+        assert_eq!(cluster.read(node_id, 7), "hello");
+        cluster.until_healthy(node_id);
+    }
+    assert_eq!(cluster.deleted_on(1), [0; 0]);
+}
+
+#[test]
+fn a_recovered_catalog_that_lacks_its_latest_decisions_loses_no_group() {
+    let mut cluster = Cluster::with_catalog("catalog-lost", 5);
+    cluster.raftctl(4, "create 7 4 5");
+    cluster.write(4, 7, "known");
+    [9, 10].iter().for_each(|id| drop(cluster.raftctl(4, &format!("create {id} 4"))));
+    cluster.write(4, 9, "moved");
+    cluster.raftctl(1, "groups");
+    cluster.close(1);
+    cluster.until(4, "groups", "settled");
+    cluster.raftctl(4, "create 8 4 5");
+    cluster.write(4, 8, "unknown");
+    cluster.raftctl(4, "move 9 4 5");
+    cluster.raftctl(4, "delete-group 10 --yes");
+    cluster.until_deleted(4, &[9, 10]);
+    [2, 3].into_iter().for_each(|node_id| cluster.lose(node_id));
+
+    // Without a majority of the catalog, a node still restarts the groups that it holds.
+    cluster.close(4);
+    cluster.open_with_catalog(4);
+    assert_eq!([cluster.read(4, 7), cluster.read(4, 8)], ["known", "unknown"]);
+
+    // Node 1 lacks three decisions. The log of node 4 would be the better choice.
+    [4, 5].into_iter().for_each(|node_id| cluster.close(node_id));
+    cluster.raftctl(1, &format!("recover --group {CATALOG} --yes"));
+    cluster.open_with_catalog(1);
+    cluster.until_healthy(1);
+    for node_id in [4, 5] {
+        cluster.raftctl(node_id, &format!("forget-group {CATALOG} --force"));
+        cluster.open_with_catalog(node_id);
+        cluster
+            .raftctl(1, &format!("add {node_id} {} --group {CATALOG}", cluster.address(node_id)));
+    }
+    assert_eq!(cluster.read(4, 7), "known");
+    assert_eq!(cluster.json(4, "groups")["groups"].as_array().map(Vec::len), Some(3));
+    cluster.until(4, "health", "group 8: this node is a voter, but the program has not started");
+
+    [4, 5].into_iter().for_each(|node_id| drop(cluster.start_group(node_id, 8, &[])));
+    assert_eq!(cluster.read(4, 8), "unknown");
+    cluster.raftctl(4, "set-members 9 5");
+    assert_eq!(cluster.read(5, 9), "moved");
+    cluster.raftctl(4, "delete-group 10 --yes");
+    [1, 4, 5].into_iter().for_each(|node_id| cluster.until_healthy(node_id));
+    assert_eq!((cluster.deleted_on(4), cluster.deleted_on(5)), (vec![9, 10], vec![]));
+}
