@@ -56,8 +56,8 @@ $(CARGO) build --locked --quiet --profile $(PROFILE) -p libraft-demo
 @$(BUILD)/demo --kv $(BUILD)/kv --source . --work target/demo
 endef
 
-demo-rocksdb: lib ## the key-value store on RocksDB, with crashes and backups (needs librocksdb-dev)
-	@tests/examples/rocksdb/run $(BUILD)
+demo-rocksdb: lib ## 64 regions on RocksDB: add a node, move regions under load, delete one (needs librocksdb-dev)
+	@tests/examples/rocksdb/run --demo $(BUILD)
 
 # tests/run lists the parts of the tests, and installs their tools. make runs each command without
 # an intermediate shell, so that the command exits when make is killed.

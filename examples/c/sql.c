@@ -28,7 +28,7 @@
  *     [["DELETE FROM t"], ["INSERT ..."], ...]   all of them take effect, or none
  *     SELECT * FROM t                            rows, as this process has them now
  *     .linearizable SELECT * FROM t              rows, with all that was acknowledged before
- *     .status, .members                          .add NODE ADDRESS, .promote NODE, .remove NODE and
+ *     .status, .members                          .add NODE ADDRESS, .promote NODE, .remove NODE;
  *                                                .transfer NODE: only on the leader
  *
  * An error is: error CODE OUTCOME retriable|final MESSAGE. After the outcome `unknown` the change

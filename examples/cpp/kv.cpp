@@ -24,8 +24,8 @@
 //                                      this process's own state, once it has applied INDEX
 //     status                           status NAME=VALUE ...
 //     members                          members COUNT, then NODE ROLE ADDRESS for each
-//     add NODE ADDRESS, promote NODE,  ok. Only on the leader. A new node is a learner,
-//     remove NODE, transfer NODE       which votes once it is promoted
+//     add NODE ADDRESS, promote NODE,  ok. A new node is a learner, which votes once it is
+//     remove NODE, transfer NODE       promoted. Only the leader takes a transfer.
 //
 // Any request may fail with: error CODE OUTCOME retriable|final MESSAGE. After the outcome
 // `unknown` the change may still take effect.

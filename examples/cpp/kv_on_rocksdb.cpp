@@ -1,21 +1,33 @@
-// kv_on_rocksdb: a replicated key-value store whose state is in RocksDB. It may be far larger than
-// the memory, and a restart reads none of it.
+// kv_on_rocksdb: a sharded, replicated key-value store whose state is in RocksDB. It may be far
+// larger than the memory, and a restart reads none of it.
+//
+// A hash divides the keys into 64 regions. Each region is a Raft group, which a catalog creates,
+// moves and deletes. A node keeps all its regions in one database.
 //
 //     c++ -std=c++17 -O2 kv_on_rocksdb.cpp $(pkg-config --cflags --libs libraft) -lrocksdb
 //
-// Three processes form a group. Give each the same three --member, at every start:
+// Three processes form the catalog. Give each the same three --member, at every start:
 //
 //     M="--member 1=127.0.0.1:7001 --member 2=127.0.0.1:7002 --member 3=127.0.0.1:7003"
 //     kv_on_rocksdb --node 1 --directory data-1 --listen 127.0.0.1:7001 --clients 8001 $M
 //     kv_on_rocksdb --node 2 --directory data-2 --listen 127.0.0.1:7002 --clients 8002 $M
 //     kv_on_rocksdb --node 3 --directory data-3 --listen 127.0.0.1:7003 --clients 8003 $M
 //
-// A process that joins later starts without --member. Ask the leader to add it:
+// Ask any of them, once, to create the regions:
+//
+//     echo 'create 1 2 3' | nc -N 127.0.0.1 8001
+//
+// A process that joins later starts without --member. Add it, and move regions to it:
 //
 //     kv_on_rocksdb --node 4 --directory data-4 --listen 127.0.0.1:7004 --clients 8004
 //     echo 'add 4 127.0.0.1:7004' | nc -N 127.0.0.1 8001
+//     echo 'move 17 3 4' | nc -N 127.0.0.1 8001
 //
-// The state machine is in rocksdb_store.hpp, and the form of its snapshots in rocksdb_snapshot.hpp.
+// With --regions 1 there is no catalog: the three processes form the only region themselves. Only
+// such a store can begin with a backup, because the groups of a catalog begin empty.
+//
+// The state machine and the callbacks of the catalog are in rocksdb_region.hpp, the layout of the
+// database in rocksdb_store.hpp, and the form of the snapshots in rocksdb_snapshot.hpp.
 // The node keeps the older part of its log in a second RocksDB, instead of sled: see
 // rocksdb_checkpoint.hpp. raftctl cannot open that database, so this program has the commands for a
 // stopped node itself:
@@ -23,24 +35,41 @@
 //     kv_on_rocksdb --node 1 --directory data-1 --stopped inspect
 //
 // Clients connect to a port of 127.0.0.1. Each request is one line, and gets one answer. The bytes
-// of a value follow the line, and may be any bytes.
+// of a value follow the line, and may be any bytes. The part of a key before its first '/' decides
+// on its region. A node that lacks the region answers GROUP_NOT_FOUND, and names those that have
+// it.
 //
 //     put LENGTH KEY, then the bytes     ok INDEX
 //     del KEY                            ok INDEX, also if there was no such key
 //     expect LENGTH KEY, then the bytes  ok INDEX if the key has this value, else conflict
 //     absent KEY                         ok INDEX if there is no such key, else conflict
-//     begin, then any of these, commit   ok INDEX; or conflict: then nothing was changed. An error
-//                                        before the commit drops the batch and the connection.
+//     begin, then any of these, commit   ok INDEX; or conflict: then nothing was changed. The keys
+//                                        must be in one region. An error before the commit drops
+//                                        the batch and the connection.
 //     get KEY                            value LENGTH, then the bytes; or none. Linearizable.
 //     peek KEY                           as get, but from this process's own state: quicker, and
 //                                        maybe older
+//     locate KEY                         region REGION
+//
+// These concern one region:
+//
+//     use REGION                         ok. It selects the region; at first that is region 1.
 //     keys [KEY]                         keys COUNT, then a line for each: the first 1,000, or the
 //                                        first 1,000 from KEY on. Linearizable.
 //     state INDEX                        state KEYS HASH: a hash of this process's own state, once
 //                                        it has applied INDEX. It reads everything.
 //     backup                             ok INDEX BYTES WRITTEN, with --archive
 //     status                             status NAME=VALUE ...
-//     add NODE ADDRESS, remove NODE      ok. Only on the leader.
+//
+// These concern the cluster, and any node takes them:
+//
+//     create NODE...                     ok. It creates all missing regions, on these nodes.
+//     regions                            regions REGION=NODE,NODE,... ...
+//     move REGION FROM TO                ok, once the node TO has the region instead of FROM
+//     drop REGION                        ok. The region and its keys are deleted for good.
+//     add NODE ADDRESS, remove NODE      ok. Move a node's regions away before you remove it.
+//     stored                             stored REGION=KEYS ...: what this process's database
+//                                        holds. It reads everything.
 //
 // Any request may fail with: error CODE OUTCOME retriable|final MESSAGE. After the outcome
 // `unknown` the change may still take effect.
@@ -50,7 +79,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include <charconv>
 #include <csignal>
 #include <cstring>
 #include <iostream>
@@ -60,126 +88,24 @@
 #include <thread>
 
 #include "rocksdb_checkpoint.hpp"
-#include "rocksdb_store.hpp"
+#include "rocksdb_requests.hpp"
 
 using libraft::Result;
 
-constexpr std::size_t line_bytes_max = 4096, entry_bytes_max = 8 << 20;
-constexpr std::size_t value_bytes_max = entry_bytes_max - 2 * line_bytes_max;
+constexpr std::size_t line_bytes_max = 4096;
+constexpr std::size_t value_bytes_max = kv::entry_bytes_max - 2 * line_bytes_max;
+constexpr std::uint64_t regions_max = 10'000;
 constexpr int clients_max = 64;
-
-// ---------------------------------------------------------------- the requests of clients
-
-// Returns the number at the start of a text, if there is one. Removes it with the space after it.
-std::optional<std::uint64_t> take_number(std::string &text) {
-  std::uint64_t number = 0;
-  const char *const end = text.data() + text.size();
-  const auto [rest, error] = std::from_chars(text.data(), end, number);
-  if (error != std::errc() || (rest != end && *rest != ' ')) return std::nullopt;
-  text.erase(0, static_cast<std::size_t>(rest - text.data()) + 1);
-  return number;
-}
-
-class Requests {
- public:
-  Requests(libraft::Group &group, std::shared_ptr<kv::Store> store, libraft::SharedStorage archive)
-      : group_(group), store_(std::move(store)), archive_(std::move(archive)) {}
-
-  // Answers a request. `value` has the bytes that follow it. `batch` is what the client has begun.
-  std::string serve(const std::string &name, std::string arguments, const std::string &value,
-                    std::optional<std::string> &batch) try {
-    if (name == "begin") {
-      batch.emplace();
-      return "ok\n";
-    }
-    if (name == "commit" && batch) return change(*std::exchange(batch, std::nullopt));
-    if (name == "backup") {
-      const libraft::Backup made = back_up().value();
-      return "ok " + std::to_string(made.index) + " " + std::to_string(made.bytes) + " " +
-             std::to_string(made.written_bytes) + "\n";
-    }
-    if (name == "status") return status();
-    if (arguments.empty() && name != "keys") throw std::invalid_argument("a key is missing");
-    if (name == "put" || name == "del" || name == "expect" || name == "absent") {
-      const std::string operation = kv::to_bytes(name[0], arguments, value);
-      if (!batch) return change(operation);
-      if (batch->size() + operation.size() > entry_bytes_max)
-        throw std::invalid_argument("a batch may have 8 MiB");
-      *batch += operation;
-      return "ok\n";
-    }
-    // After read_index, the state of this process has everything that was acknowledged before.
-    if (name == "get" || name == "keys") group_.read_index().get().value();
-    if (name == "get" || name == "peek") return store_->get(arguments);
-    if (name == "keys") return store_->keys(arguments);
-    const std::optional<std::uint64_t> number = take_number(arguments);
-    if (name == "state" && number) return store_->state(*number);
-    if ((name == "add" || name == "remove") && number) {
-      const bool is_new = name == "add";
-      group_.change_membership({is_new ? libraft::Change::add_voter(*number, arguments)
-                                       : libraft::Change::remove(*number)}).get().value();
-      return "ok\n";
-    }
-    throw std::invalid_argument("there is no such request; see the start of kv_on_rocksdb.cpp");
-  } catch (const libraft::Error &error) {
-    const bool is_unknown = error.outcome() == libraft::Outcome::unknown;
-    return std::string("error ") + error.name() + (is_unknown ? " unknown " : " rejected ") +
-           (error.retriable() ? "retriable " : "final ") + error.what() + "\n";
-  } catch (const std::invalid_argument &error) {
-    return std::string("error INVALID_ARGUMENT rejected final ") + error.what() + "\n";
-  } catch (const std::exception &error) {  // RocksDB could not read
-    return std::string("error IO rejected final ") + error.what() + "\n";
-  }
-
-  // A backup writes only the blocks that are new, whichever member has made the earlier ones.
-  [[noreturn]] void back_up_every(std::chrono::seconds interval) {
-    for (;;) {
-      std::this_thread::sleep_for(interval);
-      if (const Result<libraft::Backup> made = back_up())
-        std::cout << "kv: backup of index " << made->index << ": " << made->written_bytes << " of "
-                  << made->bytes << " bytes were new" << std::endl;
-      else
-        std::cerr << "kv: no backup: " << made.error().message() << std::endl;
-    }
-  }
-
- private:
-  Result<libraft::Backup> back_up() {
-    if (!archive_.handle()) throw std::invalid_argument("this process has no --archive");
-    return group_.backup(archive_).get();
-  }
-
-  // Proposes an entry, and waits until it is applied here.
-  std::string change(const std::string &entry) {
-    const libraft::Applied applied = group_.propose(entry).get().value();
-    return applied.result == "0" ? "conflict\n" : "ok " + std::to_string(applied.index) + "\n";
-  }
-
-  std::string status() {
-    const libraft::GroupStatus now = group_.status().value();
-    std::string text = "status term=" + std::to_string(now.term) +
-                       " leader=" + std::to_string(now.leader ? now.leader->node_id : 0) +
-                       " first=" + std::to_string(now.first_index) +
-                       " applied=" + std::to_string(store_->applied());
-    for (const libraft::Member &member : group_.members().value())
-      text += " member=" + std::to_string(member.node_id) + "@" + member.address;
-    return text + "\n";
-  }
-
-  libraft::Group &group_;
-  const std::shared_ptr<kv::Store> store_;
-  const libraft::SharedStorage archive_;
-};
 
 // ---------------------------------------------------------------- connections
 
 // Serves a client until it disconnects, or until the start of its next request is unknown.
-void serve(int socket, Requests &requests) {
+void serve(int socket, kv::Requests &requests) {
   const int on = 1;
   setsockopt(socket, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
   using File = std::unique_ptr<FILE, int (*)(FILE *)>;
   const File in(fdopen(socket, "r"), fclose), out(fdopen(dup(socket), "w"), fclose);
-  std::optional<std::string> batch;
+  kv::Session session;
   for (char buffer[line_bytes_max]; in && out && fgets(buffer, sizeof buffer, in.get());) {
     std::string line = buffer;
     if (line.empty() || line.back() != '\n') return;  // a zero byte, or too long
@@ -189,7 +115,7 @@ void serve(int socket, Requests &requests) {
     const std::string name = line.substr(0, space);
     std::string arguments = line.substr(std::min(space + 1, line.size())), value, answer;
     if (name == "put" || name == "expect") {
-      const std::uint64_t length = take_number(arguments).value_or(UINT64_MAX);
+      const std::uint64_t length = kv::take_number(arguments).value_or(UINT64_MAX);
       if (length > value_bytes_max) {
         fputs("error INVALID_ARGUMENT rejected final usage: put LENGTH KEY, then the bytes "
               "(8 MiB at most)\n", out.get());
@@ -198,11 +124,11 @@ void serve(int socket, Requests &requests) {
       value.resize(length);
       if (fread(value.data(), 1, length, in.get()) < length) return;
     }
-    answer = requests.serve(name, arguments, value, batch);
+    answer = requests.serve(name, arguments, value, session);
     fwrite(answer.data(), 1, answer.size(), out.get());
     if (fflush(out.get()) != 0) return;
     // The rest of a batch must not be mistaken for separate requests.
-    if (batch && answer.rfind("error", 0) == 0) return;
+    if (session.batch && answer.rfind("error", 0) == 0) return;
   }
 }
 
@@ -231,7 +157,7 @@ struct Settings {
   libraft::GroupOptions group;
   kv::StoreOptions store;
   std::string directory, archive, restore_from, stopped_command, confirmation;
-  std::uint64_t clients_port = 0, backup_seconds = 0;
+  std::uint64_t clients_port = 0, backup_seconds = 0, stopped_group = 1;
 };
 
 const char *const usage =
@@ -239,7 +165,8 @@ const char *const usage =
     "    LIBRAFT_CLUSTER_KEY   in the environment: a secret that protects the connections (raftctl cluster-key)\n"
     "    --advertise HOST:PORT the address at which the others reach this node, if not that of --listen\n"
     "    --member N=HOST:PORT  an initial member; give all of them the same list\n"
-    "    --restore-from DIR    with --member: a new group begins with the newest backup in DIR\n"
+    "    --regions N           how many regions the keys are divided into (64); it never changes\n"
+    "    --restore-from DIR    with --regions 1: a new store begins with the newest backup in DIR\n"
     "    --archive DIR         where backups go\n"
     "    --backup-seconds N    with --archive: makes a backup every N seconds\n"
     "    --old-directory DIR   for old data, maybe on another disk\n"
@@ -252,14 +179,14 @@ const char *const usage =
     "    --segment-bytes N     the size of a file of the journal (64 MiB)\n"
     "    --segments N          above N files, the journal moves its oldest entries to RocksDB (8)\n"
     "    --stopped COMMAND     instead of running: inspect, verify, recover, forget-group, lift-mark\n"
-    "    --confirm yes         for the last three, which can lose data: see docs/operations.md\n"
+    "    --group N             for recover and forget-group: a region (1), or the catalog (1000000)\n"
+    "    --confirm yes         for the last three commands, which can lose data: see docs/operations.md\n"
     "    --confirm force       for forget-group --force\n";
 
 Settings read_settings(int argc, char **argv) {
   Settings settings;
   settings.node.cluster = "kv-on-rocksdb";
   if (const char *key = std::getenv("LIBRAFT_CLUSTER_KEY")) settings.node.cluster_key = key;
-  settings.group.group_id = 1;
   // A member that lags compares the leader's snapshot with its own state, and gets only the rest.
   settings.group.snapshot_reuse_state = true;
   const std::pair<const char *, std::string *> texts[] = {
@@ -272,6 +199,8 @@ Settings read_settings(int argc, char **argv) {
       {"--archive", &settings.archive}};
   const std::pair<const char *, std::uint64_t *> numbers[] = {
       {"--node", &settings.node.node_id},
+      {"--regions", &settings.store.regions},
+      {"--group", &settings.stopped_group},
       {"--segment-bytes", &settings.node.segment_bytes},
       {"--segments", &settings.node.segments_max},
       {"--clients", &settings.clients_port},
@@ -299,6 +228,8 @@ Settings read_settings(int argc, char **argv) {
     }
   }
   if (!is_understood || settings.directory.empty() || settings.clients_port > UINT16_MAX ||
+      settings.store.regions == 0 || settings.store.regions > regions_max ||
+      (settings.store.regions > 1 && !settings.restore_from.empty()) ||
       (settings.backup_seconds > 0 && settings.archive.empty())) {
     std::cerr << usage;
     std::exit(2);
@@ -355,10 +286,24 @@ Result<void> run_stopped(const Settings &settings) {
     throw std::invalid_argument(command + " can lose acknowledged writes, so nothing was changed: " +
                                 "read docs/operations.md, then repeat this with --confirm yes, " +
                                 "or with --confirm force where that page says --force");
-  const std::uint64_t group_id = settings.group.group_id;
+  const std::uint64_t group_id = settings.stopped_group;
   if (command == "recover") return libraft::stopped::recover(settings.node, group_id);
   if (command == "lift-mark") return libraft::stopped::lift_mark(settings.node);
   return libraft::stopped::forget_group(settings.node, group_id, is_forced);
+}
+
+// Starts the catalog, which starts the node's regions; or the only region, without a catalog.
+std::optional<libraft::Catalog> start_regions(libraft::Node &node, libraft::GroupOptions options,
+                                              const std::shared_ptr<kv::Store> &store) {
+  if (store->regions() == 1) {
+    options.group_id = 1;
+    node.start_group(options, std::make_shared<kv::Region>(store, 1)).value();
+    return std::nullopt;
+  }
+  libraft::GroupOptions catalog;
+  catalog.group_id = kv::catalog_id;
+  catalog.initial_members = options.initial_members;
+  return node.start_catalog(catalog, std::make_shared<kv::Regions>(store, options)).value();
 }
 
 int main(int argc, char **argv) try {
@@ -393,8 +338,8 @@ int main(int argc, char **argv) try {
     archive = libraft::open_directory_storage(settings.archive).value();
 
   const auto store = std::make_shared<kv::Store>(settings.store);
-  libraft::Group group = node.start_group(settings.group, store).value();
-  static Requests requests(group, store, archive);  // threads use it until the program has ended
+  // Static, because threads use it until the program has ended.
+  static kv::Requests requests(node, start_regions(node, settings.group, store), store, archive);
   if (settings.backup_seconds > 0)
     std::thread([every = std::chrono::seconds(settings.backup_seconds)] {
       requests.back_up_every(every);

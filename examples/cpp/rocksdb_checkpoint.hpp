@@ -1,7 +1,6 @@
 // The checkpoint store of kv_on_rocksdb.cpp: the older part of the node's log, in RocksDB instead
-// of sled. It has a database of its own. The one of the state machine is copied by snapshots and
-// backups and replaced by a restore, and a node must never get another node's votes or lose its
-// own.
+// of sled. It has a database of its own, so that the states can be deleted or copied as files: a
+// node must never get another node's votes or lose its own.
 #ifndef ROCKSDB_CHECKPOINT_HPP
 #define ROCKSDB_CHECKPOINT_HPP
 

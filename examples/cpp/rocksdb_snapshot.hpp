@@ -1,4 +1,4 @@
-// The snapshots of kv_on_rocksdb.cpp: a RocksDB as a stream of sorted keys.
+// The snapshots of kv_on_rocksdb.cpp: a range of a RocksDB as a stream of sorted keys.
 #ifndef ROCKSDB_SNAPSHOT_HPP
 #define ROCKSDB_SNAPSHOT_HPP
 
@@ -20,7 +20,40 @@ inline void check(const rocksdb::Status &status) {
   if (!status.ok()) throw std::runtime_error("RocksDB: " + status.ToString());
 }
 
-// A snapshot is this line, and then all keys in order. Each is the lengths of the key and of the
+// The keys that begin with `begin`. `end` is the first key after them.
+struct Range {
+  std::string begin, end;
+};
+
+// The keys of a range in order, from `from` on, without their common prefix.
+class Scan {
+ public:
+  Scan(rocksdb::DB &db, const rocksdb::Snapshot *at, Range range, const std::string &from = {})
+      : range_(std::move(range)), end_(range_.end) {
+    rocksdb::ReadOptions options;
+    options.snapshot = at;
+    options.fill_cache = false;
+    options.iterate_upper_bound = &end_;
+    item_.reset(db.NewIterator(options));
+    item_->Seek(range_.begin + from);
+  }
+  Scan(const Scan &) = delete;  // the iterator points to `end_`
+
+  bool is_valid() const {
+    check(item_->status());  // a failure must not look like the end
+    return item_->Valid();
+  }
+  void next() { item_->Next(); }
+  std::string_view key() const { return item_->key().ToStringView().substr(range_.begin.size()); }
+  std::string_view value() const { return item_->value().ToStringView(); }
+
+ private:
+  const Range range_;
+  const rocksdb::Slice end_;
+  std::unique_ptr<rocksdb::Iterator> item_;
+};
+
+// A snapshot is this line, and then all keys of a scan. Each is the lengths of the key and of the
 // value (four bytes each, little-endian), the key and the value.
 //
 // So equal states are equal bytes, and libraft sends a lagging member only what differs. The files
@@ -42,22 +75,16 @@ inline std::size_t to_length(std::string_view bytes) {
 }
 
 // Writes fail once the request is cancelled, which ends the scan.
-inline void write_keys(rocksdb::DB &db, const rocksdb::Snapshot *snapshot,
-                       libraft::SnapshotWriter &writer) {
-  rocksdb::ReadOptions options;
-  options.snapshot = snapshot;
-  options.fill_cache = false;
-  const std::unique_ptr<rocksdb::Iterator> item(db.NewIterator(options));
+inline void write_keys(Scan &&item, libraft::SnapshotWriter &writer) {
   std::string piece(snapshot_format);
-  for (item->SeekToFirst(); item->Valid(); item->Next()) {
-    append_length(piece, item->key().size());
-    append_length(piece, item->value().size());
-    piece.append(item->key().ToStringView()).append(item->value().ToStringView());
+  for (; item.is_valid(); item.next()) {
+    append_length(piece, item.key().size());
+    append_length(piece, item.value().size());
+    piece.append(item.key()).append(item.value());
     if (piece.size() < piece_bytes) continue;
     writer.write(piece).value();
     piece.clear();
   }
-  check(item->status());  // an iterator that has failed is not valid either
   writer.write(piece).value();
 }
 
@@ -88,24 +115,22 @@ class BufferedReader {
   std::size_t position_ = 0;
 };
 
-// Fills an empty database. It is durable on return.
-inline void read_keys(rocksdb::DB &db, libraft::SnapshotReader &reader) {
+// Fills an empty range. The keys are durable after the next sync of RocksDB's log.
+inline void read_keys(rocksdb::DB &db, const Range &range, libraft::SnapshotReader &reader) {
   BufferedReader input(reader);
   if (input.take(snapshot_format.size()) != snapshot_format)
     throw std::runtime_error("the snapshot was not written by this version of this program");
-  rocksdb::WriteOptions without_log;  // an incomplete database is never used
-  without_log.disableWAL = true;
   while (!input.is_at_end()) {
     rocksdb::WriteBatch batch;
     while (!input.is_at_end() && batch.GetDataSize() < piece_bytes) {
       const std::size_t key_bytes = to_length(input.take(4));
       const std::size_t value_bytes = to_length(input.take(4));
       const std::string_view both = input.take(key_bytes + value_bytes);
-      check(batch.Put(both.substr(0, key_bytes), both.substr(key_bytes)));
+      const std::string key = range.begin + std::string(both.substr(0, key_bytes));
+      check(batch.Put(key, both.substr(key_bytes)));
     }
-    check(db.Write(without_log, &batch));
+    check(db.Write({}, &batch));
   }
-  check(db.Flush({}));
 }
 
 }  // namespace kv
