@@ -8,6 +8,7 @@
 import { Columns, Completion } from './columns';
 import type { ConnectorHost } from './connector';
 import { fromNative, type LibraftError } from './error';
+import type { FactoryHost } from './factory-host';
 import type { MachineHost } from './host';
 import {
   Kind,
@@ -44,6 +45,8 @@ const storages = new Map<number, StorageHost>();
 let lastStorage = 0;
 const connectors = new Map<number, ConnectorHost>();
 let lastConnector = 0;
+const factories = new Map<number, FactoryHost>();
+let lastFactory = 0;
 
 let onRecord: (record: NativeRecord) => void = () => undefined;
 
@@ -112,6 +115,13 @@ export function addConnector(connector: ConnectorHost): number {
   lastConnector = (lastConnector % 0xffffffff) + 1;
   connectors.set(lastConnector, connector);
   return lastConnector;
+}
+
+/** Registers a factory until the native half drops it, and returns its number. */
+export function addFactory(factory: FactoryHost): number {
+  lastFactory = (lastFactory % 0xffffffff) + 1;
+  factories.set(lastFactory, factory);
+  return lastFactory;
 }
 
 export function setRecordListener(listener: (record: NativeRecord) => void): void {
@@ -194,6 +204,12 @@ function deliver(delivery: Delivery): void {
       return void connectors.get(delivery.connector)!.answer(delivery);
     case Kind.ConnectorDropped:
       return void connectors.delete(delivery.connector);
+    case Kind.FactoryStart:
+    case Kind.FactoryDelete:
+      return void factories.get(delivery.factory)!.answer(delivery);
+    case Kind.FactoryDropped:
+      factories.get(delivery.factory)!.onDropped();
+      return void factories.delete(delivery.factory);
     case Kind.SnapshotReleased:
       return hosts.get(delivery.host)?.release(delivery.prepared);
     case Kind.MachineDropped:

@@ -53,6 +53,9 @@ export class Group {
     host.onEventsEnded = () => this.#onEventsEnded();
     host.onDropped = () => {
       this.#stopped = true;
+      // A group that the catalog deletes ends without `stopAll`, and its deletion waits for these.
+      host.stopped();
+      for (const archive of this.#archives) archive.stop();
       onStopped(this);
     };
   }
@@ -129,9 +132,10 @@ export class Group {
   }
 
   /**
-   * Changes the membership. All steps take effect together, or none. Only the leader can do it: on
-   * another member this rejects with `NOT_LEADER`, and the error names the leader. Resolves when
-   * the new membership has taken effect.
+   * Changes the membership. All steps take effect together, or none. Any member may be asked: a
+   * follower forwards the change to the leader. Resolves when the new membership has taken effect.
+   * Rejects with `NOT_LEADER` if the leadership moves meanwhile, and with `MEMBERSHIP_INVALID` for
+   * a group of a catalog: use `Catalog.setMembers` there.
    *
    * A node that is added must be running, or this rejects with `UNREACHABLE`. Start the group there
    * without `initialMembers`.
@@ -147,8 +151,9 @@ export class Group {
 
   /**
    * Transfers the leadership to another voter, for example before this node is closed. Only the
-   * leader can do it. Resolves when another leader is known. Rejects with `TIMEOUT` after an
-   * election timeout.
+   * leader can do it. Resolves when another member leads. That one keeps the leadership, whatever
+   * its `priority`, until it fails, stops or is drained. Rejects with `TIMEOUT` if the voter does
+   * not take over within an election timeout.
    */
   async transferLeadership(to: Id): Promise<void> {
     const nodeId = toId('to', to);

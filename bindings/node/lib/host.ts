@@ -41,6 +41,10 @@ export class MachineHost {
   onEventsEnded: () => void = () => undefined;
   /** Called when the group is stopped. */
   onDropped: () => void = () => undefined;
+  /** Called before the first callback of the state machine. */
+  onFirstRequest: (() => void) | undefined;
+  /** Called after `destroy`. */
+  onDestroyed: () => void = () => undefined;
 
   readonly failure: Failure = { error: undefined, isReported: false };
   /** The value that a callback threw last. */
@@ -86,6 +90,10 @@ export class MachineHost {
   /** Calls the callback that a request is for. */
   answer(request: Request): void {
     if (this.#stopping) return this.#refuse(request);
+    if (this.onFirstRequest !== undefined) {
+      this.onFirstRequest();
+      this.onFirstRequest = undefined;
+    }
     if (request.kind === Kind.Apply) return this.#apply(request.request, new Columns(request));
     void this.#run(request);
   }
@@ -311,6 +319,7 @@ export class MachineHost {
     } catch (error) {
       warn('destroy', error);
     }
+    this.onDestroyed();
   }
 
   /** The last events may come after the state machine is destroyed. */

@@ -21,6 +21,13 @@ export {
   type BackupList,
   type FindBackupOptions,
 } from './backup';
+export {
+  Catalog,
+  type CatalogGroup,
+  type GroupFactory,
+  type GroupSpec,
+  type MachineWithOptions,
+} from './catalog';
 export { Completion, Entry, type EntryBatch } from './columns';
 export type { Connector } from './connector';
 export { generateClusterKey, type Credentials } from './credentials';

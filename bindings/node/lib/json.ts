@@ -21,11 +21,12 @@ function toJSON(this: object): object {
 export function jsonOf(properties: object): object {
   const written = Object.entries(properties).map(([name, value]) => [
     name,
-    typeof value === 'bigint' ? exact(value) : value,
+    Array.isArray(value) ? value.map(exact) : exact(value),
   ]);
   return Object.fromEntries(written) as object;
 }
 
-function exact(value: bigint): number | string {
+function exact(value: unknown): unknown {
+  if (typeof value !== 'bigint') return value;
   return Number.isSafeInteger(Number(value)) ? Number(value) : String(value);
 }

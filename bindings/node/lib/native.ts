@@ -5,6 +5,7 @@
  */
 
 import type { Backup, BackupList } from './backup';
+import type { CatalogGroup } from './catalog';
 import type { Health } from './health';
 import type { Code, Leader, Outcome } from './interface/error';
 import type { GroupEvent } from './interface/event';
@@ -43,6 +44,9 @@ export const enum Kind {
   StorageCallCancelled = 36,
   Connect = 40,
   ConnectorDropped = 41,
+  FactoryStart = 50,
+  FactoryDelete = 51,
+  FactoryDropped = 52,
 }
 
 export interface NativeError {
@@ -97,6 +101,13 @@ export interface ConnectRequest {
   address: string;
 }
 
+export interface FactoryRequest {
+  kind: Kind.FactoryStart | Kind.FactoryDelete;
+  factory: number;
+  request: number;
+  group: CatalogGroup;
+}
+
 export interface NativeRecord {
   level: number;
   target: string;
@@ -108,6 +119,8 @@ export type Delivery =
   | Request
   | StorageRequest
   | ConnectRequest
+  | FactoryRequest
+  | { kind: Kind.FactoryDropped; factory: number }
   | { kind: Kind.ConnectorDropped; connector: number }
   | ({ kind: Kind.Completed } & Rows)
   | { kind: Kind.Failed; call: number; error: NativeError }
@@ -153,6 +166,7 @@ export interface NativeBridge {
   electionTimeoutMs(options: object): number;
   connector(id: number): NativeConnector;
   connected(request: number, descriptor: number): void;
+  started(request: number, options: object, host: number, kind: string): void;
   abandon(request: number): void;
   write(request: number, call: number, bytes: Uint8Array): void;
   writeFolder(request: number, call: number, path: string): void;
@@ -163,6 +177,12 @@ export interface NativeBridge {
 export interface NativeNode {
   startGroup(options: object, host: number, kind: string): NativeGroup | NativeError;
   startStore(options: object): NativeStore | NativeError;
+  startCatalog(options: object, factory: number): NativeCatalog | NativeError;
+  group(groupId: bigint, host: number): NativeGroup | null;
+  hasGroup(groupId: bigint): boolean;
+  groupIds(): bigint[] | NativeError;
+  drain(call: number, timeoutMs: number): void;
+  undrain(): NativeError | null;
   status(): object | NativeError;
   forgetGroup(call: number, groupId: bigint): void;
   limitSnapshots(sendBytesPerSecond: number, receiveBytesPerSecond: number): NativeError | null;
@@ -176,6 +196,22 @@ export interface NativeNode {
   ): NativeError | null;
   accept(descriptor: number, alreadyRead: Uint8Array): NativeError | null;
   close(call: number): void;
+}
+
+export interface NativeCatalog {
+  group(host: number): NativeGroup;
+  waitReady(call: number, timeoutMs: number): void;
+  createGroup(
+    call: number,
+    groupId: bigint,
+    members: bigint[],
+    data: Uint8Array,
+    machineVersion: number,
+  ): void;
+  moveReplica(call: number, groupId: bigint, from: bigint, to: bigint): void;
+  setMembers(call: number, groupId: bigint, members: bigint[]): void;
+  deleteGroup(call: number, groupId: bigint): void;
+  listGroups(call: number): void;
 }
 
 export type NativeConnector = object;

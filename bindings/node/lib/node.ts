@@ -2,15 +2,17 @@
 
 import type { Socket } from 'node:net';
 import { ask, bridge, keepAlive, letEnd } from './bridge';
+import { Catalog, type GroupFactory } from './catalog';
 import { accept, ConnectorHost } from './connector';
 import type { Credentials } from './credentials';
 import { fromNative, invalidArgument, isNativeError } from './error';
-import { Group } from './group';
+import { FactoryHost } from './factory-host';
+import type { Group } from './group';
 import type { Health } from './health';
-import { MachineHost, STOPPING, type Failure } from './host';
+import { MachineHost } from './host';
 import type { GroupOptions, NodeOptions } from './interface/options';
 import type { NodeStatus } from './interface/status';
-import { checkMachine, type StateMachine } from './machine';
+import { checkMachine, type AnyMachine, type StateMachine } from './machine';
 import type { NativeNode } from './native';
 import {
   checkCredentials,
@@ -18,9 +20,11 @@ import {
   checkLimits,
   checkNodeOptions,
   toId,
+  toInteger,
   type Id,
   type SnapshotLimits,
 } from './options';
+import { RunningGroups, withArchives } from './running-groups';
 import { toStatus } from './status';
 import { StorageHost } from './storage-host';
 import { Lifetime } from './store/lifetime';
@@ -35,14 +39,13 @@ import { Store } from './store/store';
  */
 export class Node implements AsyncDisposable {
   readonly #native: NativeNode;
-  readonly #groups = new Set<Group>();
-  readonly #stores = new Set<Store>();
+  readonly #groups: RunningGroups;
+  readonly #stores = new Map<bigint, { store: Store; lifetime: Lifetime }>();
   /** The storage that the program supplied for snapshots. */
   readonly #storage: StorageHost | undefined;
   readonly #connector: ConnectorHost | undefined;
   #limits: Record<keyof SnapshotLimits, number>;
-  /** The first failure of a group that no call has reported yet. */
-  #failure: Failure | undefined;
+  #factory: FactoryHost | undefined;
   #referenced = false;
   #closing = false;
 
@@ -57,6 +60,7 @@ export class Node implements AsyncDisposable {
       throw invalidArgument('a node is not made by `new`, but by `await Node.open(options)`');
     }
     this.#native = native;
+    this.#groups = new RunningGroups(native);
     this.#storage = storage;
     this.#connector = connector;
     this.#limits = {
@@ -97,17 +101,36 @@ export class Node implements AsyncDisposable {
   async startGroup(options: GroupOptions, machine: StateMachine): Promise<Group> {
     const checked = checkGroupOptions(options);
     const checkedMachine = checkMachine(machine);
-    const { groupId, restoreFrom, backupTo } = checked;
-    const [source, target] = [restoreFrom, backupTo].map((it) => it && new StorageHost(it));
-    const given = { ...checked, restoreFrom: source?.native(), backupTo: target?.native() };
+    const { given, archives } = withArchives(checked);
     const host = new MachineHost(checkedMachine);
     const native = this.#native.startGroup(given, host.id, checkedMachine.kind ?? 'in-memory');
     if (isNativeError(native)) throw fromNative(native);
-    const group = new Group(groupId, native, host, [source, target], (stopped) =>
-      this.#onStopped(stopped, host),
-    );
-    this.#groups.add(group);
-    return group;
+    return this.#groups.add(checked.groupId, native, host, archives);
+  }
+
+  /**
+   * Starts the {@link Catalog} on this node, and from then on the groups that it gives this node.
+   * Resolves at once. A node has at most one catalog.
+   *
+   * Rejects as {@link Node.startGroup} does, and with `GROUP_EXISTS` if the node has a catalog.
+   *
+   * @param options Those of the catalog's own group, the same on all nodes. `initialMembers` lists
+   * its voters, and `machineVersion` is ignored. Any other node waits until it is added to that
+   * group, usually as a learner.
+   * @param factory Your object that supplies the state machines: see {@link GroupFactory}.
+   */
+  async startCatalog(options: GroupOptions, factory: GroupFactory): Promise<Catalog> {
+    const checked = checkGroupOptions(options);
+    const { given, archives } = withArchives(checked);
+    const factoryHost = new FactoryHost(factory, this.#groups);
+    const native = this.#native.startCatalog(given, factoryHost.id);
+    if (isNativeError(native)) throw fromNative(native);
+    // The state machine is native, so this host gets only events.
+    const host = new MachineHost({} as AnyMachine);
+    factoryHost.onDropped = () => host.drop();
+    this.#factory = factoryHost;
+    const group = this.#groups.add(checked.groupId, native.group(host.id), host, archives);
+    return new Catalog(native, group);
   }
 
   /**
@@ -122,18 +145,72 @@ export class Node implements AsyncDisposable {
     const native = this.#native.startStore({ ...checked, ...lifetime.natives() });
     if (isNativeError(native)) throw fromNative(native);
     const store = new Store(native, lifetime);
-    this.#stores.add(store);
-    lifetime.onClosed = () => this.#stores.delete(store);
+    const { groupId } = checked;
+    // An earlier store with this id has stopped, but may not have been closed.
+    this.#stores.get(groupId)?.store.close().catch(() => undefined);
+    this.#stores.set(groupId, { store, lifetime });
+    lifetime.onClosed = () => {
+      if (this.#stores.get(groupId)?.store === store) this.#stores.delete(groupId);
+    };
     return store;
   }
 
   /**
-   * Deletes this node's data of a group that could not form. The group can then be formed again,
-   * with other initial members. Stop the group first. Resolves when the deletion is durable.
+   * The group with this id, if it runs on this node. The program or the catalog may have started
+   * it.
+   */
+  group(groupId: Id): Group | undefined {
+    const id = toId('groupId', groupId);
+    return this.#native.hasGroup(id) ? this.#find(id) : undefined;
+  }
+
+  /**
+   * All groups that run on this node, sorted by id. Those of stores and of the catalog itself are
+   * among them.
+   */
+  groups(): Group[] {
+    const ids = this.#native.groupIds();
+    if (isNativeError(ids)) throw fromNative(ids);
+    return ids.flatMap((id) => this.#find(id) ?? []);
+  }
+
+  #find(groupId: bigint): Group | undefined {
+    const found = this.#stores.get(groupId);
+    return found?.lifetime.isClosing === false ? found.store.group : this.#groups.find(groupId);
+  }
+
+  /**
+   * Moves the leadership of all groups to other nodes, and keeps it away until `undrain` or a
+   * restart. The node keeps its votes, and leads a group only if no other member can. Resolves when
+   * it leads no group that has another voter.
    *
-   * Rejects with `GROUP_NOT_FOUND`, with `GROUP_EXISTS` if the group runs, and with
-   * `MEMBERSHIP_INVALID` if the group has formed, because its other members may rely on this node's
-   * data.
+   * After `timeoutMs` this rejects with `TIMEOUT`, which names a group that the node still leads.
+   * The node stays drained.
+   */
+  async drain(timeoutMs = 30_000): Promise<void> {
+    const milliseconds = Math.max(0, toInteger('timeoutMs', timeoutMs));
+    await ask((call) => this.#native.drain(call, milliseconds));
+  }
+
+  /** Lets the node lead again. */
+  undrain(): void {
+    const error = this.#native.undrain();
+    if (error !== null) throw fromNative(error);
+  }
+
+  /**
+   * Deletes this node's log and snapshots of a group on which no other member relies. Stop the
+   * group first. Resolves when the deletion is durable. Delete the files of an on-disk state
+   * machine yourself, afterwards. These groups can be forgotten:
+   *
+   * - One that could not form. It can then be formed again, with other initial members.
+   * - One from which this node was removed, if its status had `canStop` when it was last stopped.
+   *   The node can be added again.
+   * - One whose only member is this node. Its id cannot form another group here.
+   *
+   * Rejects with `GROUP_NOT_FOUND`, with `GROUP_EXISTS` if the group runs, with
+   * `MEMBERSHIP_INVALID` if other members may rely on this node's data, and with `BUSY` if a
+   * snapshot is still being read: call again.
    */
   async forgetGroup(groupId: Id): Promise<void> {
     const checked = toId('groupId', groupId);
@@ -224,23 +301,16 @@ export class Node implements AsyncDisposable {
     this.unref();
     this.#closing = true;
     // A failure of the node is reported below, not by each of its stores.
-    const stores = Promise.allSettled([...this.#stores].map((store) => store.close()));
-    await Group.stopAll(this.#groups, (call) => {
+    const stores = Promise.allSettled([...this.#stores.values()].map(({ store }) => store.close()));
+    await this.#groups.stopAll((call) => {
       this.#native.close(call);
       this.#storage?.stop();
       this.#connector?.stop();
+      this.#factory?.stop();
     });
     await stores;
-    const failure = this.#failure;
-    this.#failure = undefined;
-    if (failure !== undefined && !failure.isReported) throw failure.error;
-  }
-
-  #onStopped(group: Group, { failure }: MachineHost): void {
-    this.#groups.delete(group);
-    failure.error = group.status().failure;
-    if (failure.error === undefined || !STOPPING.includes(failure.error.code)) return;
-    if (this.#failure === undefined || this.#failure.isReported) this.#failure = failure;
+    const failure = this.#groups.takeFailure();
+    if (failure !== undefined) throw failure;
   }
 
   /** Closes the node at the end of its scope: `await using node = await libraft.Node.open(...)`. */

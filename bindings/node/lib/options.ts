@@ -60,6 +60,7 @@ type Type =
   | 'flag'
   | 'function'
   | 'id'
+  | 'ids'
   | 'list'
   | 'members'
   | 'number'
@@ -93,6 +94,7 @@ const CHECKS: Record<Type, (name: string, value: unknown) => unknown> = {
   flag: toBoolean,
   function: toFunction,
   id: toId,
+  ids: toIds,
   list: toArray,
   members: (name, value) =>
     toArray(name, value).map((member, i) => checked(`member ${i} of ${name}`, member, MEMBER)),
@@ -220,6 +222,11 @@ export function toId(name: string, value: unknown): bigint {
     throw invalidArgument(`${name} is ${value}, but must be between 0 and 2^64 - 1`);
   }
   return value;
+}
+
+/** @internal */
+export function toIds(name: string, value: unknown): bigint[] {
+  return Array.from(toArray(name, value), (item) => toId(`an item of ${name}`, item));
 }
 
 /** @internal */

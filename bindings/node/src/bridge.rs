@@ -6,19 +6,20 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use libraft::logging::LogLevel;
-use libraft::machine::{AnyReply, Opened};
+use libraft::machine::{AnyReply, MachineError, Opened};
 use libraft::{Code, Error, Node, Store};
 use libraft_delivery::{LogQueue, Requests};
 use napi::bindgen_prelude::{BigInt, Function, Object};
 use napi::{Env, Result};
 use napi_derive::napi;
 
+use crate::catalog::FactoryReply;
 use crate::connector::{duplicate, JsConnector, NativeConnector};
 use crate::delivery::deliver;
 use crate::directory::LazyDirectory;
 use crate::error::NativeError;
 use crate::interface::options::{group_options, node_options};
-use crate::machine::Prepared;
+use crate::machine::{JsMachine, Prepared};
 use crate::mailbox::{Item, LogNotice, Mailbox};
 use crate::node::NativeNode;
 use crate::options::{id, invalid};
@@ -206,7 +207,22 @@ impl Bridge {
         }
     }
 
-    /// Fails a call of a storage or a connector whose node is closing.
+    /// Answers `start` of a factory with the state machine that has the number `host` in
+    /// JavaScript. `MachineDropped` follows exactly once, even if the group does not start.
+    #[napi(catch_unwind)]
+    pub fn started(&self, request: RequestId, options: Object<'_>, host: u32, kind: String) {
+        let machine = JsMachine::start(self.0.mailbox.clone(), host, &kind);
+        let started = machine.and_then(|machine| Ok((group_options(&options)?, machine)));
+        match self.0.take_request(request) {
+            Some(Unanswered::Factory(FactoryReply::Start(reply))) => {
+                drop(reply.send(started.map_err(|error| MachineError::new(error.message))));
+            }
+            Some(other) => other.fail("no state machine was asked for"),
+            None => (),
+        }
+    }
+
+    /// Fails a call of a storage, a connector or a factory whose node is closing.
     #[napi(catch_unwind)]
     pub fn abandon(&self, request: RequestId) {
         drop(self.0.take_request(request));
@@ -276,7 +292,7 @@ impl Shared {
 
     /// Must be called on the environment's own thread, and may be called more than once. Closing a
     /// node does not wait for callbacks in JavaScript, but it waits for transfers of snapshots. So
-    /// all requests are dropped, which ends the transfers, and the calls of storages.
+    /// all requests are dropped, which ends the transfers, and the calls of storages and factories.
     fn end(&self) {
         let closing = self.resources.end();
         self.log.close();

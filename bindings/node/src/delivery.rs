@@ -8,6 +8,7 @@ use napi::bindgen_prelude::{Object, ToNapiValue};
 use napi::{Env, Result};
 
 use crate::bridge::Shared;
+use crate::catalog::{FactoryReply, NativeCatalogGroup};
 use crate::columns::{array_buffer, filled, Row};
 use crate::error::NativeError;
 use crate::group::{NativeBackup, NativeBackupList};
@@ -43,6 +44,9 @@ const STORAGE_DROPPED: u32 = 35;
 const STORAGE_CALL_CANCELLED: u32 = 36;
 const CONNECT: u32 = 40;
 const CONNECTOR_DROPPED: u32 = 41;
+const FACTORY_START: u32 = 50;
+const FACTORY_DELETE: u32 = 51;
+const FACTORY_DROPPED: u32 = 52;
 
 pub fn deliver<'env>(env: &'env Env, shared: &Shared, item: Item) -> Result<Object<'env>> {
     match item {
@@ -86,6 +90,16 @@ pub fn deliver<'env>(env: &'env Env, shared: &Shared, item: Item) -> Result<Obje
             with(with(object, "address", address)?, "request", request)
         }
         Item::ConnectorDropped(id) => numbered(env, CONNECTOR_DROPPED, "connector", id),
+        Item::FactoryCalled(factory, group, reply) => {
+            let kind = match reply {
+                FactoryReply::Start(_) => FACTORY_START,
+                FactoryReply::Delete(_) => FACTORY_DELETE,
+            };
+            let object = numbered(env, kind, "factory", factory)?;
+            let object = with(object, "group", NativeCatalogGroup::from(group))?;
+            with(object, "request", shared.keep_request(Unanswered::Factory(reply)))
+        }
+        Item::FactoryDropped(id) => numbered(env, FACTORY_DROPPED, "factory", id),
         Item::GroupEvent(host, event) => {
             with(numbered(env, GROUP_EVENT, "host", host)?, "event", NativeEvent::from(event))
         }

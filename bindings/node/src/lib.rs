@@ -3,8 +3,8 @@
 //! Programs use the half that is written in TypeScript (`lib/`), which calls this one. JavaScript
 //! runs only on its own thread, and the library's threads put items for it into a [`mailbox`],
 //! which wakes the event loop once for many items. JavaScript takes the items one by one, and
-//! answers by calling methods here. Only the threads that call a storage or a connector that is
-//! written in JavaScript wait for it.
+//! answers by calling methods here. Only the threads that call a storage, a connector or a
+//! factory that is written in JavaScript wait for it.
 //!
 //! | file | noun |
 //! |---|---|
@@ -15,11 +15,13 @@
 //! | `storage.rs`, `directory.rs` | snapshot storages: custom ones, and the built-in one |
 //! | `connector.rs` | connections that the program supplies |
 //! | `node.rs`, `group.rs`, `options.rs`, `error.rs` | the library's nouns |
+//! | `catalog.rs` | the catalog, and its factory |
 //! | `store/` | the store, with its leases and locks |
 //! | `resources.rs` | the nodes and stores that are closed when the environment ends |
 //! | `interface/` | options, statuses and events, generated from the core |
 
 mod bridge;
+mod catalog;
 mod columns;
 mod connector;
 mod delivery;

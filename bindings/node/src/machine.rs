@@ -7,8 +7,10 @@ use libraft::machine::{
     MachineError, MachineKind, MachineResult, Reply, Request, RequestHandler, Saved, SnapshotSaver,
     SnapshotWriter,
 };
+use libraft::{Machine, Result};
 
 use crate::mailbox::{Item, Mailbox};
+use crate::options::invalid;
 use crate::request::MachineRequest;
 use crate::stream;
 
@@ -16,9 +18,18 @@ use crate::stream;
 pub type HostId = u32;
 
 pub struct JsMachine {
-    pub mailbox: Arc<Mailbox>,
-    pub host: HostId,
-    pub kind: MachineKind,
+    mailbox: Arc<Mailbox>,
+    host: HostId,
+    kind: MachineKind,
+}
+
+impl JsMachine {
+    /// `MachineDropped` follows exactly once, even if this fails.
+    pub fn start(mailbox: Arc<Mailbox>, host: HostId, kind_name: &str) -> Result<Machine> {
+        let mut machine = JsMachine { mailbox, host, kind: Default::default() };
+        machine.kind = kind(kind_name).map_err(|error| invalid(error.message))?;
+        Ok(Machine::deferred(machine))
+    }
 }
 
 impl RequestHandler for JsMachine {
@@ -82,7 +93,7 @@ impl Drop for Prepared {
 }
 
 /// The kind with this name in JavaScript.
-pub fn kind(name: &str) -> MachineResult<MachineKind> {
+fn kind(name: &str) -> MachineResult<MachineKind> {
     match name {
         "in-memory" => Ok(MachineKind::InMemory),
         "concurrent" => Ok(MachineKind::Concurrent),

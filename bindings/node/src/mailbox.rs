@@ -4,12 +4,14 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::Arc;
 
 use libraft::backup::ArchivedBackup;
+use libraft::catalog::CatalogGroup;
 use libraft::lock::Mutex;
 use libraft::{Backup, Completion, Error, GroupEvent, NodeId, Pending, Result};
 use libraft_delivery::{Queue, Wake};
 use napi::bindgen_prelude::{Object, ToNapiValue};
 use napi::Env;
 
+use crate::catalog::{FactoryId, FactoryReply};
 use crate::connector::{ConnectorId, ConnectorReply};
 use crate::machine::HostId;
 use crate::request::MachineRequest;
@@ -49,6 +51,8 @@ pub enum Item {
         reply: ConnectorReply,
     },
     ConnectorDropped(ConnectorId),
+    FactoryCalled(FactoryId, CatalogGroup, FactoryReply),
+    FactoryDropped(FactoryId),
     GroupEvent(HostId, GroupEvent),
     /// The listener with this number gets no more events.
     GroupEventsEnded(HostId, u32),
@@ -75,7 +79,7 @@ impl Item {
 
 /// How many events may wait for JavaScript. Further ones are dropped. The limits of the groups
 /// bound all other items: they are answers to calls, or requests, of which each state machine gets
-/// one at a time, and storages and connectors one for each thread of the library.
+/// one at a time, and storages, connectors and factories one for each thread of the library.
 const EVENTS_MAX: usize = 1024;
 
 /// The items of one environment, oldest first.

@@ -1,19 +1,21 @@
 //! A node.
 
 use std::sync::Arc;
+use std::time::Duration;
 
-use libraft::{Credentials, Health, Node, Result, Store};
+use libraft::{Catalog, Credentials, Health, Node, Result, Store};
 use napi::bindgen_prelude::{BigInt, Either, Object};
 use napi_derive::napi;
 
+use crate::catalog::{JsFactory, NativeCatalog};
 use crate::connector::{accept, duplicate};
 use crate::error::NativeError;
 use crate::group::NativeGroup;
 use crate::interface::options::group_options;
 use crate::interface::status::NativeNodeStatus;
-use crate::machine::{self, HostId, JsMachine};
+use crate::machine::{HostId, JsMachine};
 use crate::mailbox::Mailbox;
-use crate::options::{id, invalid, size};
+use crate::options::{id, size};
 use crate::resources::Registered;
 use crate::store::NativeStore;
 
@@ -59,12 +61,8 @@ impl NativeNode {
     }
 
     fn start(&self, options: &Object<'_>, host: HostId, kind: &str) -> Result<NativeGroup> {
-        let mailbox = self.mailbox.clone();
-        let kind = machine::kind(kind);
-        let mut machine = JsMachine { mailbox, host, kind: Default::default() };
-        machine.kind = kind.map_err(|error| invalid(error.message))?;
-        let group =
-            self.node.start_group(group_options(options)?, libraft::Machine::deferred(machine))?;
+        let machine = JsMachine::start(self.mailbox.clone(), host, kind)?;
+        let group = self.node.start_group(group_options(options)?, machine)?;
         Ok(NativeGroup::new(group, host, self.mailbox.clone()))
     }
 
@@ -76,6 +74,52 @@ impl NativeNode {
             Ok(NativeStore::new(store, registered, self.mailbox.clone()))
         });
         started.map_or_else(|error| Either::B(error.into()), Either::A)
+    }
+
+    /// Starts the catalog, whose factory has the number `factory` in JavaScript. `FactoryDropped`
+    /// follows exactly once, even if the catalog cannot be started.
+    #[napi(catch_unwind)]
+    pub fn start_catalog(
+        &self,
+        options: Object<'_>,
+        factory: u32,
+    ) -> Either<NativeCatalog, NativeError> {
+        let factory = JsFactory { mailbox: self.mailbox.clone(), id: factory };
+        match group_options(&options).and_then(|it| Catalog::start(&self.node, it, factory)) {
+            Ok(catalog) => Either::A(NativeCatalog::new(catalog, self.mailbox.clone())),
+            Err(error) => Either::B(error.into()),
+        }
+    }
+
+    /// The group with this id if it runs, with its events going to `host`.
+    #[napi(catch_unwind)]
+    pub fn group(&self, group_id: BigInt, host: u32) -> Option<NativeGroup> {
+        let group = self.node.group(id("groupId", &group_id).ok()?)?;
+        Some(NativeGroup::new(group, host, self.mailbox.clone()))
+    }
+
+    #[napi(catch_unwind)]
+    pub fn has_group(&self, group_id: BigInt) -> bool {
+        id("groupId", &group_id).is_ok_and(|group_id| self.node.group(group_id).is_some())
+    }
+
+    #[napi(catch_unwind)]
+    pub fn group_ids(&self) -> Either<Vec<u64>, NativeError> {
+        match self.node.groups() {
+            Ok(groups) => Either::A(groups.iter().map(|group| group.group_id()).collect()),
+            Err(error) => Either::B(error.into()),
+        }
+    }
+
+    #[napi(catch_unwind)]
+    pub fn drain(&self, call: u32, timeout_ms: f64) {
+        let timeout = Duration::from_millis(timeout_ms as u64);
+        self.mailbox.answer(call, Ok(self.node.drain(timeout)), drop);
+    }
+
+    #[napi(catch_unwind)]
+    pub fn undrain(&self) -> Option<NativeError> {
+        self.node.undrain().err().map(Into::into)
     }
 
     #[napi(catch_unwind)]

@@ -5,6 +5,7 @@ use std::io;
 use libraft::machine::{AnyReply, MachineError, MachineResult, Request, SnapshotInfo};
 use libraft::{Code, Error, Result};
 
+use crate::catalog::FactoryReply;
 use crate::connector::ConnectorReply;
 use crate::storage::{Answer, StorageReply};
 use crate::stream::{Command, Commands};
@@ -28,13 +29,14 @@ pub enum MachineRequest {
 /// The number of an unanswered request. A number of JavaScript represents it exactly.
 pub type RequestId = i64;
 
-/// A request to a state machine, a storage or a connector that JavaScript has not answered yet.
-/// Dropping it reports a failure.
+/// A request to a state machine, a storage, a connector or a factory that JavaScript has not
+/// answered yet. Dropping it reports a failure.
 pub enum Unanswered {
     Reply(AnyReply),
     Stream(Commands),
     Storage(StorageReply),
     Connector(ConnectorReply),
+    Factory(FactoryReply),
 }
 
 impl Unanswered {
@@ -44,6 +46,7 @@ impl Unanswered {
             Unanswered::Reply(AnyReply::Done(reply)) => reply.send(Ok(())),
             Unanswered::Stream(commands) => finish(&commands, Ok(())),
             Unanswered::Storage(reply) => answer(&reply, Ok(Answer::Done)),
+            Unanswered::Factory(FactoryReply::Delete(reply)) => drop(reply.send(Ok(()))),
             other => other.fail("the callback did not return what it must"),
         }
     }
@@ -54,6 +57,7 @@ impl Unanswered {
             Unanswered::Reply(reply) => reply.fail(error),
             Unanswered::Stream(commands) => finish(&commands, Err(error)),
             Unanswered::Storage(reply) => answer(&reply, Err(Error::rejected(Code::Io, message))),
+            Unanswered::Factory(reply) => reply.fail(error),
             Unanswered::Connector(reply) => drop(reply.send(Err(io::Error::other(message)))),
         }
     }

@@ -3,7 +3,7 @@
 // How a program with an open node may end: the cases are in tests/conformance/drivers/node/exit.js.
 
 const assert = require('node:assert/strict');
-const { spawn } = require('node:child_process');
+const { spawn, spawnSync } = require('node:child_process');
 const { once } = require('node:events');
 const { join } = require('node:path');
 const { createInterface } = require('node:readline');
@@ -89,4 +89,26 @@ test('what was acknowledged outlives SIGKILL', async (t) => {
   });
   assert.equal(signal, 'SIGKILL');
   assert.ok((await assertKept(directory, lines)) >= 500);
+});
+
+test('the process exits while callbacks of the catalog run, and others are due', async (t) => {
+  const directory = join(folder(t), 'node-1');
+  const program = `
+    const { Node } = require('libraft');
+    (async () => {
+      const node = await Node.open({ cluster: 'tests', nodeId: 1, directory: process.argv[1] });
+      const initialMembers = [{ nodeId: 1, address: '127.0.0.1:0' }];
+      let calls = 0;
+      const start = () => (++calls === 3 ? process.exit(3) : new Promise(() => undefined));
+      const catalog = await node.startCatalog({ groupId: 1, initialMembers }, { start, delete() {} });
+      // This runs after the library's own listener, which gives up a close that hangs. Only a close
+      // that has ended has removed the socket.
+      process.on('exit', () => console.log(fs.readdirSync(process.argv[1]).filter(isSocket).length));
+      const isSocket = (name) => fs.statSync(path.join(process.argv[1], name)).isSocket();
+      assert.ok(fs.readdirSync(process.argv[1]).some(isSocket));
+      for (let groupId = 2; groupId < 50; groupId++) catalog.createGroup({ groupId, members: [1] });
+    })();`;
+  const options = { cwd: __dirname, encoding: 'utf8', timeout: TIMEOUT_MS };
+  const { status, stdout, stderr } = spawnSync(process.execPath, ['-e', program, directory], options);
+  assert.deepEqual({ status, stdout, stderr }, { status: 3, stdout: '0\n', stderr: '' });
 });

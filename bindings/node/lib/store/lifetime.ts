@@ -35,6 +35,10 @@ export class Lifetime {
     }
   }
 
+  get isClosing(): boolean {
+    return this.#closing;
+  }
+
   /** The options that the native half needs in another form. */
   natives(): object {
     return Object.fromEntries([...this.#hosts].map(([name, host]) => [name, host.native()]));

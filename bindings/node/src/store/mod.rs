@@ -2,7 +2,7 @@
 //! fails at once. `lib/store` has checked the types of the arguments.
 
 mod arguments;
-mod buffer;
+pub mod buffer;
 mod lease;
 mod results;
 

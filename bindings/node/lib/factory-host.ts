@@ -1,0 +1,95 @@
+/**
+ * Calls the methods of a program's factory when the catalog requests it, and returns their results,
+ * or what they threw, to the native half.
+ *
+ * @internal
+ */
+
+import { addFactory, bridge } from './bridge';
+import type { GroupFactory, MachineWithOptions } from './catalog';
+import { invalidArgument, LibraftError } from './error';
+import { MachineHost, textOf } from './host';
+import { withJson } from './json';
+import { checkMachine } from './machine';
+import { Kind, type FactoryRequest } from './native';
+import { checkGroupOptions, toFunction } from './options';
+import { kindOf } from './results';
+import { withArchives, type RunningGroups } from './running-groups';
+
+export class FactoryHost {
+  readonly id: number;
+  /** Called when the catalog has ended. */
+  onDropped: () => void = () => undefined;
+  readonly #factory: GroupFactory;
+  readonly #groups: RunningGroups;
+  /** The calls that the factory has not answered yet, by their requests. */
+  readonly #pending = new Map<number, AbortController>();
+  #stopped = false;
+
+  constructor(factory: GroupFactory, groups: RunningGroups) {
+    if (typeof factory !== 'object' || factory === null) {
+      throw invalidArgument(`the factory must be an object, not ${kindOf(factory)}`);
+    }
+    toFunction('`start` of the factory', factory.start);
+    toFunction('`delete` of the factory', factory.delete);
+    this.#factory = factory;
+    this.#groups = groups;
+    this.id = addFactory(this);
+  }
+
+  /** Calls the method that a request is for. */
+  async answer({ kind, request, group }: FactoryRequest): Promise<void> {
+    if (this.#stopped) return bridge.abandon(request);
+    const controller = new AbortController();
+    const { signal } = controller;
+    const { groupId } = group;
+    this.#pending.set(request, controller);
+    try {
+      if (kind === Kind.FactoryStart) {
+        this.#start(request, groupId, await this.#factory.start(withJson(group), signal));
+      } else {
+        await this.#groups.release(groupId);
+        if (!this.#stopped) await this.#factory.delete(withJson(group), signal);
+        bridge.done(request);
+      }
+    } catch (error) {
+      bridge.fail(request, textOf(error));
+    }
+    this.#pending.delete(request);
+  }
+
+  /** Each attempt makes a new state machine, so one that does not start is destroyed. */
+  #start(request: number, groupId: bigint, returned: unknown): void {
+    const { machine, options = {} } = hasOptions(returned) ? returned : { machine: returned };
+    const checkedMachine = checkMachine(machine);
+    const host = new MachineHost(checkedMachine);
+    try {
+      if (this.#stopped) return host.drop();
+      if (typeof options !== 'object') {
+        throw invalidArgument(`\`options\` must be an object, not ${kindOf(options)}`);
+      }
+      const { given, archives } = withArchives(checkGroupOptions({ groupId, ...options }));
+      this.#groups.announce(groupId, host, archives);
+      bridge.started(request, given, host.id, checkedMachine.kind ?? 'in-memory');
+    } catch (error) {
+      host.drop();
+      throw error;
+    }
+  }
+
+  /** Called when the node has begun to close, which would wait for a method that never ends. */
+  stop(): void {
+    this.#stopped = true;
+    for (const [request, controller] of this.#pending) {
+      bridge.abandon(request);
+      // Listeners are code of the program, which must not run in the middle of `close`.
+      queueMicrotask(() => controller.abort(new LibraftError('CLOSED', 'the node is closing')));
+    }
+    this.#pending.clear();
+  }
+}
+
+function hasOptions(returned: unknown): returned is MachineWithOptions {
+  const isObject = typeof returned === 'object' && returned !== null;
+  return isObject && 'machine' in returned && !('apply' in returned);
+}

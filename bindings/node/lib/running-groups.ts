@@ -1,0 +1,118 @@
+/**
+ * The groups that run on a node, whether the program or the catalog has started them.
+ *
+ * @internal
+ */
+
+import type { LibraftError } from './error';
+import { Group } from './group';
+import { STOPPING, type Failure, type MachineHost } from './host';
+import type { GroupOptions } from './interface/options';
+import type { NativeGroup, NativeNode } from './native';
+import { StorageHost } from './storage-host';
+
+/** How long one attempt to delete a group waits for `destroy` of its state machine. */
+const DESTROY_WAIT_MS = 1000;
+
+type Archives = (StorageHost | undefined)[];
+
+export class RunningGroups {
+  readonly #node: NativeNode;
+  /** Each has a state machine that is not dropped yet. An id may have started again since. */
+  readonly #groups = new Set<Group>();
+  readonly #newest = new Map<bigint, Group>();
+  /** The catalog's groups from the answer of the factory until the native half has them. */
+  readonly #announced = new Map<bigint, { host: MachineHost; archives: Archives }>();
+  /** Resolves when the state machines that the factory has made for an id are destroyed. */
+  readonly #destroyed = new Map<bigint, Promise<unknown>>();
+  /** The failures that have stopped groups, oldest first. */
+  readonly #failures = new Map<bigint, Failure>();
+
+  constructor(node: NativeNode) {
+    this.#node = node;
+  }
+
+  /** Adds a group that runs. */
+  add(groupId: bigint, native: NativeGroup, host: MachineHost, archives: Archives): Group {
+    const group = new Group(groupId, native, host, archives, () => this.#onStopped(group, host));
+    this.#announced.delete(groupId);
+    this.#groups.add(group);
+    this.#newest.set(groupId, group);
+    return group;
+  }
+
+  /** Adds a group that the catalog is about to start, on another thread. */
+  announce(groupId: bigint, host: MachineHost, archives: Archives): void {
+    const isAnnounced = (): boolean => this.#announced.get(groupId)?.host === host;
+    this.#announced.set(groupId, { host, archives });
+    // The first request shows that it has started, even if the program never looks it up.
+    host.onFirstRequest = () => void (isAnnounced() && this.#adopt(groupId));
+    host.onDropped = () => {
+      if (isAnnounced()) this.#announced.delete(groupId);
+      host.stopped();
+    };
+    const own = new Promise<void>((resolve) => (host.onDestroyed = resolve));
+    const all = Promise.all([this.#destroyed.get(groupId), own]).then(() => {
+      if (this.#destroyed.get(groupId) === all) this.#destroyed.delete(groupId);
+    });
+    this.#destroyed.set(groupId, all);
+  }
+
+  /** The object for a group that the native half runs. */
+  find(groupId: bigint): Group | undefined {
+    return this.#newest.get(groupId) ?? this.#adopt(groupId);
+  }
+
+  #adopt(groupId: bigint): Group | undefined {
+    const announced = this.#announced.get(groupId);
+    const native = announced && this.#node.group(groupId, announced.host.id);
+    if (!announced || !native) return undefined;
+    return this.add(groupId, native, announced.host, announced.archives);
+  }
+
+  /**
+   * Forgets a group that the catalog deletes. Rejects if its state machine is not destroyed in
+   * time: an async callback may outlive its group, and still write to its files.
+   */
+  async release(groupId: bigint): Promise<void> {
+    this.#failures.delete(groupId);
+    const destroyed = this.#destroyed.get(groupId);
+    if (destroyed === undefined) return;
+    let timer: NodeJS.Timeout | undefined;
+    const late = new Promise((_, reject) => {
+      const fail = (): void => reject(new Error("a callback of the group's state machine still runs"));
+      timer = setTimeout(fail, DESTROY_WAIT_MS).unref();
+    });
+    await Promise.race([destroyed, late]).finally(() => clearTimeout(timer));
+  }
+
+  /** Stops all groups with one call to the native half. */
+  async stopAll(begin: (call: number) => void): Promise<void> {
+    for (const { host } of this.#announced.values()) host.stop();
+    await Group.stopAll(this.#groups, begin);
+  }
+
+  /** The first failure of a callback that no call has reported. Returns it only once. */
+  takeFailure(): LibraftError | undefined {
+    const failure = [...this.#failures.values()].find(({ isReported }) => !isReported);
+    this.#failures.clear();
+    return failure?.error;
+  }
+
+  #onStopped(group: Group, { failure }: MachineHost): void {
+    const { groupId } = group;
+    this.#groups.delete(group);
+    if (this.#newest.get(groupId) === group) this.#newest.delete(groupId);
+    failure.error = group.status().failure;
+    if (failure.error === undefined || !STOPPING.includes(failure.error.code)) return;
+    if (this.#failures.get(groupId)?.isReported !== false) this.#failures.set(groupId, failure);
+  }
+}
+
+/** The options of a group as the native half needs them, and the hosts of their storages. */
+export function withArchives(options: GroupOptions): { given: object; archives: Archives } {
+  const { restoreFrom, backupTo } = options;
+  const [source, target] = [restoreFrom, backupTo].map((it) => it && new StorageHost(it));
+  const given = { ...options, restoreFrom: source?.native(), backupTo: target?.native() };
+  return { given, archives: [source, target] };
+}
