@@ -12,7 +12,7 @@ use std::sync::Arc;
 use jni::objects::{JByteBuffer, JClass};
 use jni::EnvUnowned;
 use libraft::lock::Mutex;
-use libraft::{Backup, Completion, Error, Result};
+use libraft::{Backup, Code, Completion, Error, Pending, Result};
 use libraft_delivery::Queue;
 
 use crate::backups;
@@ -42,7 +42,7 @@ pub struct Deliveries {
 struct State {
     /// A chunk that Java could not take. It comes before all others.
     retry: Option<Vec<u8>>,
-    /// How many closes, stops and calls of stores will still report their end.
+    /// How many closes, stops and calls of stores and catalogs will still report their end.
     expected: usize,
     /// The node is closed: only what is expected will follow.
     ended: bool,
@@ -91,6 +91,24 @@ impl Deliveries {
     pub fn done_with(&self, token: i32, result: Result<Vec<u8>>) {
         self.report(token, result.as_deref(), Writer::raw);
         self.withdraw();
+    }
+
+    /// Submits a call that may end after its node has closed. If this fails, no delivery follows.
+    pub fn submit<T: Send + 'static>(
+        self: &Arc<Self>,
+        token: i32,
+        call: Pending<'_, T>,
+        write: fn(&mut Writer, &T),
+    ) -> Result<()> {
+        if !self.expect_done() {
+            return Err(Error::rejected(Code::Closed, "the node is closed"));
+        }
+        let deliveries = self.clone();
+        let done = move |result: Result<T>| {
+            deliveries.report(token, result.as_ref(), write);
+            deliveries.withdraw();
+        };
+        call.on_complete_quick(done).inspect_err(|_| self.withdraw())
     }
 
     /// Takes back an announcement.

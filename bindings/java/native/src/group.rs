@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use jni::objects::{JByteArray, JObject, JObjectArray};
 use jni::{Env, EnvUnowned};
-use libraft::{Completion, Group, Pending, Result};
+use libraft::{Completion, Group, GroupOptions, Machine, Pending, Result};
 
 use crate::boundary::{self, answer, Failure};
 use crate::changes;
@@ -52,18 +52,49 @@ pub extern "system" fn Java_io_libraft_NativeNode_startGroup<'local>(
     quick: bool,
 ) -> JByteArray<'local> {
     answer(env, |env| {
-        // This comes first, so that the state machine is destroyed even if something else fails.
-        let mut machine = JavaMachine::new(env, &bridge, kind, quick)?;
-        machine.storages = OptionStorages::new(env, &storages)?;
-        let options = boundary::read_array(env, &options)?;
+        let (options, machine) = read_start(env, &options, &storages, &bridge, kind, quick)?;
         // SAFETY: the caller is the object that owns the pointer.
         let node: &JavaNode = unsafe { boundary::borrow(node) };
-        let options = group_options(&mut Reader::new(&options), &machine.storages.shared())?;
         let pending_count_max = options.pending_count_max;
-        let group = node.node.start_group(options, libraft::Machine::deferred(machine))?;
+        let group = node.node.start_group(options, machine)?;
         let mut data = boundary::data();
         data.long(boundary::into_pointer(JavaGroup::new(group, node.deliveries.clone())));
         data.long(pending_count_max);
+        Ok(Some(data))
+    })
+}
+
+/// The options and the state machine of a group that is to start.
+pub fn read_start(
+    env: &mut Env,
+    options: &JByteArray,
+    storages: &JObjectArray,
+    bridge: &JObject,
+    kind: i32,
+    quick: bool,
+) -> std::result::Result<(GroupOptions, Machine), Failure> {
+    // This comes first, so that the state machine is destroyed even if something else fails.
+    let mut machine = JavaMachine::new(env, bridge, kind, quick)?;
+    machine.storages = OptionStorages::new(env, storages)?;
+    let options = boundary::read_array(env, options)?;
+    let options = group_options(&mut Reader::new(&options), &machine.storages.shared())?;
+    Ok((options, Machine::deferred(machine)))
+}
+
+/// Answers with the pointer of a new handle, or with null if the group does not run.
+#[no_mangle]
+pub extern "system" fn Java_io_libraft_NativeNode_group<'local>(
+    env: EnvUnowned<'local>,
+    _this: JObject<'local>,
+    node: i64,
+    group_id: i64,
+) -> JByteArray<'local> {
+    answer(env, |_| {
+        // SAFETY: the caller is the object that owns the pointer.
+        let node: &JavaNode = unsafe { boundary::borrow(node) };
+        let Some(group) = node.node.group(group_id as u64) else { return Ok(None) };
+        let mut data = boundary::data();
+        data.long(boundary::into_pointer(JavaGroup::new(group, node.deliveries.clone())));
         Ok(Some(data))
     })
 }

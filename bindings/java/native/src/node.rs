@@ -1,6 +1,7 @@
 //! The native methods of `NativeNode.java`.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use jni::objects::{JByteArray, JClass, JObject, JObjectArray};
 use jni::EnvUnowned;
@@ -9,6 +10,7 @@ use libraft::{Code, Credentials, Error, Health, Node};
 use libraft_delivery::LogQueue;
 
 use crate::boundary::{self, answer};
+use crate::catalog::write_ids;
 use crate::connector::JavaConnector;
 use crate::deliveries::Deliveries;
 use crate::flat::options::node_options;
@@ -194,6 +196,55 @@ pub extern "system" fn Java_io_libraft_NativeNode_setCredentials<'local>(
         let credentials =
             Credentials::new(reader.text()?, reader.text()?, reader.text()?, reader.text()?)?;
         java.node.set_credentials(&credentials)?;
+        Ok(None)
+    })
+}
+
+/// The ids of the groups that run.
+#[no_mangle]
+pub extern "system" fn Java_io_libraft_NativeNode_groupIds<'local>(
+    env: EnvUnowned<'local>,
+    _this: JObject<'local>,
+    pointer: i64,
+) -> JByteArray<'local> {
+    answer(env, |_| {
+        // SAFETY: the caller is the object that owns the pointer.
+        let java: &JavaNode = unsafe { boundary::borrow(pointer) };
+        let ids: Vec<_> = java.node.groups()?.iter().map(|group| group.group_id()).collect();
+        let mut data = boundary::data();
+        write_ids(&mut data, &ids);
+        Ok(Some(data))
+    })
+}
+
+/// Begins to drain the node. A delivery with `token` reports the end.
+#[no_mangle]
+pub extern "system" fn Java_io_libraft_NativeNode_drain<'local>(
+    env: EnvUnowned<'local>,
+    _this: JObject<'local>,
+    pointer: i64,
+    token: i32,
+    timeout_ms: i64,
+) -> JByteArray<'local> {
+    answer(env, |_| {
+        // SAFETY: the caller is the object that owns the pointer.
+        let java: &JavaNode = unsafe { boundary::borrow(pointer) };
+        let drain = java.node.drain(Duration::from_millis(timeout_ms as u64));
+        java.deliveries.submit(token, drain, |_, ()| {})?;
+        Ok(None)
+    })
+}
+
+#[no_mangle]
+pub extern "system" fn Java_io_libraft_NativeNode_undrain<'local>(
+    env: EnvUnowned<'local>,
+    _this: JObject<'local>,
+    pointer: i64,
+) -> JByteArray<'local> {
+    answer(env, |_| {
+        // SAFETY: the caller is the object that owns the pointer.
+        let java: &JavaNode = unsafe { boundary::borrow(pointer) };
+        java.node.undrain()?;
         Ok(None)
     })
 }

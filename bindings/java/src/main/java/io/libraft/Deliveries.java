@@ -174,7 +174,7 @@ final class Deliveries implements Runnable {
             while (claimed != null) {
                 try {
                     if (position == claimed.capacity()) {
-                        // A reader that outlived its delivery would fail, and not read freed memory.
+                        // A reader that outlived its delivery would fail, not read freed memory.
                         release(claimed.limit(0));
                         return;
                     }

@@ -10,6 +10,7 @@ import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Arrays;
+import java.util.List;
 
 /** Writes what the native half reads: see {@code flat.rs}. */
 final class FlatWriter {
@@ -58,6 +59,14 @@ final class FlatWriter {
     /** Refuses a negative number. */
     FlatWriter writeUnsigned(long value, String name) {
         return writeLong(LibraftException.notNegative(value, name));
+    }
+
+    /** Writes a count, and then the ids. */
+    FlatWriter writeIds(List<Long> ids, String name) {
+        writeInt(LibraftException.required(ids, name).size());
+        String item = "an item of " + name;
+        ids.forEach(id -> writeUnsigned(LibraftException.required(id, item), item));
+        return this;
     }
 
     FlatWriter writeDuration(Duration value, String name) {

@@ -237,7 +237,8 @@ public final class Group {
     }
 
     /**
-     * Changes the membership. All steps take effect together. Only the leader can do this.
+     * Changes the membership. All steps take effect together. You can call this on any member: a
+     * follower forwards it to the leader. For a group of a catalog, use {@link Catalog#setMembers}.
      *
      * <p>The change waits until it is safe: until the new voters have caught up, and a majority of
      * the future voters responds. The timeout is paused while the new voters catch up. If they stop
@@ -267,10 +268,11 @@ public final class Group {
     }
 
     /**
-     * Transfers the leadership to another node. Only the leader can do this.
+     * Transfers the leadership to another node. Only the leader can do this. The new leader keeps
+     * the leadership, whatever its priority, until it fails, stops or is drained.
      *
      * @param toNodeId the next leader
-     * @return completes when another leader is known
+     * @return completes when another member leads
      */
     public CompletableFuture<Void> transferLeadership(long toNodeId) {
         if (toNodeId < 0) {
@@ -377,9 +379,9 @@ public final class Group {
         return calls.beginEnd(call, handle::stopAsync, this::forget);
     }
 
-    /** The failure of a callback that stopped the group, or null if a call has reported it. */
-    LibraftException unreportedFailure() {
-        return store == null ? limit.machine().unreportedFailure() : null;
+    /** Null if the state machine is the library's own. */
+    MachineBridge machine() {
+        return limit.machine();
     }
 
     /** Called when the node is closed. */

@@ -2,12 +2,14 @@ package io.libraft;
 
 import java.lang.System.Logger.Level;
 import java.nio.charset.StandardCharsets;
+import java.time.Duration;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.CompletionStage;
 import java.util.concurrent.ExecutionException;
+import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Function;
 
@@ -25,10 +27,10 @@ final class MachineBridge {
     private static final int RELEASE = 7;
     private static final int DESTROY = 8;
 
-    private static final byte[] DONE = {0};
+    static final byte[] DONE = {0};
 
     /** The answer if there is no memory to describe the failure. */
-    private static final byte[] NO_MEMORY =
+    static final byte[] NO_MEMORY =
             "\001the callback failed, and there was no memory to report the cause"
                     .getBytes(StandardCharsets.UTF_8);
 
@@ -44,6 +46,9 @@ final class MachineBridge {
 
     /** Null when it was destroyed. */
     private volatile StateMachine machine;
+
+    /** Counts the stages that have not completed, and 1 until {@code destroy} has returned. */
+    private int unfinished = 1;
 
     private final Map<Long, Object> views = new HashMap<>();
     private long lastView;
@@ -73,6 +78,26 @@ final class MachineBridge {
 
     boolean quick() {
         return quick;
+    }
+
+    boolean isDestroyed() {
+        return machine == null;
+    }
+
+    /** Waits until the state machine is destroyed, and all its stages have completed. */
+    synchronized boolean awaitEnd(Duration timeout) throws InterruptedException {
+        long deadline = System.nanoTime() + timeout.toNanos();
+        while (unfinished > 0 && deadline - System.nanoTime() > 0) {
+            TimeUnit.NANOSECONDS.timedWait(this, deadline - System.nanoTime());
+        }
+        return unfinished == 0;
+    }
+
+    private synchronized void addUnfinished(int count) {
+        unfinished += count;
+        if (unfinished == 0) {
+            notifyAll();
+        }
     }
 
     /** The exception that a callback threw, if errors with this code come from it; or null. */
@@ -232,6 +257,8 @@ final class MachineBridge {
             last.destroy();
         } catch (Throwable error) {
             LogThread.log(Level.WARNING, "destroy of group " + groupId + " failed", error);
+        } finally {
+            addUnfinished(-1);
         }
         return DONE;
     }
@@ -264,15 +291,18 @@ final class MachineBridge {
             }
         }
         AtomicBoolean answered = new AtomicBoolean();
+        addUnfinished(1);
         try {
             stage.whenComplete(
                     (value, error) -> {
                         if (answered.compareAndSet(false, true)) {
+                            addUnfinished(-1);
                             answer(request, reply(code, ending, value, error, encode));
                         }
                     });
         } catch (Throwable error) {
             if (answered.compareAndSet(false, true)) {
+                addUnfinished(-1);
                 return reply(code, ending, null, error, encode);
             }
         }

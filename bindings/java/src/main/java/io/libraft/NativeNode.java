@@ -82,6 +82,26 @@ final class NativeNode {
         return startStore(pointer, options, storages, log);
     }
 
+    byte[] startCatalog(byte[] options, StorageBridge[] storages, FactoryBridge bridge) {
+        return startCatalog(pointer, options, storages, bridge);
+    }
+
+    byte[] group(long groupId) {
+        return group(pointer, groupId);
+    }
+
+    byte[] groupIds() {
+        return groupIds(pointer);
+    }
+
+    byte[] drain(int token, long timeoutMs) {
+        return drain(pointer, token, timeoutMs);
+    }
+
+    byte[] undrain() {
+        return undrain(pointer);
+    }
+
     static native byte[] open(
             byte[] options, StorageBridge[] storages, ConnectorBridge connector, long log);
 
@@ -115,6 +135,17 @@ final class NativeNode {
     private native byte[] accept(long pointer, int descriptor, byte[] alreadyRead);
 
     private native byte[] status(long pointer);
+
+    private native byte[] group(long pointer, long groupId);
+
+    private native byte[] groupIds(long pointer);
+
+    private native byte[] drain(long pointer, int token, long timeoutMs);
+
+    private native byte[] undrain(long pointer);
+
+    private native byte[] startCatalog(
+            long pointer, byte[] options, StorageBridge[] storages, FactoryBridge bridge);
 
     private native byte[] startStore(
             long pointer, byte[] options, StorageBridge[] storages, long log);

@@ -1,11 +1,13 @@
 package io.libraft;
 
 import java.nio.channels.SocketChannel;
-import java.util.Map;
+import java.time.Duration;
+import java.util.List;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
+import java.util.function.IntFunction;
 
 /**
  * An open node: this process as a member of a cluster, with an identity, an address and a data
@@ -16,14 +18,14 @@ import java.util.concurrent.Executor;
  * down, it closes all open nodes, and waits for at most two seconds.
  *
  * <p><b>Threads.</b> Every method may be called from any thread. {@code open}, {@link #close},
- * {@link Group#waitReady} and {@link Group#stop} block, and interrupts do not end them. No other
- * method blocks. In a callback of a state machine, the blocking methods fail with
+ * {@link Group#waitReady}, {@link Catalog#waitReady} and {@link Group#stop} block, and interrupts
+ * do not end them. No other method blocks. In a callback, the blocking methods fail with
  * {@link ErrorCode#WOULD_DEADLOCK}; {@code close} and {@code stop} begin anyway.
  */
 public final class Node implements AutoCloseable {
     private final NativeNode handle;
     private final Deliveries deliveries;
-    private final Map<Long, Group> groups = new ConcurrentHashMap<>();
+    private final RunningGroups groups = new RunningGroups(this::adopt);
 
     private Node(NativeNode handle, Deliveries deliveries) {
         this.handle = handle;
@@ -111,7 +113,7 @@ public final class Node implements AutoCloseable {
         NativeGroup group = new NativeGroup(started.readLong());
         CallLimit limit = new CallLimit(options.groupId(), started.readLong(), bridge);
         Group result = new Group(this, null, options.groupId(), group, limit, deliveries);
-        groups.put(options.groupId(), result);
+        groups.add(result);
         return result;
     }
 
@@ -139,29 +141,95 @@ public final class Node implements AutoCloseable {
         FlatReader started = FlatReader.answer(answer);
         NativeStore store = new NativeStore(started.readLong());
         StoreCalls calls = new StoreCalls(this, groupId, store, started.readLong(), deliveries);
-        groups.put(groupId, calls.group());
+        groups.add(calls.group());
         return new Store(calls);
     }
 
     /**
-     * A group that was started on this node and not stopped.
+     * Starts the {@link Catalog} on this node, and from then on the groups that it gives this node.
+     * Returns at once. A node has at most one catalog.
+     *
+     * @param options those of the catalog's own group, the same on all nodes. The initial members
+     *     are its voters, and {@code machineVersion} is ignored. Any other node waits until it is
+     *     added to that group, usually as a learner.
+     * @param factory supplies the state machines, and deletes their states
+     * @return the catalog
+     * @throws LibraftException as {@link #startGroup} does, or if the node has a catalog
+     */
+    public Catalog startCatalog(GroupOptions options, GroupFactory factory) {
+        long groupId = LibraftException.required(options, "options").groupId();
+        FactoryBridge bridge =
+                new FactoryBridge(LibraftException.required(factory, "factory"), groups);
+        FlatReader started =
+                FlatReader.answer(handle.startCatalog(options.write(), options.storages(), bridge));
+        NativeCatalog catalog = new NativeCatalog(started.readLong());
+        NativeGroup own = new NativeGroup(started.readLong());
+        CallLimit limit = new CallLimit(groupId, started.readLong(), null);
+        Group group = new Group(this, null, groupId, own, limit, deliveries);
+        groups.add(group);
+        return new Catalog(catalog, group, limit, deliveries.calls());
+    }
+
+    /**
+     * A group that runs on this node. The program or the catalog may have started it.
      *
      * @param groupId its id
      * @return the group, or empty if there is none
      */
     public Optional<Group> group(long groupId) {
-        return Optional.ofNullable(groups.get(groupId));
+        return Optional.ofNullable(groups.find(groupId));
     }
 
     /**
-     * Deletes this node's data of a group that could not form. The group can then be formed again,
-     * with other initial members. Stop the group first.
+     * All groups that run on this node. Those of stores and of the catalog itself are among them.
+     *
+     * @return an unmodifiable list, sorted by id
+     */
+    public List<Group> groups() {
+        List<Long> ids = FlatReader.answer(handle.groupIds()).readList(FlatReader::readLong);
+        return ids.stream().map(groups::find).filter(Objects::nonNull).toList();
+    }
+
+    /**
+     * Moves the leadership of all groups to other nodes, and keeps it away until {@link #undrain}
+     * or a restart. The node keeps its votes, and leads a group only if no other member can.
+     *
+     * @param timeout the longest time to wait, in whole milliseconds
+     * @return completes when the node leads no group that has another voter; fails with {@link
+     *     ErrorCode#TIMEOUT}, which names a group that it still leads. The node stays drained.
+     */
+    public CompletableFuture<Void> drain(Duration timeout) {
+        IntFunction<byte[]> begin =
+                token -> handle.drain(token, LibraftException.timeoutMillis(timeout));
+        return deliveries.calls().begin(new PendingCall<>(null, 0, done -> null), begin);
+    }
+
+    /**
+     * Lets the node lead again. Returns at once.
+     *
+     * @throws ClosedException if the node is closed
+     */
+    public void undrain() {
+        FlatReader.answer(handle.undrain());
+    }
+
+    /**
+     * Deletes this node's log and snapshots of a group on which no other member relies. Stop the
+     * group first. Delete the files of an on-disk state machine yourself, afterwards. These groups
+     * can be forgotten:
+     *
+     * <ul>
+     *   <li>One that could not form. It can then be formed again, with other initial members.
+     *   <li>One from which this node was removed, if its status had {@code canStop} when it was
+     *       last stopped. The node can be added again.
+     *   <li>One whose only member is this node. Its id cannot form another group here.
+     * </ul>
      *
      * @param groupId its id
      * @return completes when the deletion is durable; fails with {@link ErrorCode#GROUP_NOT_FOUND},
-     *     with {@link ErrorCode#GROUP_EXISTS} if the group runs, or with {@link
-     *     ErrorCode#MEMBERSHIP_INVALID} if the group has formed, because its other members may rely
-     *     on this node's data
+     *     with {@link ErrorCode#GROUP_EXISTS} if the group runs, with {@link
+     *     ErrorCode#MEMBERSHIP_INVALID} if other members may rely on this node's data, or with
+     *     {@link ErrorCode#BUSY} if a snapshot is still being read: call again
      */
     public CompletableFuture<Void> forgetGroup(long groupId) {
         PendingCall<Void> call = new PendingCall<>(null, 0, done -> null);
@@ -262,7 +330,7 @@ public final class Node implements AutoCloseable {
     public void close() {
         closeNative();
         deliveries.join();
-        endGroups();
+        groups.end();
     }
 
     /**
@@ -276,7 +344,7 @@ public final class Node implements AutoCloseable {
                         null,
                         0,
                         done -> {
-                            endGroups();
+                            groups.end();
                             return null;
                         });
         return deliveries.calls().beginEnd(call, handle::closeAsync, this::closeNative);
@@ -292,25 +360,16 @@ public final class Node implements AutoCloseable {
     }
 
     void forget(Group group) {
-        groups.remove(group.groupId(), group);
+        groups.remove(group);
     }
 
-    /** Forgets all groups, and throws the failures of callbacks that no call has reported. */
-    private void endGroups() {
-        LibraftException failure = null;
-        for (Group group : groups.values()) {
-            forget(group);
-            group.closeStore();
-            LibraftException next = group.unreportedFailure();
-            if (failure == null) {
-                failure = next;
-            } else if (next != null) {
-                failure.addSuppressed(next);
-            }
+    /** Makes the object for a group that the catalog has started. Null if it does not run. */
+    private Group adopt(long groupId, CallLimit limit) {
+        FlatReader found = FlatReader.answer(handle.group(groupId));
+        if (found == null) {
+            return null;
         }
-        if (failure != null) {
-            throw failure;
-        }
+        return new Group(this, null, groupId, new NativeGroup(found.readLong()), limit, deliveries);
     }
 
     @Override

@@ -29,8 +29,8 @@ class PendingCall<T> extends CompletableFuture<T> {
     }
 
     /**
-     * Completes the call. The program's continuations run in here. A large result for which the heap
-     * has no room fails the call, because the deliveries behind it may be what releases memory.
+     * Completes the call. The program's continuations run in here. A large result for which the
+     * heap has no room fails the call, because the deliveries behind it may release memory.
      *
      * @throws OutOfMemoryError if the call is still pending
      */

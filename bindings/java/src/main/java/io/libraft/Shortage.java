@@ -16,13 +16,14 @@ final class Shortage {
 
     private Shortage() {}
 
-    /** Initializes what deliveries need: a class that fails to initialize is unusable forever. */
+    /** Initializes what they need: a class that fails to initialize is unusable forever. */
     static void prepare() {
         LockSupport.parkNanos(0);
         caused(LibraftException.invalid(""));
         for (Class<?> needed :
                 List.of(
                         EventKind.class,
+                        MachineBridge.class,
                         MemberRole.class,
                         NativeHolder.class,
                         OptionalLong.class,

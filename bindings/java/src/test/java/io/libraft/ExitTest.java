@@ -69,6 +69,32 @@ class ExitTest {
         everythingAcknowledgedIsThere(folder, ended.out());
     }
 
+    @Test
+    void theVirtualMachineEndsWhileACallbackOfTheCatalogRuns() throws Exception {
+        String program =
+                """
+                import io.libraft.*;
+                class Exits implements GroupFactory {
+                    public StateMachine start(CatalogGroup group, GroupOptions options) {
+                        System.exit(3);
+                        return null;
+                    }
+                    public void delete(CatalogGroup group) {}
+                    public static void main(String[] arguments) throws Exception {
+                        Node node = Node.open(new NodeOptions("exit", 1, java.nio.file.Path.of("data")));
+                        node.startCatalog(new GroupOptions(1).initialMember(1, "127.0.0.1:0"), new Exits())
+                                .createGroup(new GroupSpec(7, java.util.List.of(1L)));
+                        Thread.currentThread().join();
+                        node.close();
+                    }
+                }""";
+        Path folder = OneNode.folder();
+        Files.writeString(folder.resolve("Exits.java"), program);
+        Programs.Ended ended =
+                Programs.run(folder, "-cp", Programs.binding().toString(), "Exits.java");
+        assertEquals(3, ended.code(), ended.err());
+    }
+
     private static String[] words(Programs.Ended ended, String first) {
         return ended.lines().stream()
                 .filter(line -> line.startsWith(first + " "))

@@ -52,6 +52,21 @@ class ReadmeTest {
     }
 
     @Test
+    void theCallsOfTheCatalogInTheReadmeWork() throws Exception {
+        String page = Files.readString(Programs.ROOT.resolve("bindings/java/README.md"));
+        Matcher calls = Pattern.compile("(?s)```java\n(GroupFactory .*?)```").matcher(page);
+        assertTrue(calls.find());
+        String hello = Files.readString(Programs.ROOT.resolve("examples/hello/Hello.java"));
+        String body = Matcher.quoteReplacement(calls.group(1));
+        String program = hello.replaceFirst("(?s)GroupOptions options.*result\\(\\)\\)\\);", body);
+        Path folder = OneNode.folder();
+        Files.writeString(folder.resolve("Hello.java"), "import java.util.List;\n" + program);
+        Programs.Ended ended =
+                Programs.run(folder, "-cp", Programs.binding().toString(), "Hello.java");
+        assertEquals("the lobby is gone\n", ended.out(), ended.err());
+    }
+
+    @Test
     void theTestInTheReadmePasses() throws Exception {
         String page = Files.readString(Programs.ROOT.resolve("bindings/java/README.md"));
         Matcher test = Pattern.compile("(?s)```java\n@Test\nvoid \\w+(.*?)```").matcher(page);
