@@ -228,7 +228,8 @@
  * LIBRAFT_ERR_FORKED or LIBRAFT_ERR_BUSY. All other errors are those of the completion. Any node of
  * the catalog can make any call, if a majority of its voters runs. Otherwise the call fails as a
  * proposal to the catalog's group does. After an error with an unknown outcome, the decision may be
- * recorded. The nodes then carry it out, and keep trying until another call replaces it.
+ * recorded. The nodes then carry it out, and keep trying until another call replaces it. A call
+ * that is pending when the node closes completes with LIBRAFT_ERR_STOPPED or LIBRAFT_ERR_CLOSED.
  *
  *
  * THE STORE

@@ -323,7 +323,14 @@ static void a_callback_that_fails_is_named_by_the_health_and_repeated(void) {
   behave(h, WORKS, WORKS);
   gate_wait(&r.done, 2);
   CHECK(r.last.code == LIBRAFT_OK && gate_passed(&h->deleted) == 1);
+
+  /* A callback that waits to be repeated does not keep the factory beyond the close. */
+  behave(h, FAILS, WORKS);
+  OK(libraft_catalog_create_group(h->catalog, &spec, &completer, &r, &failure));
+  wait_for_problem(h, "the rooms are full");
   close_cluster(c);
+  gate_wait(&r.done, 3);
+  CHECK(r.last.code == LIBRAFT_ERR_STOPPED || r.last.code == LIBRAFT_ERR_CLOSED);
 }
 
 static void expect_one_room(void *user_data, const libraft_completion *completions, size_t count) {
