@@ -26,10 +26,10 @@ pub struct Arguments {
     pub command: Command,
     /// Give up after this many seconds, with exit code 1
     ///
-    /// The default is 10 for status, health, members, metrics, events, and each screen of top, 30
-    /// for groups, and 60 for drain. Changes, moves, snapshots and backups run for as long as they
-    /// make progress: the node applies its own timeouts. Except in calls of a catalog, raftctl
-    /// gives up on a node that is silent for 30 s.
+    /// The default is 10 for status, health, members, metrics, events, and each screen of top. It
+    /// is 60 for drain, groups, status --json, and with --all. Changes, moves, snapshots and
+    /// backups run for as long as they make progress: the node applies its own timeouts. Except in
+    /// calls of a catalog, raftctl gives up on a node that is silent for 30 s.
     #[arg(long, global = true, env = "LIBRAFT_TIMEOUT", value_name = "SECONDS", value_parser = positive_seconds)]
     pub timeout: Option<Duration>,
 }

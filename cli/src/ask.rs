@@ -1,5 +1,6 @@
 //! Sends requests to a running node.
 
+use std::fmt;
 use std::path::Path;
 
 use libraft::control::{self, Answer};
@@ -8,7 +9,7 @@ use serde_json::Value;
 use crate::arguments::GroupTarget;
 use crate::bench::Outcome;
 use crate::status::groups;
-use crate::text::{listed, number, shown};
+use crate::text::{listed, number, shown, text};
 
 /// Sends a request with a single answer. [`libraft::control`] defines the requests and answers.
 pub fn ask(directory: &Path, words: &[&str]) -> Outcome<Value> {
@@ -42,6 +43,18 @@ pub fn lines(directory: &Path, words: &[&str]) -> Outcome<Lines> {
     Ok(Lines { is_metrics: words == ["metrics"], answer: control::ask(directory, words)? })
 }
 
+/// An error that a node has answered with: its `code`, `outcome` and `message`.
+#[derive(Debug)]
+pub struct NodeError(pub Value);
+
+impl fmt::Display for NodeError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(text(&self.0["message"]))
+    }
+}
+
+impl std::error::Error for NodeError {}
+
 pub struct Lines {
     is_metrics: bool,
     answer: Answer,
@@ -58,9 +71,9 @@ impl Iterator for Lines {
             if !self.is_metrics {
                 escape(&mut value);
             }
-            match value["error"]["message"].as_str() {
-                Some(message) => Err(message.to_string().into()),
-                None => Ok(value),
+            match value["error"]["message"].is_string() {
+                true => Err(NodeError(value["error"].take()).into()),
+                false => Ok(value),
             }
         }))
     }
@@ -70,8 +83,11 @@ impl Iterator for Lines {
 /// the whole answer.
 fn escape(value: &mut Value) {
     match value {
-        Value::String(text) => *text = shown(text),
+        Value::String(text) if !is_plain(text) => *text = shown(text),
         Value::Array(values) => values.iter_mut().for_each(escape),
+        Value::Object(fields) if fields.keys().all(|name| is_plain(name)) => {
+            fields.values_mut().for_each(escape)
+        }
         Value::Object(fields) => {
             *fields = std::mem::take(fields)
                 .into_iter()
@@ -81,6 +97,11 @@ fn escape(value: &mut Value) {
         }
         _ => {}
     }
+}
+
+/// True of nearly all strings, of which the status of a large node has a million.
+fn is_plain(text: &str) -> bool {
+    text.len() <= 64 && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_')
 }
 
 /// The target group: the only one, if none is named.

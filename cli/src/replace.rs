@@ -11,17 +11,20 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use libraft::catalog::{CatalogGroup, Request};
+use libraft::Code;
 use serde_json::{json, Value};
 
 use crate::arguments::{GroupTarget, Replacement};
-use crate::ask::{ask, lines, runs_several_groups};
+use crate::ask::{ask, lines, runs_several_groups, NodeError};
 use crate::bench::Outcome;
 use crate::catalog::{is_on, Catalog};
-use crate::members::{self, members_of, replacement, step, submit};
+use crate::members::{self, members_of, replacement, step, submit, Step};
 use crate::text::{number, some_of, text};
 
 /// The old node is left behind once it has deleted no replica for this long.
 const DELETION_PATIENCE: Duration = Duration::from_secs(5);
+/// How long a change is repeated while its group elects a leader.
+const ELECTION_PATIENCE: Duration = Duration::from_secs(10);
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 
 const NEEDS_ADDRESS: &str = "name the address of the new node, after its id";
@@ -128,16 +131,17 @@ impl<'a> Plan<'a> {
 
     /// Returns the number of groups that it has changed, beside the catalog.
     fn carry_out(&self, catalog: Option<&(u64, Catalog)>) -> Outcome<usize> {
-        // An emptied node returns to the catalog's groups by itself, once it is back in the catalog.
+        // An emptied node returns to the catalog's groups by itself.
         let moved = match catalog.filter(|_| self.old != self.new) {
             Some((catalog_id, catalog)) => self.move_replicas(*catalog_id, catalog)?,
             None => 0,
         };
         self.for_each(&self.plain_groups, |group_id| {
-            self.replace_voter(*group_id).map_err(|error| format!("group {group_id}: {error}"))
+            self.change(*group_id, |group| self.replacement(group))
+                .map_err(|error| format!("group {group_id}: {error}"))
         })?;
         if let Some((catalog_id, _)) = catalog.filter(|_| self.changes_catalog) {
-            self.replace_in_catalog(*catalog_id)
+            self.change(*catalog_id, |own| self.replacement_in_catalog(own))
                 .map_err(|error| format!("the catalog: {error}"))?;
         }
         Ok(moved + self.plain_groups.len())
@@ -145,10 +149,12 @@ impl<'a> Plan<'a> {
 
     fn move_replicas(&self, catalog_id: u64, catalog: &Catalog) -> Outcome<usize> {
         let Plan { directory, old, new, .. } = *self;
-        if member(&view(directory, catalog_id)?, new).is_none() {
-            submit(directory, catalog_id, &[step("add_learner", new, &self.address, "", false)])
-                .map_err(|error| format!("node {new} has not joined the catalog: {error}"))?;
-        }
+        let join = |own: &Value| {
+            let add = || step("add_learner", new, &self.address, "", false);
+            Ok(member(own, new).is_none().then(add).into_iter().collect())
+        };
+        self.change(catalog_id, join)
+            .map_err(|error| format!("node {new} has not joined the catalog: {error}"))?;
         let mut moved = 0;
         // The program may create further groups on the old node meanwhile.
         loop {
@@ -178,17 +184,46 @@ impl<'a> Plan<'a> {
         Ok(moved)
     }
 
-    fn replace_voter(&self, group_id: u64) -> Outcome<()> {
-        let steps =
-            replacement(&view(self.directory, group_id)?, self.old, self.new, &self.address)?;
-        submit(self.directory, group_id, &steps).map(drop)
+    fn replacement(&self, group: &Value) -> Outcome<Vec<Step>> {
+        match member(group, self.old).is_none() && votes(group, self.new) {
+            true => Ok(Vec::new()),
+            false => Ok(replacement(group, self.old, self.new, &self.address)?.into()),
+        }
     }
 
-    fn replace_in_catalog(&self, catalog_id: u64) -> Outcome<()> {
-        if self.old == self.new || votes(&view(self.directory, catalog_id)?, self.old) {
-            return self.replace_voter(catalog_id);
+    /// The successor of a learner stays a learner.
+    fn replacement_in_catalog(&self, own: &Value) -> Outcome<Vec<Step>> {
+        if self.old == self.new || votes(own, self.old) {
+            return self.replacement(own);
         }
-        submit(self.directory, catalog_id, &[step("remove", self.old, "", "", false)]).map(drop)
+        let removal = member(own, self.old).map(|_| step("remove", self.old, "", "", false));
+        Ok(removal.into_iter().collect())
+    }
+
+    /// Makes the change that a group still needs, if any. Among many groups some always change
+    /// their leaders, which must not end the command.
+    fn change(&self, group_id: u64, plan: impl Fn(&Value) -> Outcome<Vec<Step>>) -> Outcome<()> {
+        let mut first_failed_at = None;
+        loop {
+            let steps = plan(&view(self.directory, group_id)?)?;
+            if steps.is_empty() {
+                return Ok(());
+            }
+            let Err(error) = submit(self.directory, group_id, &steps) else { return Ok(()) };
+            let is_late =
+                first_failed_at.get_or_insert(Instant::now()).elapsed() > ELECTION_PATIENCE;
+            if is_late || !error.downcast_ref().is_some_and(|it| self.may_repeat(it)) {
+                return Err(error);
+            }
+            thread::sleep(LOOK_EVERY);
+        }
+    }
+
+    /// The members do not show whether a node has replaced itself already.
+    fn may_repeat(&self, NodeError(error): &NodeError) -> bool {
+        let codes = [Code::NoLeader, Code::NotLeader, Code::Overwritten, Code::MembershipBusy];
+        codes.iter().any(|code| error["code"] == code.to_string())
+            && (error["outcome"] == "rejected" || self.old != self.new)
     }
 
     /// Works on some items at a time. After an error it begins no further one.

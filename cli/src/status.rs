@@ -80,9 +80,12 @@ fn print_node(status: &Value) {
         size(number(&node["journal_bytes"]) + number(&node["checkpoint_bytes"])),
         size(number(&node["snapshot_bytes"]))
     );
-    if number(&node["groups"]) > 1 {
+    if group_count(status) > 1 {
         let (sleeping, led) = (number(&node["sleeping_groups"]), number(&node["led_groups"]));
-        println!("groups: {}, of which {sleeping} sleep, and {led} are led here", node["groups"]);
+        println!(
+            "groups: {}, of which {sleeping} sleep, and {led} are led here",
+            group_count(status)
+        );
     }
     if node["drained"] == true {
         println!("drained: the node keeps leadership away until `raftctl undrain` or a restart");
@@ -151,7 +154,8 @@ fn sum_up(status: &Value) -> String {
         ("at_risk", "led here with no voter to spare"),
     ];
     let kinds = kinds.iter().filter(|(name, _)| number(&counts[name]) > 0);
-    let kinds: String = kinds.map(|(name, what)| format!(", {} {what}", counts[name])).collect();
+    let kinds: Vec<String> = kinds.map(|(name, what)| format!("{} {what}", counts[name])).collect();
+    let kinds = if kinds.is_empty() { String::new() } else { format!(" ({})", kinds.join(", ")) };
     let (troubled, listed) = (number(&counts["troubled"]), groups(status).len() as u64);
     let some = if listed < troubled { format!("; {listed} of them") } else { String::new() };
     format!("groups with a problem: {troubled}{kinds}{some}:")

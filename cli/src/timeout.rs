@@ -6,7 +6,7 @@ use std::thread;
 use std::time::Duration;
 
 use crate::all_groups::DRAIN_TIMEOUT;
-use crate::arguments::{Command, GroupTarget, Replacement};
+use crate::arguments::{Command, GroupTarget, Replacement, Target};
 use crate::bench::Outcome;
 use crate::catalog::CatalogCommand;
 use crate::members::of_group;
@@ -15,6 +15,9 @@ use crate::text::text;
 
 /// For commands that only query a node.
 pub const OF_QUESTIONS: Duration = Duration::from_secs(10);
+
+/// For queries that list all groups.
+const OF_LISTS: Duration = Duration::from_secs(60);
 
 /// How much later a command ends while it asks the node why it has timed out.
 const CAUSE_WAIT: Duration = Duration::from_millis(250);
@@ -52,6 +55,11 @@ impl Timeout {
             Command::Top { .. } => return Ok(None),
             // It limits only the wait for the lock.
             Command::OnStore(StoreCommand::Lock(_)) => return Ok(None),
+            // Their answers grow with the number of groups.
+            Command::Status { all: true, .. }
+            | Command::Status { target: Target { json: true, .. }, .. }
+            | Command::Health { all: true, .. }
+            | Command::OnCatalog(CatalogCommand::Groups { .. }) => (Some(OF_LISTS), NO_ANSWER),
             Command::Status { .. }
             | Command::Undrain(_)
             | Command::Health { .. }
@@ -62,9 +70,6 @@ impl Timeout {
             Command::Drain(_) => {
                 let length = given.unwrap_or(DRAIN_TIMEOUT).saturating_add(Duration::from_secs(2));
                 return Timeout::start(length, NO_ANSWER).map(Some);
-            }
-            Command::OnCatalog(CatalogCommand::Groups { .. }) => {
-                (Some(3 * OF_QUESTIONS), NO_ANSWER)
             }
             Command::OnCatalog(_) => (None, MAY_CONTINUE),
             Command::Replace(Replacement { group, .. }) => {

@@ -43,12 +43,12 @@ fn status_health_and_metrics_stay_short_with_hundreds_of_groups_and_of_problems(
 
     // These wait to be added.
     (half + 1..=count).for_each(|group_id| drop(cluster.start_group(1, group_id, &[])));
-    let status = cluster.until(1, "status", &format!("a problem: {half}, {half} without a leader"));
+    let status = cluster.until(1, "status", &format!("a problem: {half} ({half} without a leader"));
     assert!(status.lines().count() <= 42 && !status.contains("  leader  "), "{status}");
     let more = format!("and {} more problems", half - 20);
     assert_eq!(cluster.until(1, "health", &more).lines().count(), 21);
-    assert_eq!(cluster.refused(1, "health --all --timeout 60").lines().count() as u64, half);
-    let all = cluster.json(1, "status --timeout 60");
+    assert_eq!(cluster.refused(1, "health --all").lines().count() as u64, half);
+    let all = cluster.json(1, "status");
     assert_eq!(all["groups"].as_array().map(Vec::len), Some(count as usize));
     assert!(cluster.refused(1, "snapshot").contains(&format!("the node runs {count} groups")));
 
@@ -110,7 +110,7 @@ fn a_node_that_is_gone_is_reported_once_and_replaced_in_all_groups() {
     GROUPS.for_each(|group_id| drop(cluster.start_group(4, group_id, &[])));
     let address = cluster.address(4);
     assert!(cluster.refused(1, &format!("replace 3 2 {address}")).contains("Nothing was changed"));
-    cluster.raftctl(1, &format!("replace 3 4 {address} --group 5"));
+    cluster.until(1, &format!("replace 3 4 {address} --group 5"), "has taken the place");
     // Node 1 may not have applied that yet.
     let voters_of = |group_id| cluster.node(1).group(group_id).and_then(|it| it.members().ok());
     eventually(|| {
