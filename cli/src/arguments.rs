@@ -325,6 +325,14 @@ pub enum Command {
         /// How many groups each of the three nodes has
         #[arg(long, default_value_t = 10_000, value_parser = clap::value_parser!(u64).range(1..=1 << 20))]
         groups: u64,
+        /// Which kinds of rows to measure
+        #[arg(
+            long,
+            value_delimiter = ',',
+            default_value = "idle,busy,deleted",
+            value_name = "KINDS"
+        )]
+        rows: Vec<GroupRows>,
     },
     #[command(hide = true)]
     BenchGroupsNode { node_id: u64, listen_address: String, directory: PathBuf },
@@ -437,6 +445,16 @@ pub struct BenchOptions {
     /// Print machine-readable JSON at the end. The tables then go to standard error
     #[arg(long)]
     pub json: bool,
+}
+
+#[derive(Clone, Copy, ValueEnum)]
+pub enum GroupRows {
+    /// Groups form and sleep; then a node is killed, and all restart
+    Idle,
+    /// 48 groups with 64 proposals in flight each, beside one with as many as all of them
+    Busy,
+    /// A catalog creates and deletes the groups
+    Deleted,
 }
 
 #[derive(Clone, Copy, ValueEnum)]

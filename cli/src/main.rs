@@ -92,9 +92,11 @@ fn run(command: Command, timeout: Option<Duration>) -> Outcome<ExitCode> {
         Command::BenchSnapshots { directory, state_mib } => {
             bench::snapshots::run(&directory, state_mib)
         }
-        Command::BenchGroups { directory, groups } => bench::groups::run(&directory, groups),
+        Command::BenchGroups { directory, groups, rows } => {
+            bench::groups::run(&directory, groups, &rows)
+        }
         Command::BenchGroupsNode { node_id, listen_address, directory } => {
-            bench::groups::run_node(node_id, listen_address, &directory)
+            bench::groups::node::run_node(node_id, listen_address, &directory)
         }
         Command::BenchMember { arguments } => bench::member::run(&arguments),
         Command::BenchFloorPeer { arguments } => bench::floor::run_peer(&arguments),
