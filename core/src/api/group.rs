@@ -172,8 +172,9 @@ impl Group {
     /// **Errors**: `InvalidArgument`, `AddressInvalid`; `InitialMembersConflict` if a node is added
     /// and the leader was started with a list of only itself; `MembershipInvalid` for a group of a
     /// [`Catalog`](crate::Catalog); `NoLeader`, and `NotLeader` if the leadership moves meanwhile;
-    /// `Unreachable` if the connection to the leader fails; `Timeout`, whose message says what is missing. After a
-    /// timeout or a change of leader, nodes that were to become voters may be learners.
+    /// `Unreachable` if the connection to the leader fails; `Timeout`, whose message says what is
+    /// missing. After a timeout or a change of leader, nodes that were to become voters may be
+    /// learners.
     pub fn change_membership(
         &self,
         changes: impl IntoIterator<Item = Change>,

@@ -30,8 +30,8 @@ use crate::{
 pub struct Catalog(Arc<Agent>);
 
 impl Catalog {
-    /// Starts the catalog on a node, and from then on the groups that it gives this node. Returns at
-    /// once. A node has at most one catalog.
+    /// Starts the catalog on a node, and from then on the groups that it gives this node. Returns
+    /// at once. A node has at most one catalog.
     ///
     /// `options` are those of the catalog's own group, the same on all nodes: `initial_members`
     /// lists its voters, and its `machine_version` is ignored. Any other node waits until it is
@@ -98,16 +98,16 @@ impl Catalog {
         self.call(move |agent| async move { agent.create(spec).await })
     }
 
-    /// Moves a group's replica from one node to another. Completes when the new member has the state
-    /// and votes, and the old one is removed. That node deletes its replica next, or when it
+    /// Moves a group's replica from one node to another. Completes when the new member has the
+    /// state and votes, and the old one is removed. That node deletes its replica next, or when it
     /// returns. The timeout is paused while the state is transferred.
     ///
     /// The call may be repeated. To abandon a move that cannot complete, move the replica back, or
     /// on to a third node.
     ///
-    /// **Errors**: `GroupNotFound`; `UnknownMember` if `from` is not a member, or `to` is not in the
-    /// catalog; `MembershipInvalid` if both are members; `Timeout` with an unknown outcome, which
-    /// says what is missing; `Overwritten` if another call has undone the move.
+    /// **Errors**: `GroupNotFound`; `UnknownMember` if `from` is not a member, or `to` is not in
+    /// the catalog; `MembershipInvalid` if both are members; `Timeout` with an unknown outcome,
+    /// which says what is missing; `Overwritten` if another call has undone the move.
     pub fn move_replica(
         &self,
         group_id: GroupId,

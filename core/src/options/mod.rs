@@ -118,6 +118,11 @@ pub struct NodeOptions {
     /// server. It gets a node's id and address, and returns a connected socket. It requires
     /// `cluster_key` or `certificate`. See `docs/connections.md`.
     pub connector: Option<Arc<dyn Connector>>,
+    /// The limit on the entry caches, pending proposals and unapplied entries of all groups
+    /// together. A quarter is for this node's pending proposals, and a thirty-second for caches. A
+    /// group may hold half of what the others leave, within its own limits, so a busy one does not
+    /// starve a quiet one.
+    pub memory_bytes_max: u64,
 }
 
 impl NodeOptions {
@@ -197,6 +202,7 @@ impl Default for NodeOptions {
             checkpoint_store: None,
             snapshot_transfers_max: 8,
             connector: None,
+            memory_bytes_max: 2 << 30,
         }
     }
 }
@@ -408,6 +414,7 @@ ranges!(NodeOptions {
     segment_bytes: 1 << 20..=1 << 30,
     segments_max: 2..=4096,
     snapshot_transfers_max: 1..=256,
+    memory_bytes_max: 1 << 20..=1 << 50,
 });
 
 ranges!(GroupOptions {

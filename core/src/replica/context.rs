@@ -1,6 +1,7 @@
 //! The context that all parts of a replica share: options, clock, identity and outbox.
 
 use super::data::clock::{Clock, Tick};
+use super::data::memory::Memory;
 use super::data::meta::Meta;
 use super::data::options::ReplicaOptions;
 use super::outbox::{Outbox, Ticket};
@@ -16,6 +17,8 @@ pub struct Context<C> {
     /// A part that changes it also records it: see [`Context::record_meta`].
     pub meta: Meta,
     pub outbox: Outbox<C>,
+    /// Its shares of the node's memory. The group's own limits apply too.
+    pub shares: Memory,
     dropped_messages: u64,
     refusals_sent: u64,
 }
@@ -26,6 +29,7 @@ impl<C> Context<C> {
             clock: Clock::new(&options),
             meta: Meta::new(options.incarnation),
             outbox: Outbox::new(),
+            shares: Memory::UNLIMITED,
             dropped_messages: 0,
             refusals_sent: 0,
             options,

@@ -124,6 +124,7 @@ pub use self::data::event::{
     SAVE_WAIT_ELECTIONS_MAX,
 };
 pub use self::data::membership::{ConfiguredRole, Member, Membership};
+pub use self::data::memory::Memory;
 pub(crate) use self::data::meta::restored_snapshot_id;
 #[cfg(test)]
 pub(crate) use self::data::meta::Meta;

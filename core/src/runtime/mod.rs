@@ -30,6 +30,7 @@ mod control;
 mod event_loop;
 mod handlers;
 mod machine;
+mod memory;
 mod node;
 mod open;
 mod request_slots;

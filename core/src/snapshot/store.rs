@@ -235,8 +235,8 @@ impl SnapshotStore {
     /// Deletes every snapshot of a group. Call it once the group's removal from the log is durable.
     /// In the opposite order, a crash would leave a compacted log without its snapshot.
     ///
-    /// **Errors**: `Busy` if one is still in use, or the storage has not been scanned yet; any error
-    /// from the storage.
+    /// **Errors**: `Busy` if one is still in use, or the storage has not been scanned yet; any
+    /// error from the storage.
     pub fn remove_group(&self, group_id: GroupId) -> Result<()> {
         self.check_open()?;
         self.catalog().mark_group_obsolete(group_id);

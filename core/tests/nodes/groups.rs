@@ -288,3 +288,41 @@ fn a_node_is_not_healthy_while_a_leader_addresses_it_for_a_group_that_does_not_r
     groups[..2].iter().for_each(|groups| groups[1].stop().wait().unwrap());
     eventually("health", || nodes[2].health().unwrap().healthy.then_some(()));
 }
+
+#[test]
+fn busy_groups_share_the_memory_of_their_node_and_leave_room_for_a_quiet_one() {
+    const PENDING_BYTES_MAX: u64 = 1 << 20;
+    let folder = Folder::new();
+    let memory_bytes_max = 4 * PENDING_BYTES_MAX;
+    let node = Node::open(NodeOptions { memory_bytes_max, ..node_options(&folder, 1) }).unwrap();
+    let mut members = members_of(std::slice::from_ref(&node));
+    let (quiet, _) = start(&node, &members, 1);
+    // These never form, so their proposals stay pending.
+    members.push(InitialMember { node_id: 2, address: folder.address(2) });
+    let busy = [2, 3, 4, 5].map(|group_id| start(&node, &members, group_id).0);
+    let fill = |group: &Group| group.propose(&[0; 1024]).on_complete(drop);
+    while busy.iter().filter(|group| fill(group).is_ok()).count() > 0 {
+        let pending_bytes: u64 = busy.iter().map(|it| it.status().unwrap().pending_bytes).sum();
+        assert!(pending_bytes <= PENDING_BYTES_MAX);
+    }
+    for group in &busy {
+        assert!(fill(group).unwrap_err().message.contains("`memory_bytes_max`"));
+        assert!(group.status().unwrap().pending_bytes > PENDING_BYTES_MAX / 6);
+    }
+    quiet.propose_batch(vec![[0; 1024]; 64]).wait().unwrap();
+
+    busy[1..].iter().for_each(|group| group.stop().wait().unwrap());
+    fill(&busy[0]).unwrap();
+}
+
+#[test]
+fn groups_whose_members_are_down_do_not_keep_later_ones_from_starting() {
+    let folder = Folder::new();
+    let options = NodeOptions { tick_ms: 100, election_ticks: 5, ..node_options(&folder, 1) };
+    let node = Node::open(options).unwrap();
+    let mut members = members_of(std::slice::from_ref(&node));
+    members.push(InitialMember { node_id: 2, address: folder.address(2) });
+    let _stuck: Vec<_> = (1..=600).map(|group_id| start(&node, &members, group_id)).collect();
+    let (last, _) = start(&node, &members[..1], 601);
+    eventually("its start", || status(&last).leader);
+}

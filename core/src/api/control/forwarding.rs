@@ -1,5 +1,5 @@
-//! Forwards a request to the leader of its group, on a connection of its own: for `raftctl`, and for
-//! a membership change that the program makes on a follower.
+//! Forwards a request to the leader of its group, on a connection of its own: for `raftctl`, and
+//! for a membership change that the program makes on a follower.
 
 use std::io;
 use std::sync::Arc;

@@ -57,7 +57,7 @@ pub fn overload<C>(cx: &Context<C>, machine: &Machine) -> Option<Error> {
 }
 
 fn lags<C>(cx: &Context<C>, machine: &Machine) -> bool {
-    machine.unapplied_bytes() > cx.options.group.unapplied_bytes_max
+    machine.unapplied_bytes() > cx.options.group.unapplied_bytes_max.min(cx.shares.backlog_bytes)
 }
 
 impl<C> Calls<C> {
@@ -84,6 +84,11 @@ impl<C> Calls<C> {
     /// The number and total size of the pending proposals.
     pub fn pending(&self) -> (u64, u64) {
         (self.proposals.count(), self.proposals.bytes())
+    }
+
+    /// The bytes of the followers' proposals that wait on this leader.
+    pub fn forwarded_bytes(&self) -> u64 {
+        self.forwarded.bytes()
     }
 
     /// Whether no call is pending.

@@ -179,7 +179,9 @@ impl<C> CallHandler<'_, C> {
         let group = &self.cx.options.group;
         let bytes_max = group.proposal_bytes_max as usize + PROPOSAL_ID_BYTES_MAX;
         let followers = (self.members.membership().members.len() as u64).saturating_sub(1).max(1);
-        let is_full = self.calls.forwarded.bytes() / followers > group.pending_bytes_max;
+        let waiting_bytes = self.calls.forwarded.bytes();
+        let is_full = waiting_bytes / followers > group.pending_bytes_max
+            || waiting_bytes > self.cx.shares.backlog_bytes;
         let id_of = |data: &Bytes| {
             let (id, id_bytes) = ProposalId::read(data)?;
             (id.raft_id == from && (id_bytes + 1..=bytes_max).contains(&data.len())).then_some(id)
@@ -257,7 +259,8 @@ impl<C> CallHandler<'_, C> {
             return;
         }
         let group = &self.cx.options.group;
-        let (count_max, bytes_max) = (group.pending_count_max, group.pending_bytes_max);
+        let count_max = group.pending_count_max;
+        let bytes_max = group.pending_bytes_max.min(self.cx.shares.pending_bytes);
         let fits = |used: u64, wanted: u64, max: u64| {
             used == 0 || used <= max / 2 && used.saturating_add(wanted) <= max
         };

@@ -31,8 +31,7 @@ impl EntryCache {
         self.entries.front().map(|entry| entry.index)
     }
 
-    #[cfg(test)]
-    fn bytes(&self) -> u64 {
+    pub fn bytes(&self) -> u64 {
         self.bytes
     }
 
@@ -113,9 +112,10 @@ impl EntryCache {
         self.truncate_from(0);
     }
 
-    /// Evicts the oldest entries until the rest fits into the limit, but none above `evictable`.
-    pub fn evict(&mut self, evictable: Index) {
-        while self.bytes > self.bytes_max
+    /// Evicts the oldest entries until the rest fits into the limit and into `share_bytes`, but
+    /// none above `evictable`.
+    pub fn evict(&mut self, evictable: Index, share_bytes: u64) {
+        while self.bytes > self.bytes_max.min(share_bytes)
             && self.entries.front().is_some_and(|entry| entry.index <= evictable)
         {
             let entry = self.entries.pop_front();
@@ -154,10 +154,10 @@ mod tests {
     #[test]
     fn what_may_not_be_evicted_stays_even_above_the_limit() {
         let mut cache = cache(300, 5..=14);
-        cache.evict(8);
+        cache.evict(8, u64::MAX);
         assert_eq!(cache.first_index(), Some(9));
         assert_eq!(cache.bytes(), 600);
-        cache.evict(14);
+        cache.evict(14, u64::MAX);
         assert_eq!(cache.first_index(), Some(12), "it evicts no more than it must");
     }
 

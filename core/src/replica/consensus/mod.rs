@@ -452,11 +452,11 @@ impl Consensus {
     }
 
     /// Ends a drain: frees cached entries up to `applied`, and starts the reads that raft-rs needs.
-    pub fn finish_drain<C>(&mut self, outbox: &mut Outbox<C>, applied: Index) {
+    pub fn finish_drain<C>(&mut self, cx: &mut Context<C>, applied: Index) {
         self.fit_flow(&[]);
-        self.log_mut().evict(applied);
+        self.log_mut().evict(applied, cx.shares.cache_bytes);
         for (low, high, bytes_max) in self.log_mut().take_reads() {
-            outbox.read(low, high, bytes_max);
+            cx.outbox.read(low, high, bytes_max);
         }
     }
 

@@ -197,8 +197,12 @@ impl ReplicaStorage {
     }
 
     /// Frees memory. Entries above `applying`, which raft-rs has not handed out yet, stay.
-    pub(super) fn evict(&mut self, applying: Index) {
-        self.cache.evict(applying.min(self.persisted_index));
+    pub(super) fn evict(&mut self, applying: Index, share_bytes: u64) {
+        self.cache.evict(applying.min(self.persisted_index), share_bytes);
+    }
+
+    pub fn cached_bytes(&self) -> u64 {
+        self.cache.bytes()
     }
 
     /// Like `evict`, but keeps no entry that may go.

@@ -42,7 +42,7 @@ impl<C> Replica<C> {
         self.take_snapshot_if_due();
         if let Some(consensus) = self.phase.consensus_mut() {
             self.members.refresh(&mut self.cx.outbox, consensus, self.machine.applying());
-            consensus.finish_drain(&mut self.cx.outbox, self.machine.applying());
+            consensus.finish_drain(&mut self.cx, self.machine.applying());
             self.machine.assert_order(consensus.commit_index());
         }
         self.cx.outbox.assert_sync_has_records();

@@ -17,6 +17,7 @@ use super::context::Context;
 use super::data::effect::Effects;
 use super::data::event::Event;
 use super::data::membership::{Member, Membership};
+use super::data::memory::Memory;
 use super::data::options::ReplicaOptions;
 use super::data::sleep::{Liveness, Sleep};
 use super::data::snapshot::SnapshotMeta;
@@ -156,6 +157,21 @@ impl<C> Replica<C> {
     /// Whether this raft id has left the group. Its node may have joined again under another.
     pub(crate) fn has_removed(&self, member: RaftId) -> bool {
         self.members.membership().is_dead(member)
+    }
+
+    /// What it holds of the node's memory.
+    pub(crate) fn memory(&self) -> Memory {
+        let unapplied_bytes = if self.leads() { self.machine.unapplied_bytes() } else { 0 };
+        Memory {
+            cache_bytes: self.phase.consensus().map_or(0, |raft| raft.log().cached_bytes()),
+            pending_bytes: self.calls.pending().1,
+            backlog_bytes: self.calls.forwarded_bytes() + unapplied_bytes,
+        }
+    }
+
+    /// Limits that from the next drain on. There is no limit at first.
+    pub(crate) fn set_shares(&mut self, shares: Memory) {
+        self.cx.shares = shares;
     }
 
     pub(crate) fn leads(&self) -> bool {

@@ -103,7 +103,10 @@ impl<C> Replica<C> {
             Event::StorageFailed { error } => return Err(error),
 
             // The state machine.
-            Event::MachineOpened { applied_index } => self.on_machine_opened(applied_index)?,
+            Event::MachineOpened { applied_index } => {
+                self.on_machine_opened(applied_index)?;
+                self.health_handler().ask_as_volunteer();
+            }
             Event::Applied { results } => self.on_applied(results)?,
             Event::MachineSynced { index } => {
                 self.machine.on_synced(index);
@@ -187,7 +190,7 @@ impl<C> Replica<C> {
         }
         self.health_handler().check();
         self.health_handler().tick_contest();
-        self.health_handler().tick_volunteer();
+        self.health_handler().ask_as_volunteer();
         self.members.peers_mut().note_leadership(self.cx.now(), self.phase.leads());
         if self.cx.clock.is_election_tick() {
             if !self.phase.is_removed() {

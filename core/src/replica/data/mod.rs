@@ -8,6 +8,7 @@ pub mod effect;
 pub mod entry;
 pub mod event;
 pub mod membership;
+pub mod memory;
 pub mod meta;
 pub mod options;
 pub mod report;

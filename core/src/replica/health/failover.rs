@@ -68,14 +68,14 @@ impl<C> HealthHandler<'_, C> {
         }
     }
 
-    /// Asks for pre-votes from the next tick on, for an election timeout.
+    /// Asks for pre-votes from now on, for an election timeout.
     pub fn volunteer(&mut self) {
         let term = self.phase.consensus().map(|raft| raft.term());
         self.health.volunteering = term.map(|term| (term, self.cx.now()));
     }
 
-    /// Called at every tick.
-    pub fn tick_volunteer(&mut self) {
+    /// Called at every tick, and when the state machine has opened.
+    pub fn ask_as_volunteer(&mut self) {
         let (consensus, clock) = (self.phase.consensus(), self.cx.clock);
         self.health.volunteering.take_if(|(term, since)| {
             consensus.is_none_or(|raft| raft.term() != *term || raft.leader() != RaftId::NONE)

@@ -3,8 +3,6 @@
 //! A leader needs it to decide which membership changes are safe, and which member could take over.
 //! The other members learn the group's health from its heartbeats.
 
-use std::collections::BTreeMap;
-
 use raft::eraftpb::{Message, MessageType};
 
 use crate::replica::consensus::Consensus;
@@ -56,7 +54,8 @@ struct PastCommit {
 
 #[derive(Debug, Default)]
 pub struct Peers {
-    peers: BTreeMap<RaftId, Peer>,
+    /// Not a `BTreeMap`, whose first node would have room for eleven.
+    peers: Vec<(RaftId, Peer)>,
     report_count: u64,
     heartbeat: Option<Heartbeat>,
     /// When the last heartbeat arrived that reported no missing link.
@@ -72,7 +71,11 @@ pub struct Peers {
 
 impl Peers {
     pub fn get(&self, raft_id: RaftId) -> Option<&Peer> {
-        self.peers.get(&raft_id)
+        self.peers.iter().find(|(id, _)| *id == raft_id).map(|(_, peer)| peer)
+    }
+
+    fn get_mut(&mut self, raft_id: RaftId) -> Option<&mut Peer> {
+        self.peers.iter_mut().find(|(id, _)| *id == raft_id).map(|(_, peer)| peer)
     }
 
     /// When a member was last heard from; 0 if never.
@@ -86,7 +89,7 @@ impl Peers {
 
     /// Whether the last report of some member has a property.
     pub fn any_reports(&self, is_wanted: impl Fn(&MemberReport) -> bool) -> bool {
-        self.peers.values().any(|peer| is_wanted(&peer.reported))
+        self.peers.iter().any(|(_, peer)| is_wanted(&peer.reported))
     }
 
     /// How many heartbeat responses have arrived. It orders reports and calls within a tick.
@@ -184,7 +187,13 @@ impl Peers {
         message: &Message,
     ) -> Option<LeaderReport> {
         let now = clock.now();
-        let peer = self.peers.entry(RaftId::new(message.from)).or_default();
+        let from = RaftId::new(message.from);
+        let position = self.peers.iter().position(|(id, _)| *id == from).unwrap_or_else(|| {
+            self.peers.reserve_exact(1);
+            self.peers.push((from, Peer::default()));
+            self.peers.len() - 1
+        });
+        let peer = &mut self.peers[position].1;
         (peer.heard_at, peer.is_disconnected) = (now, false);
         match message.get_msg_type() {
             MessageType::MsgAppendResponse if !message.reject => peer.acknowledged_at = Some(now),
@@ -233,7 +242,7 @@ impl Peers {
     pub(super) fn on_disconnected(&mut self, raft_id: RaftId, now: Tick) {
         self.connections_lost += 1;
         self.connection_lost_at = Some(now);
-        if let Some(peer) = self.peers.get_mut(&raft_id) {
+        if let Some(peer) = self.get_mut(raft_id) {
             (peer.is_disconnected, peer.reported_in) = (true, 0);
         }
     }
@@ -257,7 +266,7 @@ impl Peers {
 
     /// A member's node was heard for this many ticks while the replica slept.
     pub fn credit(&mut self, raft_id: RaftId, ticks: u64) {
-        if let Some(peer) = self.peers.get_mut(&raft_id) {
+        if let Some(peer) = self.get_mut(raft_id) {
             peer.heard_at += ticks;
             peer.answered_at = peer.answered_at.map(|at| at + ticks);
         }
@@ -275,6 +284,6 @@ impl Peers {
 
     /// Forgets replicas that are no longer members.
     pub(super) fn retain(&mut self, is_member: impl Fn(RaftId) -> bool) {
-        self.peers.retain(|raft_id, _| is_member(*raft_id));
+        self.peers.retain(|(raft_id, _)| is_member(*raft_id));
     }
 }

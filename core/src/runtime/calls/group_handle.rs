@@ -4,6 +4,7 @@ use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::Arc;
 
+use super::super::memory::Budget;
 use super::saving_state::OldStateSave;
 use super::subscriptions::Subscriptions;
 use super::{Done, GroupKey};
@@ -34,6 +35,7 @@ pub(crate) struct GroupHandle {
     pub(crate) proposal_timeout_ticks: u64,
     /// If set, calls are refused with the failure in `view`.
     out_of_service: AtomicBool,
+    budget: Arc<Budget>,
     pending_count: AtomicUsize,
     pending_bytes: AtomicUsize,
     /// The size of the last call that was refused because the limits were reached.
@@ -145,6 +147,7 @@ impl GroupHandle {
             proposal_timeout_ticks: ticks(options.proposal_timeout_ms, tick_ms),
             options,
             charter: None,
+            budget: Arc::new(Budget::new(u64::MAX)),
             out_of_service: AtomicBool::new(false),
             pending_count: AtomicUsize::new(0),
             pending_bytes: AtomicUsize::new(0),
@@ -161,8 +164,8 @@ impl GroupHandle {
         }
     }
 
-    pub(crate) fn with_charter(self, charter: Option<Arc<Charter>>) -> GroupHandle {
-        GroupHandle { charter, ..self }
+    pub(crate) fn on_node(self, budget: Arc<Budget>, charter: Option<Arc<Charter>>) -> GroupHandle {
+        GroupHandle { budget, charter, ..self }
     }
 
     /// Returns the error that put the group out of service on this node, if there is one.
@@ -194,9 +197,10 @@ impl GroupHandle {
         let counted = self.pending_count.fetch_add(count, Ordering::Relaxed) + count;
         let weighed = self.pending_bytes.fetch_add(bytes, Ordering::Relaxed) + bytes;
         let options = &self.options;
-        if counted as u64 <= options.pending_count_max
-            && weighed as u64 <= options.pending_bytes_max
-        {
+        let is_within_limits = counted as u64 <= options.pending_count_max
+            && weighed as u64 <= options.pending_bytes_max;
+        let is_within_share = bytes == 0 || self.budget.pending.add(bytes as u64, weighed as u64);
+        if is_within_limits && is_within_share {
             return Ok(());
         }
         self.release(count, bytes);
@@ -210,6 +214,15 @@ impl GroupHandle {
         }
         self.refused_count.store(count, Ordering::Relaxed);
         self.refused_bytes.store(bytes, Ordering::Relaxed);
+        if is_within_limits {
+            let message = format!(
+                "{} bytes are pending in group {}, which is its share of the node's \
+                 `memory_bytes_max`: wait for completions",
+                weighed - bytes,
+                options.group_id
+            );
+            return Err(Error::rejected(Code::Busy, message));
+        }
         Err(Error::rejected(
             Code::Busy,
             format!(
@@ -258,6 +271,7 @@ impl GroupHandle {
     pub(crate) fn release(&self, count: usize, bytes: usize) {
         self.pending_count.fetch_sub(count, Ordering::Relaxed);
         self.pending_bytes.fetch_sub(bytes, Ordering::Relaxed);
+        self.budget.pending.remove(bytes as u64);
     }
 
     pub(crate) fn status(&self) -> GroupStatus {

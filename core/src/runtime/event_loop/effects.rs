@@ -44,7 +44,11 @@ impl EventLoop {
                 replica.step(event);
                 hosted.mark_dirty(&mut self.dirty);
             }
-            Stage::WaitingForDisk | Stage::Opening => self.keep_waiting(key, event),
+            Stage::Queued if matches!(event, Event::Message { .. }) => {
+                self.open_queued(key);
+                self.step(key, event);
+            }
+            Stage::Queued | Stage::WaitingForDisk | Stage::Opening => self.keep_waiting(key, event),
             Stage::Failed => {
                 let error = not_running(Some(hosted));
                 self.refuse(key, event, error);
@@ -59,10 +63,12 @@ impl EventLoop {
             let Some(hosted) = self.groups.get_mut(&key) else { continue };
             hosted.dirty = false;
             let Stage::Running(replica) = &mut hosted.stage else { continue };
+            replica.set_shares(self.node.budget.shares(hosted.memory));
             replica.drain(&mut effects);
             if hosted.asleep.is_some() {
                 replica.shrink();
             }
+            self.node.budget.count(&mut hosted.memory, replica.memory());
             self.execute(key, &mut effects);
             self.drop_unused_snapshot(key);
             self.publish(key);
@@ -232,6 +238,9 @@ impl EventLoop {
         let Stage::Running(replica) = &hosted.stage else { return };
         let status = replica.status();
         self.shares.count(&mut hosted.leads, replica.leads());
+        if status.leader.is_some() {
+            self.starts.finish(key);
+        }
         hosted
             .group
             .metrics

@@ -22,7 +22,9 @@ use super::EventLoop;
 use crate::log::{EntryReader, Lsn, RecoveredGroup};
 use crate::machine::{MachineKind, MachineResult, Opened};
 use crate::options::NodeOptions;
-use crate::replica::{ConditionKey, Event, InitialState, Replica, ReplicaOptions, SnapshotMeta};
+use crate::replica::{
+    ConditionKey, Event, InitialState, Memory, Replica, ReplicaOptions, SnapshotMeta,
+};
 use crate::snapshot::SnapshotPoint;
 use crate::types::error::{Code, Error, Result};
 use crate::types::event::GroupEvent;
@@ -50,6 +52,8 @@ pub(super) struct HostedGroup {
     pub(super) published: Option<(u64, ConditionKey)>,
     /// Bytes of proposals that the replica has not appended yet.
     pub(super) queued_bytes: u64,
+    /// What the node's budget counts for the replica.
+    pub(super) memory: Memory,
     pub(super) waiting_calls: WaitingCalls,
     pub(super) commit_updates: CommitUpdates,
     /// The other members, as last reported by the replica.
@@ -74,6 +78,8 @@ pub(super) struct StoppedGroup {
 }
 
 pub(super) enum Stage {
+    /// Waits for its turn: see `starts.rs`. Calls wait.
+    Queued,
     /// The group was stopped a moment ago and its last records are not durable yet, or its log is
     /// still being read for an earlier start, or cannot be read at present. Calls wait.
     WaitingForDisk,
@@ -161,7 +167,7 @@ impl EventLoop {
         let hosted = HostedGroup {
             group,
             queue,
-            stage: Stage::WaitingForDisk,
+            stage: Stage::Queued,
             held: None,
             must_be_durable: 0,
             dirty: false,
@@ -169,6 +175,7 @@ impl EventLoop {
             asleep: None,
             published: None,
             queued_bytes: 0,
+            memory: Memory::default(),
             waiting_calls: WaitingCalls::default(),
             commit_updates: CommitUpdates::default(),
             peers: Vec::new(),
@@ -178,7 +185,8 @@ impl EventLoop {
         };
         self.groups.insert(key, Box::new(hosted));
         self.sleepers.awake.insert(key);
-        self.open_replica(key);
+        self.starts.push(key);
+        self.open_due_groups();
         self.publish_node();
     }
 
@@ -452,7 +460,9 @@ impl EventLoop {
         }
         hosted.group.put_out_of_service(error.clone());
         hosted.stage = Stage::Failed;
+        self.starts.finish(key);
         self.shares.count(&mut hosted.leads, false);
+        self.node.budget.count(&mut hosted.memory, Memory::default());
         self.refuse_waiting(key, &error);
     }
 

@@ -24,6 +24,7 @@ mod shutdown;
 mod sleep;
 mod snapshot_audit;
 mod snapshots;
+mod starts;
 pub(super) mod stepped;
 mod ticks;
 mod waiting_calls;
@@ -61,11 +62,15 @@ use shortages::Shortages;
 use shutdown::Shutdown;
 use sleep::Sleepers;
 use snapshot_audit::Audits;
+use starts::Starts;
 use ticks::Ticks;
 
 /// How many times a turn picks up the calls made by its own completions before it reads the sockets
 /// again.
 const ROUNDS_PER_TURN: usize = 4;
+
+/// How many items a buffer keeps room for, when the node is idle.
+const BUFFERED_ITEMS: usize = 64;
 
 /// What the thread that runs the loop must do after a turn.
 // A turn is returned by value and matched immediately, so boxing the barrier would gain nothing.
@@ -99,6 +104,7 @@ pub(super) struct EventLoop {
     missed_groups: MissedGroups,
     sleepers: Sleepers,
     shares: Shares,
+    starts: Starts,
     /// Groups whose replicas may have effects.
     dirty: Vec<GroupKey>,
     disk: Disk,
@@ -160,6 +166,7 @@ impl EventLoop {
             keys: BTreeMap::new(),
             stopped_groups: recovered.into_iter().map(StoppedGroup::of_log).collect(),
             shares: Shares::default(),
+            starts: Starts::default(),
             deletions: Deletions::default(),
             missed_groups: MissedGroups::default(),
             dirty: Vec::new(),
@@ -198,6 +205,7 @@ impl EventLoop {
         self.receive();
         for _ in 0..ROUNDS_PER_TURN {
             self.take_calls();
+            self.open_due_groups();
             self.execute_effects();
             match self.deliver_quick() {
                 Called::None => break,
@@ -236,6 +244,7 @@ impl EventLoop {
         let network_wants_ms = self.network.next_deadline_ms().saturating_sub(self.now_ms());
         let busy = !self.dirty.is_empty()
             || !self.with_commit_updates.is_empty()
+            || self.starts.is_due()
             || !self.deliveries.is_empty();
         if busy || !self.node.inbox.may_sleep() {
             return Duration::ZERO;
@@ -272,6 +281,14 @@ impl EventLoop {
             self.fetched_backup(key, fetched);
         }
         self.taken = taken;
+    }
+
+    /// Frees the room that a burst has left in the buffers of the loop.
+    fn shrink_buffers(&mut self) {
+        self.inbound.shrink_to(BUFFERED_ITEMS);
+        self.deliveries.shrink_to(BUFFERED_ITEMS);
+        // The inbox has the other one of two, which are swapped at every turn.
+        self.taken.commands.shrink_to(BUFFERED_ITEMS);
     }
 
     /// Updates the status that the node's handles show.

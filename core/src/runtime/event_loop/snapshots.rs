@@ -106,7 +106,9 @@ impl EventLoop {
         };
         let replica = match &mut hosted.stage {
             Stage::Running(replica) => replica,
-            Stage::WaitingForDisk | Stage::Opening => return call.finish(no_state()),
+            Stage::Queued | Stage::WaitingForDisk | Stage::Opening => {
+                return call.finish(no_state())
+            }
             Stage::Failed => return,
         };
         if let Err(error) =

@@ -93,7 +93,11 @@ impl EventLoop {
         self.check_sendings(now);
         self.check_receptions(now);
         self.check_dropped_transfers(now);
+        self.starts.tick(self.ticks.count, self.node.options.election_ticks);
         self.tick_groups(now);
+        if self.sleepers.awake.is_empty() {
+            self.shrink_buffers();
+        }
         self.tick_sleepers();
         self.ticks.leave_time(self.now(), now, self.delay_max());
         self.node.note_tick(now);
@@ -139,7 +143,9 @@ impl EventLoop {
             if hosted.dirty {
                 continue;
             }
+            replica.set_shares(self.node.budget.shares(hosted.memory));
             replica.drain(&mut effects);
+            self.node.budget.count(&mut hosted.memory, replica.memory());
             // Health can change without any event, and its descriptions include durations.
             let is_current = |(at, published): (u64, ConditionKey)| {
                 let is_old = self.ticks.count - at >= self.node.options.election_ticks;

@@ -47,6 +47,9 @@ impl EventLoop {
             return;
         }
         let Some(hosted) = self.groups.get_mut(&key) else { return };
+        if matches!(hosted.stage, Stage::Queued) && hosted.waiting_calls.is_empty() {
+            self.starts.prefer(key);
+        }
         let by_default = hosted.group.proposal_timeout_ticks;
         let timeout_ticks = timeout_of(&mut event).map_or(by_default, |ticks| *ticks);
         let deadline = self.ticks.count().saturating_add(timeout_ticks);

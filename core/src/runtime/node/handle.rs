@@ -19,6 +19,7 @@ use super::super::connections::BlockingConnections;
 use super::super::control::Control;
 use super::super::handlers::Handlers;
 use super::super::machine::threads::MachineThreads;
+use super::super::memory::Budget;
 use super::super::request_slots::RequestSlots;
 use super::super::snapshots::back_up::Backups;
 use super::super::snapshots::backup_schedule::BackupSchedule;
@@ -108,6 +109,7 @@ pub(crate) struct NodeHandle {
     pub(crate) events: Arc<Events>,
     pub(crate) timers: Arc<Timers>,
     pub(crate) handlers: Handlers,
+    pub(in crate::runtime) budget: Arc<Budget>,
     fork_generation: u64,
     end: Mutex<End>,
     ended: Condvar,
@@ -200,6 +202,7 @@ impl NodeHandle {
         let machine_snapshots =
             MachineSnapshots::new(store, saves, sends, system.clone(), has_storage);
         NodeHandle {
+            budget: Arc::new(Budget::new(options.memory_bytes_max)),
             options,
             identity,
             advertised_address,
@@ -271,7 +274,8 @@ impl NodeHandle {
         machine: Box<dyn RequestHandler>,
     ) -> Result<Arc<GroupHandle>> {
         let key = self.next_key.fetch_add(1, Ordering::Relaxed);
-        let mut group = GroupHandle::new(key, options, self.options.tick_ms).with_charter(charter);
+        let group = GroupHandle::new(key, options, self.options.tick_ms);
+        let mut group = group.on_node(self.budget.clone(), charter);
         group.metrics = Arc::new(GroupMetrics::new(self.counters.clone()));
         let group = Arc::new(group);
         // This runs the program's code. If that panics, the group id must remain free.

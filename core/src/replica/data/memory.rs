@@ -1,0 +1,17 @@
+//! What a replica holds of its node's memory, or may hold.
+
+/// In bytes, by kind.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Memory {
+    pub cache_bytes: u64,
+    /// This node's proposals, until they complete.
+    pub pending_bytes: u64,
+    /// On the leader: the proposals of followers that wait, and the committed entries that are not
+    /// applied yet.
+    pub backlog_bytes: u64,
+}
+
+impl Memory {
+    pub const UNLIMITED: Memory =
+        Memory { cache_bytes: u64::MAX, pending_bytes: u64::MAX, backlog_bytes: u64::MAX };
+}

@@ -1,0 +1,79 @@
+//! Divides `memory_bytes_max` among the groups of a node.
+//!
+//! Each kind of memory has a pool, and a group may hold half of what the other groups leave of it.
+//! So n busy groups get a share of 1/(n + 1) each, and as much stays free for a quiet one. This is
+//! the dynamic threshold of Choudhury and Hahne, with which switches share their buffers.
+
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use crate::replica::Memory;
+
+/// An entry cache only spares reads of the log, so the caches get the least.
+const CACHE_PARTS: u64 = 1;
+const PENDING_PARTS: u64 = 8;
+const BACKLOG_PARTS: u64 = 23;
+const PARTS: u64 = CACHE_PARTS + PENDING_PARTS + BACKLOG_PARTS;
+
+/// The pools of a node. Callers' threads count what is pending, and the event loop the rest.
+pub(crate) struct Budget {
+    pub(crate) pending: Pool,
+    cache: Pool,
+    backlog: Pool,
+}
+
+pub(crate) struct Pool {
+    bytes_max: u64,
+    used_bytes: AtomicU64,
+}
+
+impl Budget {
+    pub(crate) fn new(bytes_max: u64) -> Budget {
+        let pool = |parts| Pool { bytes_max: bytes_max / PARTS * parts, used_bytes: 0.into() };
+        Budget {
+            pending: pool(PENDING_PARTS),
+            cache: pool(CACHE_PARTS),
+            backlog: pool(BACKLOG_PARTS),
+        }
+    }
+
+    /// Replaces what a replica is counted with.
+    pub(super) fn count(&self, counted: &mut Memory, used: Memory) {
+        self.cache.replace(counted.cache_bytes, used.cache_bytes);
+        self.backlog.replace(counted.backlog_bytes, used.backlog_bytes);
+        *counted = used;
+    }
+
+    /// The limits of a group that is counted with `own`.
+    pub(super) fn shares(&self, own: Memory) -> Memory {
+        Memory {
+            cache_bytes: self.cache.share(own.cache_bytes),
+            pending_bytes: self.pending.share(own.pending_bytes),
+            backlog_bytes: self.backlog.share(own.backlog_bytes),
+        }
+    }
+}
+
+impl Pool {
+    /// The limit of a group that holds `own_bytes`.
+    pub(crate) fn share(&self, own_bytes: u64) -> u64 {
+        let of_others = self.used_bytes.load(Ordering::Relaxed).saturating_sub(own_bytes);
+        self.bytes_max.saturating_sub(of_others) / 2
+    }
+
+    /// Counts a call of a group that then holds `own_bytes`. Returns whether it fits; it is counted
+    /// anyway. A group's only call may exceed its share, or a large one could never be made.
+    pub(crate) fn add(&self, bytes: u64, own_bytes: u64) -> bool {
+        let before = self.used_bytes.fetch_add(bytes, Ordering::Relaxed);
+        own_bytes <= self.share(own_bytes) || own_bytes == bytes && before < self.bytes_max
+    }
+
+    pub(crate) fn remove(&self, bytes: u64) {
+        self.used_bytes.fetch_sub(bytes, Ordering::Relaxed);
+    }
+
+    fn replace(&self, old_bytes: u64, new_bytes: u64) {
+        if old_bytes != new_bytes {
+            self.used_bytes.fetch_add(new_bytes.wrapping_sub(old_bytes), Ordering::Relaxed);
+        }
+    }
+}
