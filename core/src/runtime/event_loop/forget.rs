@@ -11,7 +11,7 @@ use super::super::calls::inbox::Command;
 use super::super::calls::Done;
 use super::groups::StoppedGroup;
 use super::EventLoop;
-use crate::log::Lsn;
+use crate::log::{Lsn, Record};
 use crate::replica::{is_tombstone, tombstone, HeldGroup};
 use crate::types::charter::{is_of_generation, Generation};
 use crate::types::error::{Code, Error, Result};
@@ -70,7 +70,13 @@ impl EventLoop {
     fn delete_log(&mut self, group_id: GroupId) -> Result<()> {
         let stopped = self.stopped_groups.get(&group_id).filter(|it| !is_tombstone(&it.held));
         let Some(StoppedGroup { held, .. }) = stopped else { return Ok(()) };
-        match self.log.forget_group(held, tombstone(held)?) {
+        let remains = self.log.forget_group(held, tombstone(held)?);
+        if let Some(observe) = &mut self.observer {
+            // A deletion is shown as the meta that remains, which may be empty.
+            let meta = remains.as_ref().map(|it| it.meta.clone()).unwrap_or_default();
+            observe(group_id, self.log.status().appended_lsn, &Record::Meta(meta));
+        }
+        match remains {
             Some(remains) => self.stopped_groups.extend([StoppedGroup::of_log(remains)]),
             None => drop(self.stopped_groups.remove(&group_id)),
         }
