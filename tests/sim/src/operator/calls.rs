@@ -134,7 +134,7 @@ impl World {
         Call { what, timeout, done }
     }
 
-    pub(super) fn transfer(&mut self, group: usize, node: usize) {
+    pub fn transfer(&mut self, group: usize, node: usize) {
         let Some(asked) = self.addressee(group, node) else { return };
         let to = self.any_node() as u64 + 1;
         let call = self.counted("transfers", Some(2 * self.election_timeout()));
@@ -151,7 +151,7 @@ impl World {
     }
 
     /// Makes the read-only calls.
-    pub(super) fn query(&mut self, group: usize, node: usize) {
+    pub fn query(&mut self, group: usize, node: usize) {
         let Some(asked) = self.ask(node, self.groups[group].options.group_id) else { return };
         let (timeout, for_room) = (self.swarm.lasts(&mut self.random), self.random.once_in(2));
         let make = |group: &Group, finish| {
@@ -170,10 +170,12 @@ impl World {
         }
     }
 
-    /// Stops a group for a while, and tries `forget_group` on the running node.
+    /// Stops a group for a while, and tries `forget_group` on the running node. That must refuse
+    /// a member of a group with other members.
     pub(super) fn stop_and_forget(&mut self, group: usize, node: usize) {
         let group_id = self.groups[group].options.group_id;
         let lasts = self.swarm.lasts(&mut self.random) / 4;
+        let Some(stopped) = self.group_on(node, group_id) else { return };
         self.stop_group(node, group_id, lasts);
         let has_formed = self.nodes[node].views.get(&group_id).is_some_and(|view| view.commit > 1);
         let Some(running) = self.nodes[node].running.as_ref().filter(|_| has_formed) else {
@@ -186,9 +188,13 @@ impl World {
                 run.hub.break_rule(Violation { rule: "identity", what });
             }
         };
-        running
-            .run
-            .later(lasts / 2, move || drop(handle.forget_group(group_id).on_complete(refused)));
+        running.run.later(lasts / 2, move || {
+            let failure = stopped.status().ok().and_then(|status| status.failure);
+            let is_removed = failure.is_some_and(|failure| failure.code == Code::Removed);
+            if !is_removed && stopped.members().is_ok_and(|members| members.len() > 1) {
+                drop(handle.forget_group(group_id).on_complete(refused));
+            }
+        });
     }
 
     pub(super) fn back_up(&self, group: usize, node: usize) {
