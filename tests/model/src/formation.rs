@@ -62,11 +62,12 @@ fn try_form(state: &mut State, node: NodeId) {
 /// Raft ids are assigned to the initial members in node order.
 pub fn begin_group(state: &mut State, node: NodeId, founders: &[Place]) {
     let raft_id = founders.iter().take_while(|place| place.node != node).count() as u8;
+    let generation = state.node(node).directory.generation;
     let replica = Replica {
         is_founder: true,
         log: Arc::new(vec![FIRST_ENTRY]),
         committed: 1,
-        ..Replica::new(state.formation_id(founders, None), raft_id)
+        ..Replica::new(state.formation_id(founders, generation, None), raft_id)
     };
     state.node_mut(node).directory.phase = Phase::Member(replica);
     if founders.len() == 1 {

@@ -2,8 +2,8 @@
 //! exhaustively, within bounds.
 //!
 //! It restates the rules of `docs/protocol.md` for forming a group, emptied directories and their
-//! return, removal, forgetting and recovery. It shares no code with the library: when a rule
-//! changes there, change it here. Each step names the file that it follows.
+//! return, removal, forgetting, recovery, and the groups of a catalog. It shares no code with the
+//! library: when a rule changes there, change it here. Each step names the file that it follows.
 //!
 //! Raft itself is modelled coarsely. An election is one step. An append copies the leader's whole
 //! log, so it also stands for a snapshot. The entry of a new leader stands for all writes of its
@@ -11,6 +11,7 @@
 //! happen at any time. No step is forced to happen, which covers lost messages, partitions and
 //! nodes that are down.
 
+mod catalog;
 mod formation;
 mod membership;
 mod operator;
@@ -48,6 +49,12 @@ pub struct Rules {
     pub tombstones: bool,
     /// A message is delivered only to the incarnation it is addressed to.
     pub incarnations: bool,
+    /// A charter names the directories that found a group, and not just their nodes.
+    pub founders_are_directories: bool,
+    /// A replica that waits to be added joins only the generation that it was started for.
+    pub generations: bool,
+    /// A replica that is moved away is evicted only when the group has removed it.
+    pub evictions_wait_for_the_removal: bool,
 }
 
 impl Rules {
@@ -56,6 +63,9 @@ impl Rules {
         list_of_one_refuses_to_start: true,
         tombstones: true,
         incarnations: true,
+        founders_are_directories: true,
+        generations: true,
+        evictions_wait_for_the_removal: true,
     };
 }
 
@@ -76,6 +86,12 @@ pub enum Operation {
     Remove,
     /// A node starts without its list of initial members, or with it again.
     SwitchList,
+    /// `create_group` with the same id, on the nodes of [`Scenario::created_on`].
+    Create,
+    /// `delete_group`
+    Delete,
+    /// `set_members`, with one node more or one less.
+    Place,
 }
 
 /// The initial state and the bounds of the search.
@@ -87,6 +103,8 @@ pub struct Scenario {
     /// If not empty, these nodes have formed the group, and the first one leads. Otherwise all
     /// directories are empty.
     pub formed_by: &'static [NodeId],
+    /// If not empty, a catalog has created the group with these members, and none has started it.
+    pub created_on: &'static [NodeId],
     /// Each may happen on any node, at any time.
     pub operations: &'static [Operation],
     pub operations_max: u8,
@@ -127,6 +145,14 @@ pub enum Step {
         change: Change,
     },
     Operate(Operation, NodeId),
+    /// A node starts the replica that the catalog gives it.
+    Start(NodeId),
+    /// A node deletes the replica that the catalog has evicted.
+    Evict(NodeId),
+    /// A leader reports that its group has the members that the catalog records.
+    Settle {
+        leader: NodeId,
+    },
 }
 
 impl Model for Scenario {
@@ -140,6 +166,7 @@ impl Model for Scenario {
     fn actions(&self, state: &State, steps: &mut Vec<Step>) {
         for node in state.node_ids() {
             formation::steps(state, node, steps);
+            catalog::steps(state, node, steps);
             raft::steps(self, state, node, steps);
             operator::steps(self, state, node, steps);
         }
@@ -161,6 +188,9 @@ impl Model for Scenario {
                 state.operations += 1;
                 operator::operate(self, &mut state, operation, node)
             }
+            Step::Start(node) => catalog::start(self.rules, &mut state, node),
+            Step::Evict(node) => catalog::evict(self.rules, &mut state, node),
+            Step::Settle { leader } => catalog::settle(self.rules, &mut state, leader),
         }?;
         Some(state)
     }

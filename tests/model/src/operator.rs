@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use crate::membership::Change;
 use crate::state::{Directory, Entry, Phase, Replica, State};
-use crate::{formation, items, raft, set_of, NodeId, Operation, Rules, Scenario, Step};
+use crate::{catalog, formation, items, raft, set_of, NodeId, Operation, Rules, Scenario, Step};
 
 pub fn steps(scenario: &Scenario, state: &State, node: NodeId, steps: &mut Vec<Step>) {
     if state.operations == scenario.operations_max {
@@ -16,6 +16,8 @@ pub fn steps(scenario: &Scenario, state: &State, node: NodeId, steps: &mut Vec<S
                 let changes = changes(scenario.rules, state, *operation, node);
                 steps.extend(changes.into_iter().map(|change| Step::Ask { leader: node, change }));
             }
+            // These are the same from every node.
+            Operation::Create | Operation::Delete if node > 0 => {}
             _ => steps.push(Step::Operate(*operation, node)),
         }
     }
@@ -54,6 +56,9 @@ pub fn operate(
         Operation::Forget => forget(scenario.rules, state, node),
         Operation::Recover => recover(state, node),
         Operation::SwitchList => switch_list(scenario, state, node),
+        Operation::Create => catalog::create(state, scenario.created_on),
+        Operation::Delete => catalog::delete(state),
+        Operation::Place => catalog::place(scenario.rules, state, node),
         Operation::Add | Operation::Remove => None,
     }
 }
@@ -109,7 +114,7 @@ fn recover(state: &mut State, node: NodeId) -> Option<()> {
         term: old.term,
         committed: log.len(),
         log: Arc::new(log),
-        ..Replica::new(state.formation_id(&founders, Some(origin)), old.raft_id)
+        ..Replica::new(state.formation_id(&founders, 0, Some(origin)), old.raft_id)
     };
     state.node_mut(node).directory.phase = Phase::Member(recovered);
     raft::lead_alone(state, node)

@@ -13,22 +13,27 @@ pub enum Always {
     /// Not even lost disks or a recovery excuse a loss within one formation.
     NothingAcknowledgedIsLost,
     OneLeaderPerTerm,
-    /// Of two groups that were formed separately and have acknowledged writes, one has lost the
-    /// majority of its disks.
+    /// Of two groups that were formed separately in one generation, and have acknowledged writes,
+    /// one has lost the majority of its disks.
     OneGroup,
     /// The manual warns that a former formation keeps running if a majority of it restarts
     /// unchanged. A minority must never be enough.
     NoFormerGroupWithoutItsMajority,
     OnlyTheLaterFormationStops,
+    /// A group that is created again never gets the entries of the earlier one.
+    GenerationsStayApart,
+    NoVoterIsEvicted,
 }
 
 impl Always {
-    pub const ALL: [Always; 5] = [
+    pub const ALL: [Always; 7] = [
         Always::NothingAcknowledgedIsLost,
         Always::OneLeaderPerTerm,
         Always::OneGroup,
         Always::NoFormerGroupWithoutItsMajority,
         Always::OnlyTheLaterFormationStops,
+        Always::GenerationsStayApart,
+        Always::NoVoterIsEvicted,
     ];
 
     pub fn property(self) -> Property<Scenario> {
@@ -42,11 +47,23 @@ impl Always {
                 leaders().all(|one| leaders().filter(|other| term(other) == term(one)).count() == 1)
             }),
             Always::OneGroup => ("there is one group", |_, state| {
-                let mut living =
-                    acknowledged(state).filter(|(_, last)| keeps_majority(state, last));
-                let first = living.next().map(|(formation, _)| &formation.founders);
-                living.all(|(formation, _)| Some(&formation.founders) == first)
+                let living = acknowledged(state).filter(|(_, last)| keeps_majority(state, last));
+                let living: Vec<&Formation> = living.map(|(formation, _)| formation).collect();
+                living.iter().all(|one| {
+                    let mut others = living.iter().filter(|it| it.generation == one.generation);
+                    others.all(|other| other.founders == one.founders)
+                })
             }),
+            Always::GenerationsStayApart => ("generations stay apart", |_, state| {
+                state.node_ids().all(|node| {
+                    let started = state.node(node).directory.generation;
+                    let held = state.held(node).map(|held| &state.formations[held.formation]);
+                    held.is_none_or(|formation| formation.generation == started)
+                })
+            }),
+            Always::NoVoterIsEvicted => {
+                ("no voter is evicted", |_, state| !state.has_deleted_a_voter)
+            }
             Always::NoFormerGroupWithoutItsMajority => {
                 ("a former group needs its majority", |_, state| !state.has_revived_a_formation)
             }
@@ -77,6 +94,9 @@ pub enum Sometimes {
     ARecoveredGroupGrows,
     AFormerMemberStops,
     ASecondFormationStops,
+    AMajorityOfFoundersServes,
+    AnEvictedNodeVotesAgain,
+    TwoGenerationsHaveLeaders,
 }
 
 impl Sometimes {
@@ -133,6 +153,28 @@ impl Sometimes {
             }),
             Sometimes::ASecondFormationStops => ("a second formation stops", |_, state| {
                 replicas(state).any(|replica| matches!(replica.stop, Some(Stop::FormedTwice(_))))
+            }),
+            Sometimes::AMajorityOfFoundersServes => {
+                ("a majority of founders serves", |_, state| {
+                    let has_not_started = |node| {
+                        state.place(node).incarnation == 0
+                            && state.node(node).directory.generation == 0
+                    };
+                    let mut first = acknowledged(state).filter(|(it, _)| it.generation == 1);
+                    first.next().is_some()
+                        && state.operations == 0
+                        && state.node_ids().any(has_not_started)
+                })
+            }
+            Sometimes::AnEvictedNodeVotesAgain => ("an evicted node votes again", |_, state| {
+                has_later_voter(state, |_, last, id| {
+                    let tombstone = &state.node(last.place(id).node).directory.tombstone;
+                    tombstone.iter().any(|(_, forgotten)| *forgotten < id)
+                })
+            }),
+            Sometimes::TwoGenerationsHaveLeaders => ("two generations have leaders", |_, state| {
+                let leaders = replicas(state).filter(|replica| replica.leads);
+                set_of(leaders.map(|it| state.formations[it.formation].generation)).count_ones() > 1
             }),
         };
         Property::sometimes(name, is_shown)

@@ -35,7 +35,12 @@ pub fn steps(scenario: &Scenario, state: &State, node: NodeId, steps: &mut Vec<S
 }
 
 /// The members that accept a message of `sender`, and for which a condition holds.
-fn reached(rules: Rules, state: &State, sender: &Replica, holds: impl Fn(&Replica) -> bool) -> Set {
+pub fn reached(
+    rules: Rules,
+    state: &State,
+    sender: &Replica,
+    holds: impl Fn(&Replica) -> bool,
+) -> Set {
     let membership = state.membership(sender);
     set_of(items(membership.members()).filter(|to| {
         let place = membership.place(*to);
@@ -56,6 +61,13 @@ fn is_at(rules: Rules, state: &State, place: Place) -> bool {
 pub fn send(rules: Rules, state: &mut State, from: NodeId, to: RaftId) -> Option<()> {
     let sender = state.running(from)?.clone();
     let place = state.membership(&sender).place(to);
+    // `members/founding.rs`. Without a catalog, both generations are 0.
+    let started = state.node(place.node).directory.generation;
+    let may_join_any = !rules.generations && started != 0 && state.held(place.node).is_none();
+    let joined = state.held(place.node).map(|held| state.formations[held.formation].generation);
+    if joined.unwrap_or(started) != state.formations[sender.formation].generation && !may_join_any {
+        return None;
+    }
     if state.held(place.node).is_some_and(|held| held.formation != sender.formation) {
         return meet_rival(state, from, place);
     }

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use crate::catalog::{self, Catalog};
 use crate::membership::{Change, Membership, Place, RaftId};
 use crate::{formation, raft, set_of, NodeId, Scenario, Set};
 
@@ -14,6 +15,7 @@ pub type FormationId = usize;
 pub struct State {
     pub(crate) nodes: Vec<Node>,
     pub(crate) formations: Arc<Vec<Formation>>,
+    pub(crate) catalog: Catalog,
     pub(crate) operations: u8,
     pub(crate) elections: u8,
     /// A leader lacked an entry that its formation had acknowledged.
@@ -21,6 +23,8 @@ pub struct State {
     /// A formation acknowledged writes after a recovery, with the help of a member that
     /// had forgotten it.
     pub(crate) has_revived_a_formation: bool,
+    /// A catalog has deleted a replica that voted in a group which still existed.
+    pub(crate) has_deleted_a_voter: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -36,6 +40,8 @@ pub struct Node {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Directory {
     pub incarnation: u8,
+    /// The generation that a catalog has started here, and has not evicted yet; or 0.
+    pub generation: u8,
     pub phase: Phase,
     /// The highest raft id that the node had in each formation that it has forgotten.
     pub tombstone: Vec<(FormationId, RaftId)>,
@@ -102,6 +108,8 @@ pub struct Formation {
     /// The formation id is a hash of the initial members and, after a recovery, of
     /// [`Formation::recovered`].
     pub founders: Vec<Place>,
+    /// Also part of the id. 0 without a catalog.
+    pub generation: u8,
     /// The former formation, the directory, and the length of its log.
     pub recovered: Option<(FormationId, Place, usize)>,
     /// This field and the following ones are known only to the observer.
@@ -121,11 +129,16 @@ impl State {
         let mut state = State {
             nodes: scenario.lists.iter().map(node).collect(),
             formations: Arc::default(),
+            catalog: Catalog::default(),
             operations: 0,
             elections: 0,
             has_lost_an_entry: false,
             has_revived_a_formation: false,
+            has_deleted_a_voter: false,
         };
+        if !scenario.created_on.is_empty() {
+            catalog::create(&mut state, scenario.created_on);
+        }
         let founders = scenario.formed_by;
         let places: Vec<Place> = founders.iter().map(|node| state.place(*node)).collect();
         for node in state.node_ids() {
@@ -191,12 +204,17 @@ impl State {
     pub(crate) fn formation_id(
         &mut self,
         founders: &[Place],
+        generation: u8,
         recovered: Option<(FormationId, Place, usize)>,
     ) -> FormationId {
-        let is_it = |known: &Formation| known.founders == founders && known.recovered == recovered;
+        let is_it = |known: &Formation| {
+            known.founders == founders
+                && (known.generation, known.recovered) == (generation, recovered)
+        };
         self.formations.iter().position(is_it).unwrap_or_else(|| {
             let (founders, acknowledged) = (founders.to_vec(), Log::default());
-            let formation = Formation { founders, recovered, acknowledged, forgotten: 0 };
+            let formation =
+                Formation { founders, generation, recovered, acknowledged, forgotten: 0 };
             Arc::make_mut(&mut self.formations).push(formation);
             self.formations.len() - 1
         })

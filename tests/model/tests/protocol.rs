@@ -4,7 +4,9 @@
 //! `cargo test -p libraft-model -- --nocapture` prints the number of states, and the steps
 //! to each failure.
 
-use libraft_model::Operation::{Add, Empty, Forget, Recover, Remount, Remove, SwitchList};
+use libraft_model::Operation::{
+    Add, Create, Delete, Empty, Forget, Place, Recover, Remount, Remove, SwitchList,
+};
 use libraft_model::Sometimes::*;
 use libraft_model::{Always, Rules, Scenario};
 use stateright::{Checker, HasDiscoveries, Model};
@@ -17,6 +19,7 @@ const FORMED: Scenario = Scenario {
     rules: Rules::ALL,
     lists: &[THREE, THREE, THREE],
     formed_by: THREE,
+    created_on: &[],
     operations: &[Empty, Remount, Forget, Recover, Add, Remove],
     operations_max: 2,
     elections_max: 1,
@@ -30,6 +33,27 @@ const LIST_OF_ONE: Scenario = Scenario {
     operations: &[SwitchList, Add, Remove, Empty, Forget],
     operations_max: 4,
     ..FORMED
+};
+
+/// A catalog has created a group on three nodes.
+const CREATED: Scenario = Scenario {
+    lists: &[&[], &[], &[]],
+    formed_by: &[],
+    created_on: THREE,
+    operations: &[Create, Delete, Place, Empty],
+    operations_max: 2,
+    elections_max: 2,
+    reaches: &[],
+    rules: Rules::ALL,
+};
+
+/// It has created one on the first of two nodes, which leaves room for more operations.
+const CREATED_ALONE: Scenario = Scenario {
+    lists: &[&[], &[]],
+    created_on: &[0],
+    operations_max: 5,
+    elections_max: 1,
+    ..CREATED
 };
 
 /// Asserts that a scenario reaches its required states, and that these properties hold in
@@ -166,4 +190,41 @@ fn without_a_tombstone_an_old_node_and_a_forgotten_one_revive_a_group_after_a_re
 fn without_incarnations_an_emptied_node_votes_twice_in_a_term() {
     let rules = Rules { incarnations: false, ..Rules::ALL };
     assert_breaks(Scenario { rules, elections_max: 2, ..FORMED }, Always::OneLeaderPerTerm);
+}
+
+#[test]
+fn a_majority_founds_a_group_of_a_catalog_once_whatever_is_emptied_moved_or_deleted() {
+    let reaches = &[AMajorityOfFoundersServes, AnEmptiedNodeVotesAgain, TwoGenerationsHaveLeaders];
+    assert_holds(Scenario { reaches, ..CREATED }, &Always::ALL);
+}
+
+#[test]
+fn a_replica_may_move_away_and_back_while_its_group_is_deleted_and_created_again() {
+    let reaches = &[AnEvictedNodeVotesAgain, ANewNodeVotes, TwoGenerationsHaveLeaders];
+    assert_holds(Scenario { reaches, ..CREATED_ALONE }, &Always::ALL);
+}
+
+#[test]
+fn if_a_charter_names_only_nodes_an_emptied_one_and_a_late_one_found_a_second_group() {
+    let rules = Rules { founders_are_directories: false, ..Rules::ALL };
+    assert_breaks(Scenario { rules, operations: &[Empty], ..CREATED }, Always::OneGroup);
+}
+
+#[test]
+fn without_a_tombstone_a_founder_that_gets_its_replica_back_begins_the_group_again() {
+    let rules = Rules { tombstones: false, ..Rules::ALL };
+    let scenario = Scenario { rules, operations: &[Place], ..CREATED_ALONE };
+    assert_breaks(scenario, Always::NothingAcknowledgedIsLost);
+}
+
+#[test]
+fn without_generations_a_new_member_joins_the_group_that_was_deleted() {
+    let rules = Rules { generations: false, ..Rules::ALL };
+    assert_breaks(Scenario { rules, ..CREATED_ALONE }, Always::GenerationsStayApart);
+}
+
+#[test]
+fn an_eviction_that_does_not_wait_for_the_removal_deletes_a_voter() {
+    let rules = Rules { evictions_wait_for_the_removal: false, ..Rules::ALL };
+    assert_breaks(Scenario { rules, ..CREATED_ALONE }, Always::NoVoterIsEvicted);
 }
