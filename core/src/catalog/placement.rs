@@ -176,16 +176,25 @@ impl Attempt<'_> {
     }
 }
 
-/// The change after which exactly the `wanted` directories are members, and all vote.
+/// The change after which exactly the `wanted` directories are members, and all vote; or a step
+/// towards that.
 fn plan(members: &[Member], wanted: &[Site]) -> Vec<Change> {
     let is_at = |member: &Member, site: &Site| {
         (member.node_id, member.incarnation.0) == (site.node_id, site.incarnation)
     };
+    let remove = |member: &Member| Change::remove(member.node_id).of(member.incarnation);
+    // A node has at most two members. If it was emptied again while it had two, one goes first.
+    for site in wanted {
+        let of_node = || members.iter().filter(|member| member.node_id == site.node_id);
+        if of_node().count() > 1 && !of_node().any(|member| is_at(member, site)) {
+            let spare = of_node().max_by_key(|member| member.role == MemberRole::Learner);
+            return spare.map(remove).into_iter().collect();
+        }
+    }
     let votes =
         |site: &&Site| members.iter().any(|it| is_at(it, site) && it.role == MemberRole::Voter);
     let add =
         |site: &Site| Change::add_voter(site.node_id, &site.address).of(Uuid(site.incarnation));
     let unwanted = members.iter().filter(|member| !wanted.iter().any(|site| is_at(member, site)));
-    let removals = unwanted.map(|member| Change::remove(member.node_id).of(member.incarnation));
-    wanted.iter().filter(|site| !votes(site)).map(add).chain(removals).collect()
+    wanted.iter().filter(|site| !votes(site)).map(add).chain(unwanted.map(remove)).collect()
 }
