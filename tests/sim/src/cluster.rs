@@ -97,9 +97,9 @@ impl World {
             };
         }
         let mut stepped = SteppedNode::open(options, around)?;
-        let recovered = stepped.recovered();
+        let recovered = stepped.recovered().filter_map(|group| run.aliased(group));
         let held = recovered
-            .map(|group| Held::read(group, |low, high| stepped.read_log(group, low, high)))
+            .map(|group| Held::read(&group, |low, high| stepped.read_log(&group, low, high)))
             .collect::<Result<Vec<Held>>>()?;
         let place = run.place;
         run.observe(move |see| see(&Observation::Opened { place, held: held.clone() }));
@@ -109,6 +109,11 @@ impl World {
             if let Some(what) = ends.counter_of(group_id, record) {
                 observed.hub.count(what);
             }
+            if observed.observe_eviction(group_id, lsn, record) {
+                ends.0.remove(&group_id);
+                return;
+            }
+            let group_id = observed.alias(group_id);
             observed.hub.core().watch_record(observed.node, record);
             let record = record.clone();
             observed.observe(move |see| {
@@ -118,6 +123,7 @@ impl World {
         Ok(Running {
             run: run.clone(),
             node: libraft::Node::of_stepped(&stepped),
+            catalog: None,
             stepped,
             spawned,
             barrier: None,
@@ -202,6 +208,7 @@ impl World {
     }
 
     fn after_turn(&mut self, node: usize) {
+        self.follow_catalog(node);
         self.observe_groups(node);
         self.pump(node);
         let Some(running) = &mut self.nodes[node].running else { return };

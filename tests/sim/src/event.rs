@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use crate::catalog::FollowUp;
 use crate::moments::Moment;
 use crate::network::{Arrival, ConnectionId};
 
@@ -31,6 +32,8 @@ pub enum Event {
     Client { client: usize },
     /// The operator of a group takes the next action.
     Operator { group: usize },
+    /// The operator of a catalog follows up on an action.
+    FollowUp(FollowUp),
     /// The next fault begins.
     NextFault,
     /// A fault hits a node that has reached a short-lived state.

@@ -59,6 +59,14 @@ impl World {
     pub fn heal(&mut self, judge: &mut dyn Judge) {
         self.hub.note(|| "the world is healed".to_string());
         self.end_faults();
+        match self.ledger.is_some() {
+            true => self.heal_catalog(judge),
+            false => self.heal_groups(judge),
+        }
+        self.close_all(judge);
+    }
+
+    fn heal_groups(&mut self, judge: &mut dyn Judge) {
         self.let_formations_meet(judge);
         let last_run = self.last_run;
         self.restart_all();
@@ -71,6 +79,9 @@ impl World {
         } else {
             self.wait_for(&|world| world.not_deleted(), judge);
         }
+    }
+
+    fn close_all(&mut self, judge: &mut dyn Judge) {
         let checked: Vec<usize> =
             self.nodes.iter().filter(|node| !keeps_blocks(node)).map(|node| node.index).collect();
         self.wait_for(&|world| world.not_closed(), judge);
@@ -183,7 +194,7 @@ impl World {
     }
 
     /// Gives every node its own volume and the newest program.
-    fn restart_all(&mut self) {
+    pub fn restart_all(&mut self) {
         for node in 0..self.nodes.len() {
             self.mount_volume(node);
             let known = &mut self.nodes[node];
@@ -226,7 +237,7 @@ impl World {
         faults: Option<&FaultSet>,
     ) -> Option<String> {
         let mut missing = None;
-        for (at, plan) in self.groups.iter().enumerate() {
+        for (at, plan) in self.groups.iter().enumerate().filter(|(_, plan)| plan.is_served) {
             let group_id = plan.options.group_id;
             if faults
                 .is_some_and(|faults| (0..self.nodes.len()).all(|n| !faults.expects(n, group_id)))
@@ -315,7 +326,7 @@ impl World {
         if pending > 0 {
             return Some(format!("{pending} calls have not completed"));
         }
-        for plan in &self.groups {
+        for plan in self.groups.iter().filter(|plan| plan.is_served) {
             let group_id = plan.options.group_id;
             let members = match self.member_nodes(group_id) {
                 Ok(members) => members,

@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 
 use libraft::ids::{GroupId, Index};
 
+use crate::catalog::Ledger;
 use crate::counters::Counters;
 use crate::event::{Event, Queue, RunId, Time};
 use crate::moments::Aim;
@@ -40,6 +41,8 @@ pub struct Core {
     pub offered_leadership: BTreeMap<(usize, GroupId), Time>,
     /// The poisoned entries at which a state machine has failed.
     pub poisoned: BTreeSet<(GroupId, Index)>,
+    /// Set in a catalog world.
+    pub ledger: Option<Ledger>,
     told: Vec<(Time, PendingObservation)>,
     /// The lines of the transcript, if enabled.
     lines: Option<Vec<String>>,
@@ -85,6 +88,7 @@ impl Hub {
             aim: Aim::default(),
             offered_leadership: BTreeMap::new(),
             poisoned: BTreeSet::new(),
+            ledger: None,
             told: Vec::new(),
             lines: transcript.then(Vec::new),
             violation: None,

@@ -1,6 +1,7 @@
 //! Clusters of production nodes in worlds made from seeds: see `docs/simulator.md`.
 
 mod behaviour;
+mod catalog;
 pub mod check;
 mod client;
 mod cluster;
@@ -43,5 +44,5 @@ mod world;
 pub use counters::Counters;
 pub use moments::Moment;
 pub use report::Report;
-pub use settings::{Fault, Settings, STORE_SEEDS};
+pub use settings::{Fault, Settings, CATALOG_SEEDS, STORE_SEEDS};
 pub use world::run;

@@ -58,6 +58,11 @@ impl Store {
         *self.lock() = vec![newest];
     }
 
+    /// Deletes the state, durably.
+    pub fn delete(&self) {
+        self.lock().clear();
+    }
+
     /// The store after a crash. If the power failed too, any state since the last sync may be left.
     pub fn after_crash(&self, random: Option<&mut Random>) -> Store {
         let states = self.lock();

@@ -51,11 +51,16 @@ moments! {
     Restore => "while a snapshot is restored",
     Search => "while a member lacks its state",
     Offer => "while an offered state waits",
+    Start => "while the catalog starts a replica",
+    Eviction => "while the log of a replica is deleted",
+    Deletion => "while the state of a replica is deleted",
 }
 
 /// Few worlds reach these states, so every world targets them each time. They last only while the
 /// node does not know the commit index.
 const RARE: [Moment; 2] = [Moment::Search, Moment::Offer];
+/// Only catalog worlds reach these, and all of them target them.
+const OF_CATALOGS: [Moment; 3] = [Moment::Start, Moment::Eviction, Moment::Deletion];
 /// These faults hold a node in its state while the others advance. Every world with targeted
 /// faults has them.
 const HOLDS: [Fault; 4] = [Fault::Stall, Fault::LateCommit, Fault::Partition, Fault::Pause];
@@ -72,10 +77,16 @@ pub struct Aim {
 
 impl Aim {
     pub fn drawn(random: &mut Random) -> Aim {
-        let count = random.below(Moment::ALL.len() as u64) as usize;
-        let moments = random.sample(Moment::ALL.to_vec(), count).into_iter().chain(RARE);
+        let all =
+            Vec::from_iter(Moment::ALL.iter().copied().filter(|it| !OF_CATALOGS.contains(it)));
+        let count = random.below(all.len() as u64) as usize;
+        let moments = random.sample(all, count).into_iter().chain(RARE);
         let moments = moments.map(|moment| (moment, 0));
         Aim { moments: moments.collect(), rest_max: random.between(2_000, 16_000) * MS }
+    }
+
+    pub fn add_those_of_catalogs(&mut self) {
+        self.moments.extend(OF_CATALOGS.map(|moment| (moment, 0)));
     }
 }
 
@@ -151,6 +162,12 @@ impl Core {
 impl World {
     /// A fault or an action hits a node in a short-lived state, or one of its peers.
     pub fn strike(&mut self, moment: Moment, node: usize) {
+        // The catalog may decide otherwise while a node carries out what it has decided.
+        if self.ledger.is_some() && self.random.once_in(3) {
+            let (action, at) =
+                (self.swarm.pick(Family::Catalog, &mut self.random), self.any_node());
+            action.into_iter().for_each(|action| self.act_on_catalog(action, at));
+        }
         if RARE.contains(&moment) && self.swarm.allows(Fault::LateCommit) {
             let lasts = (0..4).map(|_| self.swarm.lasts(&mut self.random)).sum();
             self.delay_commits(node, lasts);
@@ -166,6 +183,7 @@ impl World {
         let node = if self.random.once_in(4) { self.any_node() } else { node };
         let group = self.random.below(self.groups.len() as u64) as usize;
         match fault.family() {
+            Family::Action if self.ledger.is_some() => self.act_on_catalog(fault, node),
             Family::Action => self.act(fault, group, node),
             _ => self.begin_fault(fault, node),
         }

@@ -79,6 +79,8 @@ pub struct Running {
     pub run: NodeRun,
     /// The application's handle. Dropping the last clone closes the node.
     pub node: libraft::Node,
+    /// In a catalog world, the last catalog that it has started.
+    pub catalog: Option<libraft::Catalog>,
     pub stepped: SteppedNode,
     /// Functions that wait for a thread.
     pub spawned: Spawned,
@@ -115,6 +117,7 @@ pub struct RunningBarrier {
     pub standby_from: Time,
 }
 
+#[derive(Default)]
 pub struct HostedGroup {
     pub seen: Option<Seen>,
     pub stopping: bool,

@@ -55,6 +55,23 @@ impl Held {
     }
 }
 
+/// A log that holds nothing but this meta record.
+pub fn log_with_only(meta: &Bytes) -> RecoveredGroup {
+    RecoveredGroup {
+        log_id: 0,
+        group_id: 0,
+        hard_state: Default::default(),
+        membership_index: 0,
+        membership: Bytes::new(),
+        meta: meta.clone(),
+        compacted_index: 0,
+        compacted_term: 0,
+        last_index: 0,
+        terms: Vec::new(),
+        unrestored: None,
+    }
+}
+
 /// What a client requests from a group. The state machine is a map of registers, which
 /// are all 0 at first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -104,6 +121,11 @@ pub enum Observation<'a> {
     Recovered { place: Place, records: Vec<Record>, held: Held },
     /// The operator has deleted a group on a stopped node. `held` is what is left of it.
     Forgot { place: Place, group_id: GroupId, held: Option<Held> },
+    /// A catalog has evicted a replica, and its node deletes the log with the records up to `lsn`.
+    /// `may_be_deleted` if the operator has asked to delete the whole group.
+    LogDeleted { place: Place, group_id: GroupId, lsn: Lsn, may_be_deleted: bool },
+    /// The program has then deleted the state.
+    StateDeleted { place: Place, group_id: GroupId, may_be_deleted: bool },
     /// The operator wants the initial members to form a group again: empty, or from the backup of a
     /// formation at an index.
     FormsAnew { group_id: GroupId, backup: Option<(Uuid, Index)> },

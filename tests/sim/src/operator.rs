@@ -65,6 +65,9 @@ impl World {
         let delay = self.random.between(100 * MS, idle_max);
         self.hub.core().after(delay, Event::Operator { group });
         self.require_timeouts();
+        if self.ledger.is_some() {
+            return self.operate_catalog();
+        }
         // Once a node has recovered its state, another one may lose its own.
         self.not_recovered();
         if self.now() < self.groups[group].created_at || self.are_repairs_paused {
@@ -126,13 +129,17 @@ impl World {
     }
 
     pub fn status_on(&self, node: usize, group_id: GroupId) -> Option<GroupStatus> {
-        self.group_on(node, group_id)?.status().ok()
+        let mut status = self.group_on(node, group_id)?.status().ok()?;
+        // In a catalog world, this is an alias.
+        status.group_id = group_id;
+        Some(status)
     }
 
     fn ask(&self, node: usize, group_id: GroupId) -> Option<ReplicaStatus> {
         let run = self.nodes[node].run().filter(|_| self.nodes[node].serves())?.clone();
         let group = self.group_on(node, group_id)?;
-        Some(ReplicaStatus { run, status: group.status().ok()?, members: group.members().ok()? })
+        let status = self.status_on(node, group_id)?;
+        Some(ReplicaStatus { run, status, members: group.members().ok()? })
     }
 
     /// The leader of the formation that the operator keeps. If several nodes claim leadership, the

@@ -5,6 +5,8 @@ use std::fmt;
 
 /// The seeds above this one give store worlds: see `store/`.
 pub const STORE_SEEDS: u64 = 1_000_000_000;
+/// Those above this one give catalog worlds instead: see `catalog/`.
+pub const CATALOG_SEEDS: u64 = 2_000_000_000;
 
 /// When a kind of fault happens.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -21,6 +23,8 @@ pub enum Family {
     Move,
     /// Only on nodes with an application storage: see `storages.rs`.
     Storage,
+    /// An operator action of catalog worlds: see `catalog/operator.rs`.
+    Catalog,
 }
 
 macro_rules! faults {
@@ -53,6 +57,7 @@ faults! {
     Aim: Aim;
     Move: Move;
     Storage: FailingStorage SlowStorage LostObject DamagedObject;
+    Catalog: CreateGroup MoveReplica DeleteGroup Drain;
 }
 
 impl Fault {
@@ -103,7 +108,8 @@ pub struct Settings {
 impl Settings {
     pub fn new(seed: u64) -> Settings {
         let without = BTreeSet::new();
-        // Leases take seconds to expire, and the store's timers use up steps meanwhile.
+        // Leases take seconds to expire, and the store's timers use up steps meanwhile. So do
+        // the many groups of a catalog.
         let steps = if seed > STORE_SEEDS { 30_000 } else { 10_000 };
         Settings { seed, steps, without, transcript: false, trace: false, state_mib: 0 }
     }
@@ -111,6 +117,11 @@ impl Settings {
     /// The store world with this number, counted from 1.
     pub fn of_store_world(number: u64) -> Settings {
         Settings::new(STORE_SEEDS + number)
+    }
+
+    /// The catalog world with this number, counted from 1.
+    pub fn of_catalog_world(number: u64) -> Settings {
+        Settings::new(CATALOG_SEEDS + number)
     }
 }
 

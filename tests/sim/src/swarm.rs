@@ -65,6 +65,11 @@ impl Swarm {
         self.drawn.push(fault);
     }
 
+    /// Removes a kind that does not apply to this world.
+    pub fn exclude(&mut self, fault: Fault) {
+        self.drawn.retain(|drawn| *drawn != fault);
+    }
+
     pub fn has(&self, fault: Fault) -> bool {
         self.drawn.contains(&fault) && self.allows(fault)
     }

@@ -77,6 +77,12 @@ impl fmt::Display for Observation<'_> {
             Observation::Forgot { place, group_id, .. } => {
                 write!(f, "{place} forgets group {group_id}")
             }
+            Observation::LogDeleted { place, group_id, .. } => {
+                write!(f, "{place} deletes its log of group {group_id}")
+            }
+            Observation::StateDeleted { place, group_id, .. } => {
+                write!(f, "{place} deletes its state of group {group_id}")
+            }
             Observation::FormsAnew { group_id, backup } => {
                 write!(f, "group {group_id} is to form anew, from the backup {backup:?}")
             }

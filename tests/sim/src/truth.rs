@@ -130,8 +130,12 @@ impl World {
 
     /// Whether every group keeps a majority with its log and state if this node loses its own.
     pub fn can_lose(&self, node: usize) -> bool {
-        let mut created =
-            (0..self.groups.len()).filter(|at| self.groups[*at].created_at <= self.now());
+        // Of a catalog's groups, most have been refused or deleted.
+        let exists = |at: &usize| match self.ledger.is_some() && *at > 0 {
+            true => self.kept_formation(*at).is_some(),
+            false => self.groups[*at].created_at <= self.now(),
+        };
+        let mut created = (0..self.groups.len()).filter(exists);
         !self.lost.contains(&self.nodes[node].place())
             && created.all(|group| self.can_lose_replica(group, node))
     }

@@ -10,6 +10,7 @@ use libraft::ids::{Index, NodeId, RaftId, Uuid};
 use libraft::{GroupOptions, InitialMember, NodeOptions};
 
 use crate::behaviour::{Behaviour, MachineShape};
+use crate::catalog::{Ledger, CATALOG};
 use crate::client::{Caller, Load, Running as RunningGroup};
 use crate::event::{Event, RunId, Time, MS, SECOND};
 use crate::hub::Hub;
@@ -22,7 +23,7 @@ use crate::observation::{Judge, Observation, Place, Violation};
 use crate::operator::{is_poison, SharedNotes};
 use crate::random::Random;
 use crate::report::Report;
-use crate::settings::{Fault, Settings, STORE_SEEDS};
+use crate::settings::{Fault, Settings, CATALOG_SEEDS, STORE_SEEDS};
 use crate::storages::give_storages;
 use crate::store::StoreClients;
 use crate::swarm::Swarm;
@@ -42,6 +43,8 @@ pub struct World {
     pub caller: Caller,
     /// Set in a store world.
     pub stores: Option<StoreClients>,
+    /// Set in a catalog world.
+    pub ledger: Option<Ledger>,
     pub swarm: Swarm,
     /// The rates that a skewed clock may have, in millionths.
     pub clock_rates: RangeInclusive<u64>,
@@ -78,6 +81,8 @@ pub struct Plan {
     pub restore_index: Option<Index>,
     pub shape: MachineShape,
     pub created_at: Time,
+    /// It must serve clients in a healed world. Of a catalog's groups, only those that it lists do.
+    pub is_served: bool,
     /// The group always has one voter, and all other members are learners.
     pub one_voter: bool,
     /// By node. If it is empty, all priorities are equal.
@@ -158,6 +163,7 @@ impl World {
             nodes,
             groups,
             stores: None,
+            ledger: None,
             swarm,
             clock_rates: 700_000..=1_400_000,
             archive: ObjectStore::new(Random::new(random.next())),
@@ -175,6 +181,8 @@ impl World {
         };
         if settings.state_mib > 0 {
             world.give_large_state(settings.state_mib);
+        } else if settings.seed > CATALOG_SEEDS {
+            world.give_catalog();
         } else if settings.seed > STORE_SEEDS {
             world.give_stores();
         }
@@ -274,6 +282,8 @@ impl World {
             }
             Event::Client { client } => self.client(client),
             Event::Operator { group } => self.operate(group),
+            Event::FollowUp(_) if self.is_healed() => {}
+            Event::FollowUp(follow_up) => self.follow_up(follow_up),
             Event::NextFault => self.next_fault(),
             Event::Strike { .. } if self.is_healed() => {}
             Event::Strike { moment, node } => self.strike(moment, node),
@@ -304,8 +314,11 @@ impl World {
             return;
         }
         let node = self.any_node();
-        let group = self.random.below(self.groups.len() as u64) as usize;
-        let group_id = self.groups[group].options.group_id;
+        let group = match self.ledger.is_some() {
+            true => self.any_group_on(node),
+            false => Some(self.random.below(self.groups.len() as u64) as usize),
+        };
+        let group_id = group.map_or(0, |group| self.groups[group].options.group_id);
         let node = &self.nodes[node];
         let run = node.run().filter(|_| node.serves()).cloned();
         let running = run.as_ref().and_then(|run| self.caller.running(run.id, group_id));
@@ -325,7 +338,8 @@ impl World {
     /// Starts every group on a node that has just been opened.
     pub fn start_groups(&mut self, node: usize) {
         let Some(run) = self.nodes[node].run().map(|run| run.id) else { return };
-        for group in 0..self.groups.len() {
+        // A catalog starts the other groups.
+        for group in 0..if self.ledger.is_some() { 1 } else { self.groups.len() } {
             let mut core = self.hub.core();
             let now = core.now;
             let until_created = self.groups[group].created_at.saturating_sub(now);
@@ -335,6 +349,9 @@ impl World {
     }
 
     fn start_group(&mut self, node: usize, run: RunId, group: usize) {
+        if let Some(ledger) = self.ledger.clone() {
+            return self.start_catalog(node, run, ledger);
+        }
         let moved = self.list_after_move(node, self.groups[group].options.group_id);
         let (plan, known) = (&self.groups[group], &mut self.nodes[node]);
         let mut options = plan.options_on(node, &self.hub.core().net);
@@ -373,8 +390,7 @@ impl World {
         };
         match started {
             Ok(group) => {
-                let hosted = HostedGroup { seen: None, stopping: false, is_asleep: false };
-                running.groups.insert(group_id, hosted);
+                running.groups.insert(group_id, HostedGroup::default());
                 self.caller.runs(run, group_id, RunningGroup { group, shared, timeout });
                 self.hub.count("groups started");
             }
@@ -397,8 +413,10 @@ impl World {
             else {
                 continue;
             };
-            let Ok(status) = group.status() else { continue };
-            let is_asleep = running.stepped.is_asleep(group_id);
+            let Ok(mut status) = group.status() else { continue };
+            // In a catalog world, `group_id` is an alias.
+            let id = std::mem::replace(&mut status.group_id, group_id);
+            let is_asleep = running.stepped.is_asleep(id);
             if !std::mem::replace(&mut hosted.is_asleep, is_asleep) && is_asleep {
                 self.hub.count("replicas that fall asleep");
             }
@@ -408,8 +426,8 @@ impl World {
             if let Some(failure) = &status.failure {
                 failures.push((group_id, failure.clone()));
             }
-            let voters = running.stepped.voters(group_id);
-            let has_offer = running.stepped.has_offered_state(group_id);
+            let voters = running.stepped.voters(id);
+            let has_offer = running.stepped.has_offered_state(id);
             let seen = Seen::of(&status, voters.clone().unwrap_or_default(), has_offer);
             if hosted.seen.as_ref() == Some(&seen) {
                 continue;
@@ -460,6 +478,9 @@ impl World {
         }
         if let Some(view) = self.nodes[node].views.get_mut(&group_id).filter(|_| has_met_another) {
             view.has_stopped = true;
+        }
+        if self.ledger.is_some() && group_id != CATALOG {
+            return self.replica_failed(node, group_id, failure);
         }
         // While a group forms, a member that is refused by a wiped node reports this and keeps
         // running, because the others may have formed the group already. If the world stopped it
@@ -516,6 +537,9 @@ impl World {
         // Dropping an event may call into the core, which asks the hub for the time.
         let queue = std::mem::take(&mut self.hub.core().queue);
         drop(queue);
+        // The ledger holds runs of nodes, which hold the hub.
+        let ledger = self.hub.core().ledger.take();
+        drop(ledger);
         if !self.is_broken() {
             self.hub.show(judge);
             let now = self.now();
@@ -576,7 +600,7 @@ impl Node {
 }
 
 impl Plan {
-    fn drawn(random: &mut Random, at: u64, nodes: usize) -> Plan {
+    pub fn drawn(random: &mut Random, at: u64, nodes: usize) -> Plan {
         // Besides the initial members there may be nodes that wait to be added.
         let one_voter = random.once_in(10);
         let members = match one_voter || random.once_in(6) {
@@ -620,6 +644,7 @@ impl Plan {
             restore_index: None,
             shape: MachineShape::drawn(random),
             created_at: if at == 0 { 0 } else { random.below(10) * SECOND },
+            is_served: true,
             one_voter,
             priorities: (0..priorities).map(|_| random.below(3) as i64).collect(),
             voters_min: if random.once_in(6) { 1 } else { 2 },
@@ -636,7 +661,7 @@ impl Plan {
 
     /// A program passes the same options at every start, whatever its directory holds. Only the
     /// addresses follow the nodes.
-    fn options_on(&self, node: usize, net: &Net) -> GroupOptions {
+    pub fn options_on(&self, node: usize, net: &Net) -> GroupOptions {
         let mut options = self.options.clone();
         options.priority = self.priorities.get(node).copied().unwrap_or(0);
         if self.initial.contains(&node) && !self.without_list.contains(&node) {

@@ -1,7 +1,7 @@
 //! A fixed set of worlds, starting with those that once failed; see `docs/simulator.md`.
 //!
 //! `LIBRAFT_WORLDS=1..201` sets the seeds to run: from 1 up to 200. There is one store world for
-//! every five of those: here 1 up to 40.
+//! every five of those: here 1 up to 40. There is one catalog world for every ten.
 
 use std::ops::Range;
 use std::process::Command;
@@ -19,11 +19,15 @@ const COUNTED_MIN: u64 = 200;
 const SCALED_MIN: u64 = 10;
 /// `MINIMUMS` is for this many worlds. It is scaled to the number that ran.
 const MINIMUMS_FOR: u64 = 4_000;
-/// Worlds whose bytes are compared between two processes, and how many of them are store worlds.
+/// Worlds whose bytes are compared between two processes, and how many of them are store worlds
+/// and catalog worlds.
 const COMPARED: u64 = 20;
 const COMPARED_STORES: u64 = 4;
+const COMPARED_CATALOGS: u64 = 2;
 /// There is one store world for this many others.
 const PER_STORE_WORLD: u64 = 5;
+/// The same for catalog worlds.
+const PER_CATALOG_WORLD: u64 = 10;
 
 /// The minimum count of each event in the fixed set: less than half the count when this was
 /// written. This detects a simulator that does nothing, or that has lost a kind of fault.
@@ -195,6 +199,23 @@ const STORE_MINIMUMS: &[(&str, u64)] = &[
     ("store: watches without events", 4_400),
 ];
 
+/// The same for the catalog worlds.
+const CATALOG_MINIMUMS: &[(&str, u64)] = &[
+    ("catalog: deletions without a state", 500),
+    ("catalog: groups created", 350),
+    ("catalog: groups deleted", 250),
+    ("catalog: members set", 350),
+    ("catalog: replicas moved", 200),
+    ("catalog: replicas started", 6_000),
+    ("catalog: states deleted", 1_500),
+    ("nodes drained", 1_000),
+    ("struck while the catalog starts a replica", 700),
+    ("struck while the log of a replica is deleted", 200),
+    ("struck while the state of a replica is deleted", 300),
+    ("swaps applied", 60_000),
+    ("wiped", 300),
+];
+
 fn failure(report: &Report) -> String {
     let Violation { rule, what } = report.violation.clone().expect("it failed");
     format!("{rule}: {what}\n  {}", report.command())
@@ -242,6 +263,16 @@ fn store_worlds_of_a_fixed_set_keep_all_rules_and_do_not_idle() {
     assert_enough_happened(STORE_MINIMUMS, sum.worlds * PER_STORE_WORLD, &sum.counters);
 }
 
+#[test]
+fn catalog_worlds_of_a_fixed_set_keep_all_rules_and_do_not_idle() {
+    let numbers = worlds().filter(|seed| seed % PER_CATALOG_WORLD == 0);
+    let catalogs = numbers.map(|seed| Settings::of_catalog_world(seed / PER_CATALOG_WORLD));
+    let sum = run_many(catalogs, 5, |_, _| {});
+    println!("{} catalog worlds\n{}", sum.worlds, sum.counters);
+    assert_none_failed(&sum.failed);
+    assert_enough_happened(CATALOG_MINIMUMS, sum.worlds * PER_CATALOG_WORLD, &sum.counters);
+}
+
 fn assert_enough_happened(minimums: &[(&str, u64)], worlds: u64, counters: &Counters) {
     if worlds < COUNTED_MIN {
         return;
@@ -274,7 +305,8 @@ fn a_seed_gives_the_same_bytes_in_two_processes() {
     };
     let mut traces = Vec::new();
     let stores = (1..=COMPARED_STORES).map(|number| Settings::of_store_world(number).seed);
-    for seed in (1..=COMPARED - COMPARED_STORES).chain(stores) {
+    let catalogs = (1..=COMPARED_CATALOGS).map(|number| Settings::of_catalog_world(number).seed);
+    for seed in (1..=COMPARED - COMPARED_STORES - COMPARED_CATALOGS).chain(stores).chain(catalogs) {
         let (one, other) = (run(seed), run(seed));
         assert_eq!(one, other, "seed {seed}");
         traces.push(one.lines().last().expect("it ends with the hash").to_string());

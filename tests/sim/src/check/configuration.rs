@@ -36,6 +36,10 @@ impl Electorate {
         })
     }
 
+    pub fn has_voter(&self, place: Place) -> bool {
+        self.halves.iter().flatten().any(|(_, voter)| *voter == place)
+    }
+
     /// The places that vote in this configuration but not in `before`.
     pub fn new_voters<'a>(&'a self, before: &'a Electorate) -> impl Iterator<Item = Place> + 'a {
         let is_new = |(raft_id, _): &&(RaftId, Place)| {

@@ -9,14 +9,13 @@ use std::fmt;
 
 use bytes::Bytes;
 use libraft::ids::{GroupId, Index, RaftId, Uuid};
-use libraft::log::RecoveredGroup;
 use libraft::replica::HeldGroup;
 use libraft::{GroupStatus, Role};
 
 use super::configuration::Electorate;
 use super::state::Position;
 use super::{broken, Verdict};
-use crate::observation::{Held, Place, Violation};
+use crate::observation::{log_with_only, Held, Place, Violation};
 
 /// The histories of a group are numbered from 0.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -173,18 +172,5 @@ impl Histories {
 }
 
 fn identity_in(meta: &Bytes) -> Option<HeldGroup> {
-    let group = RecoveredGroup {
-        log_id: 0,
-        group_id: 0,
-        hard_state: Default::default(),
-        membership_index: 0,
-        membership: Bytes::new(),
-        meta: meta.clone(),
-        compacted_index: 0,
-        compacted_term: 0,
-        last_index: 0,
-        terms: Vec::new(),
-        unrestored: None,
-    };
-    HeldGroup::of(&group).ok()
+    HeldGroup::of(&log_with_only(meta)).ok()
 }

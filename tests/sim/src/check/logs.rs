@@ -94,6 +94,20 @@ impl Logs {
         Ok(())
     }
 
+    /// Called when a running node deletes the log of a group, with the records up to `lsn`.
+    pub fn deleted(&mut self, place: Place, group_id: GroupId, lsn: Lsn) {
+        let journal = self.journals.entry(place).or_default();
+        let log = journal.groups.entry(group_id).or_default();
+        log.remembered.push(std::mem::take(&mut log.current));
+        journal.tail.push_back((lsn, group_id, Change::Deleted));
+    }
+
+    /// Whether a place would find any of a group's log after a crash.
+    pub fn is_durable(&self, place: Place, group_id: GroupId) -> bool {
+        let log = self.journals.get(&place).and_then(|journal| journal.groups.get(&group_id));
+        log.is_some_and(|log| log.durable != LogState::default())
+    }
+
     /// Marks everything up to a position as durable. Calls `promised` for every hard state
     /// that became durable.
     pub fn durable(

@@ -4,8 +4,9 @@
 //! every log, `commits` the committed entries, and `machines` what every state machine has applied.
 //! Each of a group's `histories` is tracked separately.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
+use bytes::Bytes;
 use libraft::ids::{GroupId, Index, NodeId};
 use libraft::log::{HardState, Lsn, Record};
 use libraft::store::Command;
@@ -18,6 +19,7 @@ mod commits;
 mod configuration;
 mod elections;
 mod entries;
+mod evictions;
 mod histories;
 mod linearizability;
 mod logs;
@@ -67,6 +69,8 @@ pub struct Checks {
     stores: Stores,
     /// A forced change names these nodes, so they may vote without the state.
     forced: BTreeSet<(GroupId, NodeId)>,
+    /// The meta of each log that a catalog has deleted, until the state is deleted too.
+    evicted: BTreeMap<(Place, GroupId), Bytes>,
 }
 
 impl Checks {
@@ -135,6 +139,12 @@ impl Checks {
 
     /// A change of the voters begins only when each new voter has the state in its state machine.
     fn require_states(&self, history: History, at: Position) -> Verdict {
+        // The change of a leader that has been overtaken follows an older configuration, and can
+        // never be committed.
+        let newest = self.commits.position(history, self.commits.last(history));
+        if newest.is_some_and(|newest| newest.term > at.term) {
+            return Ok(());
+        }
         let entry = self.logs.entries(history).and_then(|entries| entries.get(at));
         let (Some(EntryKind::Configuration(next)), Some(before)) =
             (entry.map(|entry| &entry.kind), self.commits.electorate(history))
@@ -309,6 +319,9 @@ impl Judge for Checks {
             Observation::Forgot { place, group_id, held } => {
                 self.forgot(*place, *group_id, held.as_ref());
                 Ok(())
+            }
+            Observation::LogDeleted { .. } | Observation::StateDeleted { .. } => {
+                self.of_eviction(observation)
             }
             Observation::FormsAnew { group_id, backup } => {
                 self.histories.may_form_anew(*group_id, *backup);

@@ -34,6 +34,8 @@ pub enum Change {
     },
     Restored(Uuid),
     Restoring(Uuid, Index),
+    /// A running node deletes the whole log.
+    Deleted,
 }
 
 impl Change {
@@ -115,6 +117,7 @@ impl LogState {
                 (self.membership_index, self.membership) = (*index, membership.clone());
             }
             Change::Meta(meta) => self.meta = meta.clone(),
+            Change::Deleted => *self = LogState::default(),
             Change::Compact(at) => self.compact(*at),
             Change::Reset { at, membership, snapshot, hard_state } => {
                 *self = LogState {

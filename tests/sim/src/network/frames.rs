@@ -131,7 +131,7 @@ impl NodeRun {
 
     fn observe_message(&self, envelope: &Envelope) {
         let PeerMessage::Raft(message) = &envelope.body else { return };
-        let (place, group_id, to) = (self.place, envelope.group_id, envelope.to);
+        let (place, group_id, to) = (self.place, self.alias(envelope.group_id), envelope.to);
         let (kind, term) = (message.get_msg_type(), message.term);
         let told = if kind == MessageType::MsgHeartbeat && !message.context.is_empty() {
             Observation::ConfirmsRead {

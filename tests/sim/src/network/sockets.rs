@@ -134,7 +134,7 @@ impl Handle {
         let (place, transfer) = (self.run.place, self.connection);
         for arrived in self.arrivals.take(read) {
             self.run.hub.count("blocks of snapshots sent");
-            if !may_lose_blocks {
+            if !may_lose_blocks && self.run.reports_saves() {
                 let told = Observation::BlockArrived { place, transfer, arrived };
                 self.run.observe(move |see| see(&told));
             }

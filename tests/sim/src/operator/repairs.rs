@@ -86,7 +86,7 @@ impl World {
         left.into_iter().rev().any(|(_, node)| self.recover(group, node))
     }
 
-    fn is_changing(&self, group: usize) -> bool {
+    pub fn is_changing(&self, group: usize) -> bool {
         let changing = &mut self.groups[group].notes.open().changing;
         changing.retain(|run| !run.is_over());
         !changing.is_empty()

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::process::Command;
 
 use libraft::deliberate::Bug;
-use libraft_sim::STORE_SEEDS;
+use libraft_sim::{CATALOG_SEEDS, STORE_SEEDS};
 
 use super::table::{By, Row, Suite};
 
@@ -35,7 +35,7 @@ impl Suites {
     pub fn build(rows: &[&Row]) -> Suites {
         let suite = |by: &By| match by {
             By::Test { suite, .. } => Some(*suite),
-            By::Worlds { .. } | By::StoreWorlds { .. } => None,
+            By::Worlds { .. } | By::StoreWorlds { .. } | By::CatalogWorlds { .. } => None,
         };
         let suites: BTreeSet<Suite> =
             rows.iter().flat_map(|row| row.by).filter_map(suite).collect();
@@ -48,6 +48,7 @@ impl Suites {
             By::Test { suite, module, name } => self.test(suite, module, name),
             By::Worlds { seeds } => worlds(1, seeds),
             By::StoreWorlds { count } => worlds(STORE_SEEDS + 1, count),
+            By::CatalogWorlds { count } => worlds(CATALOG_SEEDS + 1, count),
         };
         command.env_remove("LIBRAFT_DELIBERATE_BUG");
         if let Some(bug) = bug {

@@ -33,6 +33,10 @@ pub enum By {
     StoreWorlds {
         count: u64,
     },
+    /// The first `count` catalog worlds, of 30,000 steps.
+    CatalogWorlds {
+        count: u64,
+    },
 }
 
 /// A program with tests.
@@ -90,6 +94,7 @@ impl fmt::Display for By {
             By::Test { name, .. } => f.write_str(name),
             By::Worlds { seeds } => write!(f, "worlds 1 to {seeds}"),
             By::StoreWorlds { count } => write!(f, "store worlds 1 to {count}"),
+            By::CatalogWorlds { count } => write!(f, "catalog worlds 1 to {count}"),
         }
     }
 }
@@ -118,6 +123,10 @@ const fn worlds(seeds: u64) -> By {
 
 const fn store_worlds(count: u64) -> By {
     By::StoreWorlds { count }
+}
+
+const fn catalog_worlds(count: u64) -> By {
+    By::CatalogWorlds { count }
 }
 
 const fn row(bug: Bug, by: &'static [By]) -> Row {
@@ -517,4 +526,8 @@ pub const TABLE: &[Row] = &[
     row(Bug::NeverExpireRestoredLeases, &[store_worlds(40)]),
     row(Bug::KeepTheRevisionOfABackup, &[store_worlds(80)]),
     row(Bug::GrantLocksRightAfterARestore, &[store_worlds(80)]),
+    row(Bug::FoundAGroupAgain, &[catalog_worlds(40)]),
+    row(Bug::JoinAnyGeneration, &[catalog_worlds(40)]),
+    row(Bug::EvictWhileReplaying, &[catalog_worlds(40)]),
+    row(Bug::EvictBeforeTheRemoval, &[catalog_worlds(40)]),
 ];

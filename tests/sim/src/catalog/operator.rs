@@ -1,0 +1,316 @@
+//! The operator of a catalog world, who makes any call from any node, and waits for none.
+
+use std::time::Duration;
+
+use libraft::catalog::{CatalogGroup, GroupSpec};
+use libraft::error::Outcome;
+use libraft::ids::{GroupId, NodeId};
+use libraft::{Catalog, Change, Code, Pending, Result};
+
+use super::{alias_of, Deletion, Generation, Ledger, CATALOG, IDS};
+use crate::event::{Event, MS};
+use crate::hub::NodeRun;
+use crate::observation::{Place, Violation};
+use crate::settings::{Family, Fault};
+use crate::world::{Plan, World};
+
+/// A call that the operator makes soon after another, on any node.
+pub enum FollowUp {
+    Create(GroupId, Vec<usize>),
+    SetMembers(GroupId, Vec<NodeId>),
+}
+
+/// The catalog on one node.
+struct Desk {
+    run: NodeRun,
+    ledger: Ledger,
+    catalog: Catalog,
+}
+
+impl Desk {
+    /// Counts a call as `what` if it succeeds. `done` is not called after a crash.
+    fn submit<T: Send + 'static>(
+        &self,
+        what: &'static str,
+        call: Pending<'_, T>,
+        done: impl FnOnce(&Ledger, Result<T>) + Send + 'static,
+    ) {
+        let (run, ledger) = (self.run.clone(), self.ledger.clone());
+        let finish = move |result: Result<T>| {
+            if run.is_over() {
+                return;
+            }
+            match &result {
+                Ok(_) => run.hub.count(what),
+                Err(error) if matches!(error.code, Code::Panicked | Code::Internal) => {
+                    run.hub.break_rule(Violation { rule: "defect", what: error.to_string() });
+                }
+                Err(error) => run.hub.note(|| format!("not {what} at {}: {error}", run.place)),
+            }
+            done(&ledger, result);
+        };
+        call.on_complete(finish).expect("the process has not forked");
+    }
+
+    /// Submits a call after which the group must have settled, with members that are `wanted`.
+    fn settle(
+        &self,
+        what: &'static str,
+        call: Pending<'_, CatalogGroup>,
+        wanted: impl FnOnce(&[NodeId]) -> bool + Send + 'static,
+    ) {
+        let hub = self.run.hub.clone();
+        self.submit(what, call, move |_, result| {
+            let Ok(group) = result else { return };
+            if !group.settled || !group.leaving.is_empty() || !wanted(&group.members) {
+                let what = format!("a call for \"{what}\" succeeds with {group:?}");
+                hub.break_rule(Violation { rule: "catalog", what });
+            }
+        });
+    }
+
+    fn set_members(&self, id: GroupId, members: Vec<NodeId>) {
+        self.run
+            .hub
+            .note(|| format!("operator at {}: {id} is to have {members:?}", self.run.place));
+        let call = self.catalog.set_members(id, members.clone());
+        self.settle("catalog: members set", call, move |now| now == members);
+    }
+
+    fn delete(&self, id: GroupId) {
+        self.run.hub.note(|| format!("operator at {}: delete {id}", self.run.place));
+        let mut books = self.ledger.open();
+        books.calls += 1;
+        let call = books.calls;
+        books.deletions.insert(call, Deletion { id, run: self.run.clone(), last_alias: None });
+        let started = books.generations.iter().filter(|(_, it)| it.id == id && it.number.is_some());
+        let started: Vec<GroupId> = started.map(|(alias, _)| *alias).collect();
+        drop(books);
+        self.submit(
+            "catalog: groups deleted",
+            self.catalog.delete_group(id),
+            move |ledger, result| {
+                let mut books = ledger.open();
+                let last_alias = Some(books.last_alias());
+                books.deletions.entry(call).and_modify(|call| call.last_alias = last_alias);
+                match result {
+                    Ok(()) => started.into_iter().for_each(|alias| {
+                        books.generations.entry(alias).and_modify(|it| it.is_deleted = true);
+                    }),
+                    Err(error) if error.outcome == Outcome::Rejected => {
+                        books.deletions.remove(&call);
+                    }
+                    Err(_) => {}
+                }
+            },
+        );
+    }
+
+    /// The list has every group that was started before, unless it may be deleted, and none whose
+    /// deletion had succeeded.
+    fn list(&self) {
+        let books = self.ledger.open();
+        let started = books.generations.iter().filter(|(_, it)| it.number.is_some());
+        let started: Vec<_> = started.map(|(alias, it)| (*alias, it.is_deleted)).collect();
+        drop(books);
+        let hub = self.run.hub.clone();
+        self.submit("catalog: lists", self.catalog.list_groups(), move |ledger, result| {
+            let Ok(groups) = result else { return };
+            let mut books = ledger.open();
+            let is_wrong = |(alias, is_deleted): &(GroupId, bool)| match groups
+                .iter()
+                .any(|group| alias_of(group) == *alias)
+            {
+                true => *is_deleted,
+                false => !books.may_be_deleted(*alias),
+            };
+            let wrong = started.into_iter().find(is_wrong);
+            let what = wrong.map(|(alias, _)| format!("group {alias} is misstated in {groups:?}"));
+            books.listed = Some(groups);
+            drop(books);
+            what.into_iter().for_each(|what| hub.break_rule(Violation { rule: "catalog", what }));
+        });
+    }
+}
+
+impl World {
+    /// Performs the next action. In a healed world, that is only a repair.
+    pub fn operate_catalog(&mut self) {
+        self.add_learners();
+        let node = self.any_node();
+        let Some(desk) = self.desk(node) else { return };
+        desk.list();
+        if self.is_healed() {
+            return self.delete_lost_groups(&desk);
+        }
+        let family = if self.random.once_in(5) { Family::Action } else { Family::Catalog };
+        if let Some(action) = self.swarm.pick(family, &mut self.random) {
+            self.act_on_catalog(action, node);
+        }
+    }
+
+    fn desk(&self, node: usize) -> Option<Desk> {
+        let running = self.nodes[node].running.as_ref().filter(|_| self.nodes[node].serves())?;
+        let (catalog, ledger) = (running.catalog.clone()?, self.ledger.clone()?);
+        Some(Desk { run: running.run.clone(), ledger, catalog })
+    }
+
+    /// Makes the nodes that do not vote in the catalog its learners.
+    fn add_learners(&mut self) {
+        let Some(led) = self.led(0).filter(|_| !self.is_changing(0)) else { return };
+        let is_new = |node: &usize| led.members.iter().all(|it| it.node_id != *node as u64 + 1);
+        let add = |node: usize| Change::add_learner(node as u64 + 1, self.address(node));
+        let new = (0..self.nodes.len()).filter(|node| is_new(node) && self.nodes[*node].serves());
+        self.change(0, &led, "learners added", new.map(add).collect());
+    }
+
+    /// Deletes the groups that have lost their majority with emptied nodes.
+    fn delete_lost_groups(&self, desk: &Desk) {
+        let listed = desk.ledger.open().listed.clone().unwrap_or_default();
+        for group in listed.iter().filter(|_| !self.lost.is_empty()) {
+            let at = alias_of(group) as usize - 1;
+            if self.led(at).is_none() && self.has_lost_majority(at) {
+                self.hub.count("lost majorities");
+                desk.delete(group.group_id);
+            }
+        }
+    }
+
+    /// Performs an action, whether or not it makes sense now.
+    pub fn act_on_catalog(&mut self, action: Fault, node: usize) {
+        let Some(desk) = self.desk(node) else { return };
+        let listed = desk.ledger.open().listed.clone().unwrap_or_default();
+        let (group, hosted) = (self.random.pick(&listed), self.any_group_on(node));
+        let is_free = |id: &GroupId| listed.iter().all(|group| group.group_id != *id);
+        let id = IDS[self.random.below(IDS.len() as u64) as usize];
+        match (action, group, hosted) {
+            (Fault::CreateGroup | Fault::MoveReplica | Fault::DeleteGroup, None, _)
+            | (Fault::CreateGroup, ..) => {
+                let free = IDS.into_iter().find(is_free).filter(|_| !self.random.once_in(4));
+                let members = self.drawn_members();
+                self.create(&desk, free.unwrap_or(id), members);
+            }
+            (Fault::MoveReplica, Some(group), _) => self.move_replicas(&desk, group),
+            (Fault::DeleteGroup, Some(group), _) if self.random.once_in(2) => {
+                desk.delete(group.group_id);
+                self.reuse_id(group);
+            }
+            (Fault::Drain, ..) => self.drain(&desk),
+            (Fault::Transfer, _, Some(group)) => self.transfer(group, node),
+            (Fault::Snapshot, _, hosted) => self.take_snapshot(hosted.unwrap_or(0), node),
+            (Fault::Query, _, Some(group)) => self.query(group, node),
+            (Fault::StopGroup, ..) => {
+                let lasts = self.swarm.lasts(&mut self.random) / 4;
+                self.stop_group(node, CATALOG, lasts);
+            }
+            (Fault::Wipe, ..) if self.can_lose(node) => self.empty(node),
+            (Fault::LostMajority, ..) if self.can_lose_replica(0, node) => self.empty(node),
+            _ => {}
+        }
+    }
+
+    /// Uses the id of a group again before all members have heard of its deletion.
+    fn reuse_id(&mut self, deleted: &CatalogGroup) {
+        let (id, members) = (deleted.group_id, deleted.members.clone());
+        let Some(late) = self.random.pick(&members).map(|node_id| *node_id as usize - 1) else {
+            return;
+        };
+        match self.random.below(3) {
+            0 => {}
+            1 => {
+                let (delay, members) = (self.random.skewed(1, 500) * MS, self.drawn_members());
+                self.hub.core().after(delay, Event::FollowUp(FollowUp::Create(id, members)));
+            }
+            // The old replica of one node keeps calling the others. They wait to be added to the
+            // new group, which only that node can found.
+            _ if self.swarm.allows(Fault::StopGroup) => {
+                let lasts = self.random.between(2_000, 6_000) * MS;
+                self.stop_group(late, CATALOG, lasts);
+                let mut core = self.hub.core();
+                core.after(500 * MS, Event::FollowUp(FollowUp::Create(id, vec![late])));
+                core.after(1_000 * MS, Event::FollowUp(FollowUp::SetMembers(id, members)));
+            }
+            _ => {}
+        }
+    }
+
+    pub fn follow_up(&mut self, follow_up: FollowUp) {
+        let node = self.any_node();
+        let Some(desk) = self.desk(node) else { return };
+        match follow_up {
+            FollowUp::Create(id, members) => self.create(&desk, id, members),
+            FollowUp::SetMembers(id, members) => desk.set_members(id, members),
+        }
+    }
+
+    /// Mostly three nodes, but also one or two, which a single failure stops.
+    fn drawn_members(&mut self) -> Vec<usize> {
+        let count = self.random.pick(&[1, 1, 2, 3, 3, 3, 4]).copied().unwrap_or(3);
+        let mut members = self.random.sample((0..self.nodes.len()).collect(), count);
+        members.sort_unstable();
+        members
+    }
+
+    fn create(&mut self, desk: &Desk, id: GroupId, members: Vec<usize>) {
+        let at = self.groups.len() as u64;
+        let mut plan = Plan::drawn(&mut self.random, at, self.nodes.len());
+        // The catalog may still list the earlier directory of an emptied node.
+        let was_emptied =
+            |node: &usize| self.nodes[*node].place() != Place::first(*node as u64 + 1);
+        plan.has_lost_founder = members.iter().any(was_emptied);
+        let (alias, node_ids) = (at + 1, members.iter().map(|node| *node as u64 + 1));
+        let mut spec = GroupSpec::new(id, node_ids).with_data(alias.to_le_bytes().to_vec());
+        spec.machine_version = plan.options.machine_version;
+        let Plan { options, shape, priorities, .. } = &plan;
+        let (options, shape, priorities) = (options.clone(), shape.clone(), priorities.clone());
+        let generation =
+            Generation { id, options, shape, priorities, number: None, is_deleted: false };
+        let mut books = desk.ledger.open();
+        for call in books.deletions.values_mut().filter(|call| call.run.is_over()) {
+            call.last_alias.get_or_insert(at);
+        }
+        books.generations.insert(alias, generation);
+        drop(books);
+        self.groups.push(Plan { initial: members, created_at: 0, is_served: false, ..plan });
+        self.hub.note(|| format!("operator at {}: alias {alias} is {spec:?}", desk.run.place));
+        // Another call may have moved it since.
+        desk.settle("catalog: groups created", desk.catalog.create_group(spec), |_| true);
+    }
+
+    /// Moves one replica or all of them, also while a move is under way, and also back.
+    fn move_replicas(&mut self, desk: &Desk, group: &CatalogGroup) {
+        let (id, place) = (group.group_id, desk.run.place);
+        let all = 1..=self.nodes.len() as NodeId;
+        let others: Vec<NodeId> = all.filter(|node| !group.members.contains(node)).collect();
+        let returns = !group.leaving.is_empty() && self.random.once_in(2);
+        let to = self.random.pick(if returns { &group.leaving } else { &others }).copied();
+        let from = self.random.pick(&group.members).copied();
+        match from.zip(to).filter(|_| !self.random.once_in(3)) {
+            Some((from, to)) => {
+                self.hub.note(|| format!("operator at {place}: move {id} from {from} to {to}"));
+                let call = desk.catalog.move_replica(id, from, to);
+                let wanted = move |now: &[NodeId]| now.contains(&to) && !now.contains(&from);
+                desk.settle("catalog: replicas moved", call, wanted);
+            }
+            None => {
+                let members = self.drawn_members().into_iter().map(|node| node as u64 + 1);
+                desk.set_members(id, members.collect());
+            }
+        }
+        // Back: before the move begins, while it runs, or while the old replica is deleted.
+        if self.random.once_in(3) {
+            let back = FollowUp::SetMembers(id, group.members.clone());
+            self.hub.core().after(self.random.skewed(1, 4_000) * MS, Event::FollowUp(back));
+        }
+    }
+
+    /// Drains a node, or lets it lead again.
+    fn drain(&mut self, desk: &Desk) {
+        let timeout = Duration::from_micros(self.swarm.lasts(&mut self.random));
+        let Some(running) = &self.nodes[desk.run.node].running else { return };
+        match running.node.status().is_ok_and(|status| status.drained) {
+            true => drop(running.node.undrain()),
+            false => desk.submit("nodes drained", running.node.drain(timeout), |_, _| {}),
+        }
+    }
+}
