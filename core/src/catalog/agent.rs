@@ -144,12 +144,17 @@ impl Agent {
     }
 
     pub fn metrics(&self) -> Vec<Metric> {
-        let (groups, unsettled, evictions) = self.applied.state().counts();
+        // A node that has left the catalog never reports a deletion, which must raise no alert.
+        let nodes: Vec<NodeId> =
+            self.group.members().iter().flatten().map(|it| it.node_id).collect();
+        let (groups, unsettled, evictions) = self.applied.state().counts(&nodes);
         let gauges = [
             ("libraft_catalog_groups", "Groups in the catalog.", groups),
             ("libraft_catalog_unsettled_groups", "Groups that form or move.", unsettled),
             ("libraft_catalog_evictions", "Replicas that nodes have yet to delete.", evictions),
         ];
-        gauges.map(|(name, help, count)| Metric::gauge(name, help, count as f64)).into()
+        // `raftctl` finds the catalog's own group by this label.
+        let own = |metric: Metric| metric.with_label("catalog", self.group.group_id());
+        gauges.map(|(name, help, count)| own(Metric::gauge(name, help, count as f64))).into()
     }
 }
