@@ -3,18 +3,21 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::pin::pin;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use super::machine::{entry_of, outcome_of, Applied};
 use super::state::{Command, State};
 use crate::os::lock::Mutex;
-use crate::runtime::NodeHandle;
+use crate::runtime::{GroupHandle, NodeHandle};
 use crate::store::waiting::{unless, Deadline, Latch};
 use crate::types::charter::{Generation, Site};
-use crate::{Code, Error, Group, GroupId, Metric, NodeId, Result, Scheduler};
+use crate::{Change, ChangeKind, Code, Error, Group, GroupId, Metric, NodeId, Result, Scheduler};
 
 /// The first pause before something is tried again. Each further one is twice as long.
 const PAUSE_MIN: Duration = Duration::from_millis(5);
+
+/// A start or a deletion that has taken this long fails the health of its node.
+const BUSY_LENGTH_MAX: Duration = Duration::from_secs(5);
 
 pub struct Agent {
     /// Not a `Node`, which would keep the node open.
@@ -35,8 +38,8 @@ pub struct Agent {
 /// What the node's tasks are doing.
 #[derive(Default)]
 pub struct Work {
-    /// The groups that are being started or deleted here.
-    pub busy: BTreeSet<GroupId>,
+    /// The groups that are being started or deleted here, and since when.
+    pub busy: BTreeMap<GroupId, Instant>,
     /// Why a group could not be started or deleted here.
     pub failures: BTreeMap<GroupId, String>,
     /// The groups that have a task in `placement.rs`, and how many of these change the members.
@@ -52,12 +55,10 @@ impl Backoff<'_> {
     pub async fn pause(&mut self) -> Result<()> {
         let Backoff(agent, length) = *self;
         self.1 = (2 * length).min(agent.node.options.election_timeout() / 2);
-        unless(agent.applied.ended.wait(), agent.scheduler.sleep(length)).await.map_err(stopped)?
+        unless(agent.applied.ended.wait(), agent.scheduler.sleep(length))
+            .await
+            .map_err(|()| agent.ended())?
     }
-}
-
-fn stopped<T>(_: T) -> Error {
-    Error::rejected(Code::Stopped, "the catalog is stopped on this node")
 }
 
 impl Agent {
@@ -125,7 +126,7 @@ impl Agent {
             let found = look(&self.applied.state());
             let waited = match () {
                 () if found.is_some() => Ok(None),
-                () if self.applied.ended.is_set() => Err(stopped(())),
+                () if self.applied.ended.is_set() => Err(self.ended()),
                 () => end.limit(pin!(changed.wait())).await,
             };
             self.applied.unwatch(group_id, changed);
@@ -136,11 +137,71 @@ impl Agent {
     }
 
     pub fn problems(&self) -> Vec<String> {
-        let work = self.work.lock();
-        let failures = work.failures.iter().map(|(id, why)| format!("group {id}: {why}"));
-        let is_starting = !self.ready.is_set();
-        let starting = "the catalog has not caught up and started this node's groups yet";
-        is_starting.then(|| starting.to_string()).into_iter().chain(failures).collect()
+        let (mut problems, work) = (self.recoveries(), self.work.lock());
+        if !self.ready.is_set() {
+            problems
+                .push("the catalog has not caught up and started this node's groups yet".into());
+        }
+        problems.extend(work.failures.iter().map(|(id, why)| format!("group {id}: {why}")));
+        for (group_id, since) in &work.busy {
+            let length = self.scheduler.now().saturating_duration_since(*since);
+            problems.extend((length >= BUSY_LENGTH_MAX).then(|| {
+                format!(
+                    "group {group_id}: its start or deletion on this node has taken {} s so far: a \
+                     callback of the program hangs, or the catalog has no majority",
+                    length.as_secs()
+                )
+            }));
+        }
+        problems
+    }
+
+    /// `raftctl recover` changes the members of a group without the catalog.
+    fn recoveries(&self) -> Vec<String> {
+        let describe = |group: &Arc<GroupHandle>| {
+            let (generation, id) = (group.charter.as_ref()?.generation, group.options.group_id);
+            group.status().has_predecessor.then_some(())?;
+            let (count, state) = (group.members().len(), self.applied.state());
+            let record = state.record(id).filter(|it| it.charter.generation == generation)?;
+            (record.is_settled() && count == 1 && record.members.len() > 1).then(|| {
+                format!(
+                    "group {id}: it was recovered, and this is its only replica: run `raftctl \
+                     set-members` with this node alone, and then with all members that it should have"
+                )
+            })
+        };
+        self.node.groups().iter().filter_map(describe).collect()
+    }
+
+    /// A node outside the catalog would not start its groups again.
+    ///
+    /// **Errors**: `MembershipInvalid` if a change of the catalog's group removes such a node.
+    pub fn check_change(&self, steps: &[Change]) -> Result<()> {
+        let members = self.group.members()?;
+        let removals = || steps.iter().filter(|it| it.kind == ChangeKind::Remove && !it.force);
+        for Change { node_id, .. } in removals() {
+            let removed = removals().filter(|step| step.node_id == *node_id).count();
+            let added = steps.iter().filter(|it| it.kind.adds() && it.node_id == *node_id).count();
+            let stays =
+                members.iter().filter(|it| it.node_id == *node_id).count() + added > removed;
+            let state = self.applied.state();
+            let hosted = state.records().find(|(_, record)| !stays && record.is_on(*node_id));
+            if let Some((group_id, _)) = hosted {
+                let message = format!(
+                    "node {node_id} has replicas of the catalog's groups, such as group {group_id}: \
+                     move them first, as `raftctl replace` does"
+                );
+                return Err(Error::rejected(Code::MembershipInvalid, message));
+            }
+        }
+        Ok(())
+    }
+
+    /// The error for a wait that the end of the catalog interrupts.
+    fn ended(&self) -> Error {
+        let failure = self.group.status().map_or_else(Some, |status| status.failure);
+        let code = failure.map(|error| error.code).filter(|code| *code == Code::Closed);
+        Error::rejected(code.unwrap_or(Code::Stopped), "the catalog has ended on this node")
     }
 
     pub fn metrics(&self) -> Vec<Metric> {

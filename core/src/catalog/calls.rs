@@ -8,7 +8,7 @@ use super::group::{CatalogGroup, GroupSpec, DATA_BYTES_MAX, MEMBERS_MAX};
 use super::state::{Command, Progress, Record, State};
 use crate::store::command::{decode, encode};
 use crate::types::charter::{Charter, Generation, Site};
-use crate::{Bytes, Code, Error, GroupId, GroupOptions, NodeId, Outcome, Result};
+use crate::{Bytes, Code, Error, GroupId, GroupOptions, NodeId, Outcome, Result, Uuid};
 
 /// The name of the catalog's control handler.
 pub const HANDLER_NAME: &str = "libraft-catalog";
@@ -73,9 +73,13 @@ impl Agent {
             return Err(exists("runs on this node, outside the catalog: choose another id"));
         }
         self.read().await?;
+        if self.applied.state().record(group_id).is_some() {
+            return Err(exists("exists already"));
+        }
+        let founders = self.founders(checked(members)?).await?;
         // From the clock, so that a catalog that was restored or formed anew reuses none.
         let generation = self.scheduler.unix_time().as_millis().try_into().unwrap_or(0);
-        let charter = Charter { generation, founders: self.sites(members)?, machine_version };
+        let charter = Charter { generation, founders, machine_version };
         let created = self.propose(Command::Create { group_id, charter, data }).await?;
         let generation = created.ok_or_else(|| exists("exists already"))?;
         self.wait_settled(group_id, generation, "was created").await
@@ -145,13 +149,16 @@ impl Agent {
     }
 
     pub async fn delete(&self, group_id: GroupId) -> Result<()> {
-        let generation = self.read_record(group_id).await?.charter.generation;
+        let record = self.read_record(group_id).await?;
+        let generation = record.charter.generation;
         let deleted = self.propose(Command::Delete { group_id, generation }).await?;
         deleted.ok_or_else(|| not_found(group_id))?;
-        let nodes: Vec<NodeId> = self.group.members()?.iter().map(|it| it.node_id).collect();
+        // The group may have moved since it was read.
+        let mut nodes: Vec<NodeId> = self.group.members()?.iter().map(|it| it.node_id).collect();
+        nodes.extend(record.nodes());
         let late = |state: &State| {
             let is_late = |node: &NodeId| state.is_evicted(*node, group_id, generation);
-            nodes.iter().copied().filter(is_late).find(|node| self.node.can_reach(*node))
+            nodes.iter().copied().filter(is_late).find(|node| self.node.reach(*node).is_some())
         };
         let end = self.deadline();
         loop {
@@ -224,7 +231,9 @@ impl Agent {
         let nodes: Vec<NodeId> =
             state.record(group_id).into_iter().flat_map(Record::nodes).collect();
         let describe = |node: &NodeId| match () {
-            () if !self.node.can_reach(*node) => Some(format!("node {node} cannot be reached")),
+            () if self.node.reach(*node).is_none() => {
+                Some(format!("node {node} cannot be reached"))
+            }
             () if state.eviction(*node, group_id).is_some() => {
                 Some(format!("node {node} has not deleted its earlier replica"))
             }
@@ -239,8 +248,27 @@ impl Agent {
         self.applied.state().record(group_id).cloned().ok_or_else(|| not_found(group_id))
     }
 
-    fn sites(&self, members: Vec<NodeId>) -> Result<Vec<Site>> {
-        checked(members)?.into_iter().map(|node_id| self.site_of(node_id)).collect()
+    /// Only these directories can found the group, so a majority of them must exist. Waits for
+    /// nodes that have just started, or that the catalog is taking back.
+    async fn founders(&self, members: Vec<NodeId>) -> Result<Vec<Site>> {
+        let (end, mut backoff) = (self.deadline(), self.backoff());
+        loop {
+            let sites = members.iter().map(|node_id| self.site_of(*node_id));
+            let sites: Vec<Site> = sites.collect::<Result<_>>()?;
+            let is_away = |it: &&Site| self.node.reach(it.node_id) != Some(Uuid(it.incarnation));
+            let away: Vec<NodeId> = sites.iter().filter(is_away).map(|it| it.node_id).collect();
+            if 2 * away.len() < sites.len() {
+                return Ok(sites);
+            }
+            if end.has_passed() {
+                let message = format!(
+                    "a majority of the members must run, but the nodes {away:?} cannot be reached, \
+                     or were emptied and have not returned to the catalog"
+                );
+                return Err(Error::rejected(Code::Unreachable, message));
+            }
+            backoff.pause().await?;
+        }
     }
 }
 

@@ -14,7 +14,7 @@ use super::replicas::Replicas;
 use crate::runtime::Handler;
 use crate::store::waiting::{detach, unless, Deadline};
 use crate::{
-    Code, Error, Group, GroupId, GroupOptions, Node, NodeId, Pending, Registration, Result,
+    Change, Code, Error, Group, GroupId, GroupOptions, Node, NodeId, Pending, Registration, Result,
 };
 
 /// The catalog of a cluster, on one node. All clones refer to the same one. It runs until its
@@ -45,7 +45,7 @@ impl Catalog {
     ) -> Result<Catalog> {
         let (scheduler, handle) = (node.scheduler()?, node.handle());
         let started = Arc::<OnceLock<Weak<Agent>>>::default();
-        let handlers = add_handlers(node, &started)?;
+        let handlers = add_handlers(node, options.group_id, &started)?;
         let applied = Arc::new(Applied::new(handle.identity.node_id));
         let timeout = Duration::from_millis(options.proposal_timeout_ms);
         let options = GroupOptions { machine_version: 0, ..options };
@@ -63,7 +63,8 @@ impl Catalog {
         Ok(Catalog(agent))
     }
 
-    /// The catalog's own group. Change its members to add a node to the cluster, or to remove one.
+    /// The catalog's own group. Change its members to add a node to the cluster, or to remove one
+    /// that has no replicas.
     /// Stopping it leaves the other groups running.
     pub fn group(&self) -> &Group {
         &self.0.group
@@ -92,7 +93,8 @@ impl Catalog {
     /// if that is a member. Members that are down start it when they return.
     ///
     /// **Errors**: `GroupExists`; `UnknownMember` for a node that is not in the catalog;
-    /// `InvalidArgument`, `TooLarge`; `Timeout` with an unknown outcome if no majority has started
+    /// `InvalidArgument`, `TooLarge`; `Unreachable` if no majority of the members runs;
+    /// `Timeout` with an unknown outcome if no majority has started
     /// it in time.
     pub fn create_group(&self, spec: GroupSpec) -> Pending<'static, CatalogGroup> {
         self.call(move |agent| async move { agent.create(spec).await })
@@ -155,8 +157,12 @@ impl fmt::Debug for Catalog {
 }
 
 /// The name of the control handler also keeps a second catalog from starting.
-fn add_handlers(node: &Node, started: &Arc<OnceLock<Weak<Agent>>>) -> Result<[Registration; 3]> {
-    let [for_control, for_metrics, for_health] = [(); 3].map(|()| {
+fn add_handlers(
+    node: &Node,
+    group_id: GroupId,
+    started: &Arc<OnceLock<Weak<Agent>>>,
+) -> Result<[Registration; 4]> {
+    let [for_control, for_metrics, for_health, for_changes] = [(); 4].map(|()| {
         let started = started.clone();
         move || started.get().and_then(Weak::upgrade)
     });
@@ -168,7 +174,9 @@ fn add_handlers(node: &Node, started: &Arc<OnceLock<Weak<Agent>>>) -> Result<[Re
     let exists =
         |_| Error::rejected(Code::GroupExists, "a catalog runs on this node, or is stopping");
     let problems = move || for_health().map_or(Vec::new(), |agent| agent.problems());
+    let check = move |steps: &[Change]| for_changes().map_or(Ok(()), |it| it.check_change(steps));
     Ok([
+        node.register(Handler::Changes { group_id, check: Arc::new(check) })?,
         control.map_err(exists)?,
         node.add_metrics_handler(move || for_metrics().map_or(Vec::new(), |it| it.metrics()))?,
         node.register(Handler::Health(Arc::new(problems)))?,

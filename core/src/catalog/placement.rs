@@ -196,5 +196,19 @@ fn plan(members: &[Member], wanted: &[Site]) -> Vec<Change> {
     let add =
         |site: &Site| Change::add_voter(site.node_id, &site.address).of(Uuid(site.incarnation));
     let unwanted = members.iter().filter(|member| !wanted.iter().any(|site| is_at(member, site)));
-    wanted.iter().filter(|site| !votes(site)).map(add).chain(unwanted.map(remove)).collect()
+    let steps = wanted.iter().filter(|site| !votes(site)).map(add).chain(unwanted.map(remove));
+    // An emptied voter comes first, since a move may wait for its target for long.
+    let is_returning = |step: &Change| {
+        let has_old_vote = |site: &Site| {
+            let is_old = |it: &Member| it.role == MemberRole::Voter && !is_at(it, site);
+            members.iter().any(|member| member.node_id == site.node_id && is_old(member))
+        };
+        wanted.iter().any(|site| site.node_id == step.node_id && has_old_vote(site))
+    };
+    let (returns, others): (Vec<Change>, Vec<Change>) = steps.partition(is_returning);
+    if returns.is_empty() {
+        others
+    } else {
+        returns
+    }
 }

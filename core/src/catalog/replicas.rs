@@ -3,6 +3,10 @@
 //! After a restart, the catalog replays old states, in which a replica that has since returned is
 //! evicted, or one that is deleted exists. So until it has caught up, the node only resumes the
 //! replicas that it holds. Those need no majority of the catalog.
+//!
+//! The catalog may turn out not to know such a replica, and to have no eviction for it: it was
+//! recovered, or the node ran on another directory meanwhile. The replica is then stopped and
+//! reported, and its data is kept.
 
 use std::collections::BTreeSet;
 use std::panic::{catch_unwind, AssertUnwindSafe};
@@ -32,6 +36,8 @@ enum Step {
     Evict(Index, Eviction),
     /// The record names an earlier directory of this node.
     Rejoin,
+    /// This node holds a replica that the catalog has not given it.
+    Disown,
 }
 
 impl Replicas {
@@ -43,6 +49,7 @@ impl Replicas {
             if !is_caught_up && agent.caught_up.is_set() {
                 is_caught_up = true;
                 agent.applied.make_all_due();
+                due.extend(agent.node.recovered_from_catalog());
             }
             let (new, more) = agent.applied.take_due();
             due.extend(new);
@@ -68,11 +75,11 @@ impl Replicas {
     /// Takes the groups for which there is room. Also returns whether no work is left.
     fn admit(&self, due: &mut BTreeSet<GroupId>) -> (Vec<GroupId>, bool) {
         let busy = &mut self.agent.work.lock().busy;
-        let free = due.iter().copied().filter(|group_id| !busy.contains(group_id));
+        let free = due.iter().copied().filter(|group_id| !busy.contains_key(group_id));
         let begun: Vec<GroupId> = free.take(BUSY_MAX - busy.len()).collect();
         for group_id in &begun {
             due.remove(group_id);
-            busy.insert(*group_id);
+            busy.insert(*group_id, self.agent.scheduler.now());
         }
         (begun, busy.is_empty())
     }
@@ -83,6 +90,7 @@ impl Replicas {
             None => Ok(()),
             Some(Step::Start(record)) => self.start(group_id, record).await,
             Some(Step::Evict(index, eviction)) => self.evict(group_id, index, eviction).await,
+            Some(Step::Disown) => self.disown(group_id).await,
             Some(Step::Rejoin) => agent.propose(Command::Rejoin(agent.own_site())).await.map(drop),
         };
         {
@@ -93,7 +101,7 @@ impl Replicas {
                 Err(error) if matches!(error.code, Code::Closed | Code::Stopped) => {}
                 Err(error) => {
                     if work.failures.insert(group_id, error.message.clone()).is_none() {
-                        tracing::warn!(group = group_id, "{}; it is repeated", error.message);
+                        tracing::warn!(group = group_id, "{}", error.message);
                     }
                 }
             }
@@ -114,16 +122,20 @@ impl Replicas {
             let may_evict = is_caught_up || is_on(Bug::EvictWhileReplaying);
             return may_evict.then(|| Step::Evict(index, eviction.clone()));
         }
-        let record = state.record(group_id).filter(|record| record.is_on(own.node_id))?;
-        let generation = record.charter.generation;
+        let record = state.record(group_id).filter(|record| record.is_on(own.node_id));
+        let generation = record.map_or(0, |record| record.charter.generation);
+        let held = agent.node.recovered_generation(group_id).unwrap_or(0);
+        if is_caught_up && held != 0 && held != generation {
+            return Some(Step::Disown);
+        }
+        let record = record?;
         let is_replaced = (record.members.iter())
             .any(|site| site.node_id == own.node_id && site.incarnation != own.incarnation);
         if is_replaced {
             return is_caught_up.then_some(Step::Rejoin);
         }
-        let is_held = agent.node.recovered_generation(group_id) == Some(generation);
         let runs = agent.replica(group_id, |running| running == generation).is_some();
-        (!runs && (is_caught_up || is_held)).then(|| Step::Start(record.clone()))
+        (!runs && (is_caught_up || held == generation)).then(|| Step::Start(record.clone()))
     }
 
     async fn start(&self, group_id: GroupId, record: Record) -> Result<()> {
@@ -137,15 +149,33 @@ impl Replicas {
             let group = record.to_public(group_id);
             let (options, machine) = call("start", || factory.start(&group))?;
             check_options(group_id, &options)?;
-            agent.node.start_group(options, Some(record.charter), machine.0).map(drop)
+            agent
+                .node
+                .start_group(options, Some(record.charter_for(agent.node_id())), machine.0)
+                .map(drop)
         };
         self.agent.scheduler.spawn_blocking(start).await
+    }
+
+    /// Fails, and so is repeated, until the program runs the group itself.
+    async fn disown(&self, group_id: GroupId) -> Result<()> {
+        match self.agent.replica(group_id, |_| true) {
+            Some(replica) => replica.abandon().await?,
+            None if self.agent.node.group(group_id).is_some() => return Ok(()),
+            None => {}
+        }
+        let message = "this node holds a replica that the catalog has not given it, and has stopped \
+            it. If the group was deleted or moved while this directory was away, stop the node and run \
+            `raftctl forget-group --force`, and delete the program's state. If the catalog was \
+            recovered or restored, this may be the only copy: `raftctl set-members` brings it back \
+            if the catalog has its generation, and otherwise the program can run it with `start_group`";
+        Err(Error::rejected(Code::GroupExists, message))
     }
 
     /// The eviction stays in the catalog until all of it is done, so a crash repeats it.
     async fn evict(&self, group_id: GroupId, index: Index, eviction: Eviction) -> Result<()> {
         let (agent, Eviction { generation, data }) = (&self.agent, eviction);
-        if let Some(replica) = agent.replica(group_id, |running| running <= generation) {
+        if let Some(replica) = agent.replica(group_id, |running| running == generation) {
             replica.abandon().await?;
         }
         let forget =

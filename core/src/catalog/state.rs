@@ -29,6 +29,8 @@ pub struct Record {
     pub members: Vec<Site>,
     /// The former members, until the group has settled.
     pub leaving: Vec<NodeId>,
+    /// The founders that have been evicted. One that had never started has no tombstone.
+    former_founders: Vec<NodeId>,
     /// The index of the command that has last set `members`.
     pub revision: Index,
     pub progress: Progress,
@@ -177,8 +179,10 @@ impl State {
         self.last_generation = charter.generation;
         let (members, progress) = (charter.founders.clone(), Progress::Working(index));
         let (charter, leaving) = (Arc::new(charter), Vec::new());
-        self.groups
-            .insert(id, Record { charter, data, members, leaving, revision: index, progress });
+        let (former_founders, revision) = (Vec::new(), index);
+        let record =
+            Record { charter, data, members, leaving, former_founders, revision, progress };
+        self.groups.insert(id, record);
         Some(())
     }
 
@@ -223,8 +227,15 @@ impl State {
     }
 
     fn evict_leaving(&mut self, index: Index, id: GroupId) {
-        let Some(Record { charter, data, leaving, .. }) = self.groups.get_mut(&id) else { return };
+        let Some(Record { charter, data, leaving, former_founders, .. }) = self.groups.get_mut(&id)
+        else {
+            return;
+        };
         for node_id in std::mem::take(leaving) {
+            let is_founder = charter.founders.iter().any(|site| site.node_id == node_id);
+            if is_founder && !former_founders.contains(&node_id) {
+                former_founders.push(node_id);
+            }
             let eviction = Eviction { generation: charter.generation, data: data.clone() };
             self.evictions.insert((node_id, id, index), eviction);
         }
@@ -234,6 +245,14 @@ impl State {
 impl Record {
     pub fn is_settled(&self) -> bool {
         self.progress == Progress::Settled
+    }
+
+    /// The charter with which a node starts the group. A former founder is none any more.
+    pub fn charter_for(&self, node_id: NodeId) -> Arc<Charter> {
+        match self.former_founders.contains(&node_id) && !is_on(Bug::FoundAGroupAgain) {
+            true => Arc::new(Charter { founders: Vec::new(), ..*self.charter }),
+            false => self.charter.clone(),
+        }
     }
 
     /// Empty if there is none.

@@ -12,6 +12,7 @@ use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Component, Path, PathBuf};
 
 use crate::diagnostics::printable::printable;
+use crate::types::order::Order;
 
 /// The first bytes, with the version of the format.
 const MAGIC: &[u8; 8] = b"lrfold\0\x01";
@@ -46,7 +47,7 @@ fn write_entries(
     for entry in listed {
         names.push(at(&folder, "list", entry)?.file_name());
     }
-    names.sort();
+    names.order();
     for name in names {
         let (name, path) = (inside.join(&name), folder.join(&name));
         let metadata = at(&path, "read", fs::symlink_metadata(&path))?;

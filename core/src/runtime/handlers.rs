@@ -9,10 +9,13 @@ use bytes::Bytes;
 use super::calls::completions::Callback;
 use crate::diagnostics::metrics::Metric;
 use crate::os::lock::Mutex;
+use crate::types::change::Change;
 use crate::types::error::{Code, Error, Result};
+use crate::types::ids::GroupId;
 
 /// Begins to answer a request. If it returns an error, it has dropped the callback.
 pub(crate) type ControlHandler = Arc<dyn Fn(Bytes, Callback<Bytes>) -> Result<()> + Send + Sync>;
+type ChangeCheck = Arc<dyn Fn(&[Change]) -> Result<()> + Send + Sync>;
 pub(crate) type MetricsHandler = Arc<dyn Fn() -> Vec<Metric> + Send + Sync>;
 
 /// See the module. A handler is the program's code, so it is neither called nor dropped under the
@@ -32,6 +35,11 @@ pub(crate) enum Handler {
         handler: ControlHandler,
     },
     Metrics(MetricsHandler),
+    /// May refuse a change of the members of a group. It runs on the event loop.
+    Changes {
+        group_id: GroupId,
+        check: ChangeCheck,
+    },
     /// Returns problems.
     Health(Arc<dyn Fn() -> Vec<String> + Send + Sync>),
 }
@@ -71,6 +79,14 @@ impl Handlers {
         self.0.lock().control(name).cloned().ok_or_else(|| {
             Error::rejected(Code::NotFound, format!("the node has no handler named '{name:.128}'"))
         })
+    }
+
+    pub(super) fn check_change(&self, of_group: GroupId, steps: &[Change]) -> Result<()> {
+        let check = self.0.lock().handlers.values().find_map(|handler| match handler {
+            Handler::Changes { group_id, check } if *group_id == of_group => Some(check.clone()),
+            _ => None,
+        });
+        check.map_or(Ok(()), |check| check(steps))
     }
 
     pub(super) fn problems(&self) -> Vec<String> {

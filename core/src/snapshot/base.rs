@@ -13,6 +13,7 @@ use super::block::BlockHash;
 use super::chunks::{self, Chunk, ChunkHash};
 use super::store::{SnapshotPin, SnapshotStore};
 use crate::types::ids::GroupId;
+use crate::types::order::Order;
 
 /// The number of hashes in a sketch. A block that shares a tenth of its chunks is found four times
 /// out of five.
@@ -137,7 +138,7 @@ impl Base {
             }
         }
         // So that each source is read once.
-        copies.sort_unstable();
+        copies.order();
         for ((position, offset), at, bytes) in copies {
             content[at..][..bytes]
                 .copy_from_slice(self.read(position)?.get(offset..offset + bytes)?);
@@ -166,7 +167,7 @@ impl Base {
             }
         }
         let mut positions: Vec<usize> = counts.keys().copied().collect();
-        positions.sort_by_key(|position| Reverse(counts.get(position).copied()));
+        positions.order_by_key(|position| Reverse(counts.get(position).copied()));
         positions.truncate(SOURCES_MAX);
         self.cursor = positions.first().copied().unwrap_or(self.cursor);
         positions

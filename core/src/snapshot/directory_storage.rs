@@ -11,6 +11,7 @@ use super::store::FOLDERS;
 use crate::disk::{Disk, File, FileSystem, OpenMode};
 use crate::os::lock::Mutex;
 use crate::types::error::{Code, Error, Result};
+use crate::types::order::Order;
 use crate::types::storage::{Storage, OBJECT_BYTES_MAX};
 
 /// The suffix of a file that is being written.
@@ -390,7 +391,7 @@ impl Storage for DirectoryStorage {
             }
         }
         (self.check_owner)()?;
-        names.sort_unstable();
+        names.order();
         names.dedup();
         Ok(names)
     }

@@ -16,6 +16,7 @@ use crate::runtime::with_signals_blocked;
 use crate::snapshot::{BlockSizes, DirectoryStorage, SnapshotStore};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{GroupId, Index, RawRaftId, Term, Uuid};
+use crate::types::order::Order;
 use crate::types::status::Member;
 
 /// The id under which the log keeps the node's own records. No group has this id.
@@ -99,7 +100,7 @@ impl StoppedNode {
         let storage = Arc::new(DirectoryStorage::open_exclusively(disk, 0)?);
         let snapshots = SnapshotStore::open(storage, &groups, BlockSizes::default())?;
         groups.retain(|group| group.group_id != OWN_RECORDS && !is_tombstone(group));
-        groups.sort_by_key(|group| group.group_id);
+        groups.order_by_key(|group| group.group_id);
         let identity = directory.identity().clone();
         Ok(StoppedNode { identity, log, groups, snapshots, directory })
     }

@@ -147,6 +147,8 @@ fn bad_calls_are_refused_and_change_nothing() {
         let by_hand = change(&host.room(), vec![Change::remove(2)]).unwrap_err();
         assert!(by_hand.message.contains("move_replica"), "{by_hand}");
     }
+    let host_of_a_replica = change(catalog.group(), vec![Change::remove(2)]).unwrap_err();
+    assert!(host_of_a_replica.message.contains("move them first"), "{host_of_a_replica}");
     propose(catalog.group(), "not a command").unwrap();
     let second = Catalog::start(&hosts[0].node, GroupOptions::new(2), Factory(Arc::default()));
     assert_eq!(second.unwrap_err().code, Code::GroupExists);
@@ -316,4 +318,46 @@ fn the_catalog_leaves_another_group_with_the_same_id_alone() {
     let (machine, probe) = recorder(Behaviour::default());
     read(&hosts[2].node.start_group(alone, machine).unwrap()).unwrap();
     assert_eq!(probe.texts(), ["mine"]);
+}
+
+#[test]
+fn a_directory_that_was_away_during_a_deletion_stops_its_replica_and_keeps_the_data() {
+    let folder = Folder::with_key();
+    let mut hosts = hosts(&folder, 3);
+    create(&hosts[0], &[3]);
+    propose(&hosts[2].room(), "old").unwrap();
+    hosts.remove(2).close();
+    let (mounted, away) = (folder.node(3), folder.node(30));
+    std::fs::rename(&mounted, &away).unwrap();
+    let empty = Host::open(&folder, 3);
+    empty.catalog.wait_ready(TIMEOUT).wait().unwrap();
+    empty.catalog.delete_group(ROOM).wait().unwrap();
+    empty.close();
+    std::fs::remove_dir_all(&mounted).unwrap();
+    std::fs::rename(&away, &mounted).unwrap();
+
+    let back = Host::open(&folder, 3);
+    eventually("the report", || {
+        let problems = back.node.health().unwrap().problems;
+        problems.iter().find(|problem| problem.contains("has not given it")).map(drop)
+    });
+    assert!(back.node.group(ROOM).is_none());
+    // Nor does another generation delete it.
+    create(&hosts[0], &[1, 2, 3]);
+    back.catalog.delete_group(ROOM).wait().unwrap();
+    assert_eq!(back.deletions(), 0);
+    let (machine, probe) = recorder(Behaviour::default());
+    read(&back.node.start_group(GroupOptions::new(ROOM), machine).unwrap()).unwrap();
+    assert_eq!(probe.texts(), ["old"]);
+}
+
+#[test]
+fn a_group_that_is_created_on_a_node_that_was_just_emptied_forms() {
+    let folder = Folder::with_key();
+    let mut hosts = hosts(&folder, 3);
+    hosts.remove(2).close();
+    std::fs::remove_dir_all(folder.node(3)).unwrap();
+    let emptied = Host::open(&folder, 3);
+    create(&hosts[0], &[1, 3]);
+    propose(&emptied.room(), "formed").unwrap();
 }

@@ -31,7 +31,7 @@ pub fn supersedes<C>(cx: &Context<C>, charter: &Charter) -> Result<bool> {
     };
     let message = format!(
         "the catalog has generation {wanted} of group {}, but this node has held {other}. That \
-         data is kept: move the catalog's group off this node, or create it with another id",
+         data is kept. Move the catalog's group off this node, or delete it and use another id",
         cx.group_id()
     );
     Err(Error::rejected(Code::GroupExists, message))

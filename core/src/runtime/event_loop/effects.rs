@@ -1,7 +1,6 @@
 //! Steps replicas and executes their effects: records go to the log, messages to peers, work to
 //! state machines, and completions to the program.
 
-
 use super::super::background::catch_panic;
 use super::super::calls::completions::{Call, Delivered};
 use super::super::calls::inbox::Command;

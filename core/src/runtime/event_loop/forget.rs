@@ -44,6 +44,11 @@ impl Deletions {
     }
 }
 
+/// Whether nothing but this node knows of the group.
+fn is_own_group(held: &HeldGroup) -> bool {
+    held.is_alone() && held.generation == 0
+}
+
 impl EventLoop {
     /// Calls `done` when the deletion is durable. `generation` is that of a replica which the
     /// catalog has evicted; `GroupNotFound` then means that the id belongs to another group here.
@@ -95,7 +100,8 @@ impl EventLoop {
             let is_unused = running.is_none() && log.is_none_or(|log| log.meta.is_empty());
             let is_foreign = match held.as_ref().map_or(0, |held| held.generation) {
                 0 => !is_unused && (running.is_some() || !log.is_some_and(is_tombstone)),
-                held => held > evicted,
+                // An earlier one has had its own eviction, unless the catalog has lost it.
+                held => held > evicted || held < evicted && !log.is_some_and(is_tombstone),
             };
             if is_foreign {
                 return refuse(Code::GroupNotFound, "is another group on this node");
@@ -120,7 +126,7 @@ impl EventLoop {
             (_, Some((stopped, _))) if is_tombstone(&stopped.held) => {
                 refuse(Code::GroupNotFound, "has already been forgotten on this node")
             }
-            (_, Some((stopped, held))) if stopped.is_released || held.is_alone() => Ok(()),
+            (_, Some((stopped, held))) if stopped.is_released || is_own_group(&held) => Ok(()),
             (_, Some((stopped, _))) if tombstone(&stopped.held)?.is_some() => refuse(
                 Code::MembershipInvalid,
                 "has formed, and its other members may depend on what this node holds: remove the \

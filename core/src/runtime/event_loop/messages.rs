@@ -21,6 +21,7 @@ use crate::transport::Inbound;
 use crate::types::error::Error;
 use crate::types::ids::{NodeId, Uuid};
 use crate::types::message::{Envelope, PeerIdentity, PeerMessage};
+use crate::types::order::Order;
 use crate::wire::handshake::wrong_incarnation;
 
 /// What the event loop knows of the connections to peers.
@@ -280,7 +281,7 @@ impl EventLoop {
                 }
             }
         }
-        emptied.sort_unstable();
+        emptied.order();
         emptied.dedup();
         self.peers.changed |= emptied != self.peers.emptied;
         self.peers.emptied = emptied;

@@ -178,8 +178,8 @@ impl EventLoop {
                 self.network.send(peer.node_id, &Envelope::to_node(*peer, heartbeat));
             }
         }
-        let nodes = connected.iter().map(|(peer, _)| peer.node_id);
-        let is_heard = |node_id: &NodeId| {
+        let nodes = connected.iter().map(|(peer, _)| *peer);
+        let is_heard = |PeerIdentity { node_id, .. }: &PeerIdentity| {
             self.sleepers.nodes.liveness(*node_id).silent_ticks < self.node.options.election_ticks
         };
         *self.node.reachable_nodes.lock() = nodes.filter(is_heard).collect();

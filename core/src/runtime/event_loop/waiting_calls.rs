@@ -190,7 +190,9 @@ impl EventLoop {
             (Asker::Catalog(_), _) => {
                 return Err(Error::rejected(Code::NotLeader, "a later term has begun"))
             }
-            _ if hosted.group.charter.is_none() || keeps_members => {}
+            _ if hosted.group.charter.is_none() || keeps_members => {
+                self.node.handlers.check_change(hosted.queue.group_id, &steps)?;
+            }
             _ => {
                 let message = format!(
                     "the catalog decides on the members of group {}: use `move_replica` or \

@@ -46,7 +46,8 @@ use crate::snapshot::SnapshotStore;
 use crate::transport::SuppliedSocket;
 use crate::types::charter::{Charter, Generation};
 use crate::types::error::{Code, Error, Result};
-use crate::types::ids::{GroupId, NodeId};
+use crate::types::ids::{GroupId, NodeId, Uuid};
+use crate::types::message::PeerIdentity;
 use crate::types::status::{Health, NodeStatus};
 use crate::types::storage::Storage;
 
@@ -89,7 +90,7 @@ pub(crate) struct NodeHandle {
     /// Groups that are not running here, each with the leader that considers this node a member.
     pub(in crate::runtime) missed_groups: Mutex<Vec<(GroupId, NodeId)>>,
     /// The nodes that are connected and were heard recently, as of the last tick.
-    pub(in crate::runtime) reachable_nodes: Mutex<Vec<NodeId>>,
+    pub(in crate::runtime) reachable_nodes: Mutex<Vec<PeerIdentity>>,
     /// Work that has failed temporarily and is being retried, as of the last tick.
     pub(in crate::runtime) shortages: Mutex<Vec<String>>,
     next_key: AtomicU64,
@@ -392,8 +393,19 @@ impl NodeHandle {
         self.recovered_groups.lock().get(&group_id).copied()
     }
 
-    pub(crate) fn can_reach(&self, node_id: NodeId) -> bool {
-        node_id == self.identity.node_id || self.reachable_nodes.lock().contains(&node_id)
+    /// The groups of a catalog that the log held when the node was opened, and still holds.
+    pub(crate) fn recovered_from_catalog(&self) -> Vec<GroupId> {
+        let recovered = self.recovered_groups.lock();
+        recovered.iter().filter(|(_, generation)| **generation != 0).map(|(id, _)| *id).collect()
+    }
+
+    /// The incarnation with which a node runs, if it can be reached.
+    pub(crate) fn reach(&self, node_id: NodeId) -> Option<Uuid> {
+        if node_id == self.identity.node_id {
+            return Some(self.identity.incarnation);
+        }
+        let nodes = self.reachable_nodes.lock();
+        nodes.iter().find(|peer| peer.node_id == node_id).map(|peer| peer.incarnation)
     }
 
     pub(crate) fn status(&self) -> NodeStatus {

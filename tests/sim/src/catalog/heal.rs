@@ -16,7 +16,8 @@ use crate::world::World;
 impl World {
     /// Every group must settle and serve, and every node must hold exactly its own groups.
     pub fn heal_catalog(&mut self, judge: &mut dyn Judge) {
-        // A restart makes a node look at all its groups again, which may hide one that it has missed.
+        // A restart makes a node look at all its groups again, which may hide one that it has
+        // missed.
         if self.random.once_in(3) {
             let last_run = self.last_run;
             self.restart_all();

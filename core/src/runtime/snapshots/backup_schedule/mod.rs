@@ -21,6 +21,7 @@ use super::watched_storage::{StorageCalls, WatchedStorage};
 use crate::directory::Identity;
 use crate::os::lock::Mutex;
 use crate::types::ids::{GroupId, NodeId, Uuid};
+use crate::types::order::Order;
 use crate::types::storage::Storage;
 use job::{Findings, Job};
 use timetable::{Task, Timetable};
@@ -189,7 +190,7 @@ impl BackupSchedule {
                 }
             }
         }
-        due.sort_unstable();
+        due.order();
         let mut jobs = Vec::new();
         for (task, _, key) in due {
             let (count, has_room) = match task {
