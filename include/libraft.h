@@ -1234,6 +1234,13 @@ typedef struct {
    * handle after the call.
    */
   libraft_connector *connector;
+  /**
+   * The limit on the entry caches, pending proposals and unapplied entries of all groups
+   * together. A quarter is for this node's pending proposals, and a thirty-second for caches. A
+   * group may hold half of what the others leave, within its own limits, so a busy one does not
+   * starve a quiet one. By default 2 GiB; from 1 MiB to 1,024 TiB.
+   */
+  uint64_t memory_bytes_max;
 } libraft_node_options;
 
 /**

@@ -128,6 +128,11 @@ struct NodeOptions {
   /// server. It gets a node's id and address, and returns a connected socket. It requires
   /// `cluster_key` or `certificate`. See `docs/connections.md`. None by default.
   SharedConnector connector;
+  /// The limit on the entry caches, pending proposals and unapplied entries of all groups together.
+  /// A quarter is for this node's pending proposals, and a thirty-second for caches. A group may
+  /// hold half of what the others leave, within its own limits, so a busy one does not starve a
+  /// quiet one. By default 2 GiB; from 1 MiB to 1,024 TiB.
+  std::uint64_t memory_bytes_max = detail::default_node_options().memory_bytes_max;
 
   /// The same for the C API; it points into this object, and into the arguments, which it fills.
   libraft_node_options to_c(std::vector<const char *> &c_cluster_keys) const {
@@ -164,6 +169,7 @@ struct NodeOptions {
     options.checkpoint_store = checkpoint_store.handle();
     options.snapshot_transfers_max = snapshot_transfers_max;
     options.connector = connector.handle();
+    options.memory_bytes_max = memory_bytes_max;
     return options;
   }
 };

@@ -10,6 +10,7 @@ use crate::snapshot::block::BlockHash;
 use crate::snapshot::{Block, SnapshotPoint};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{GroupId, Index, Uuid};
+use crate::types::order::Order;
 use crate::types::storage::Storage;
 
 const BLOCKS: &str = "backup-blocks/";
@@ -120,7 +121,7 @@ impl<'a> Archive<'a> {
     pub(super) fn all_places(&self) -> Result<Vec<Place>> {
         let names = self.storage.list(MANIFESTS)?;
         let mut places: Vec<Place> = names.iter().filter_map(|name| Place::parse(name)).collect();
-        places.sort_by_key(|place| (place.group_id, place.number, place.index, place.snapshot));
+        places.order_by_key(|place| (place.group_id, place.number, place.index, place.snapshot));
         Ok(places)
     }
 

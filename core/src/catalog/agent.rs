@@ -41,7 +41,7 @@ pub struct Work {
     /// The groups that are being started or deleted here, and since when.
     pub busy: BTreeMap<GroupId, Instant>,
     /// Why a group could not be started or deleted here.
-    pub failures: BTreeMap<GroupId, String>,
+    pub failures: BTreeMap<GroupId, Error>,
     /// The groups that have a task in `placement.rs`, and how many of these change the members.
     pub settling: BTreeSet<GroupId>,
     pub changes: usize,
@@ -142,7 +142,8 @@ impl Agent {
             problems
                 .push("the catalog has not caught up and started this node's groups yet".into());
         }
-        problems.extend(work.failures.iter().map(|(id, why)| format!("group {id}: {why}")));
+        problems
+            .extend(work.failures.iter().map(|(id, why)| format!("group {id}: {}", why.message)));
         for (group_id, since) in &work.busy {
             let length = self.scheduler.now().saturating_duration_since(*since);
             problems.extend((length >= BUSY_LENGTH_MAX).then(|| {

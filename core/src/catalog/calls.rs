@@ -222,7 +222,7 @@ impl Agent {
 
     fn describe_delay(&self, group_id: GroupId) -> String {
         if let Some(failure) = self.work.lock().failures.get(&group_id) {
-            return format!("on this node, {failure}");
+            return format!("on this node, {}", failure.message);
         }
         let state = self.applied.state();
         if let Some(record) = state.record(group_id).filter(|it| !it.problem().is_empty()) {

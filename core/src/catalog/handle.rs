@@ -73,19 +73,22 @@ impl Catalog {
     /// Completes when the catalog has caught up on this node, and [`Node::group`] has each of the
     /// node's groups. They may not have a leader yet.
     ///
-    /// **Errors**: `Timeout`; `OpenFailed` if a group could not be started or deleted.
+    /// **Errors**: `Timeout`; `OpenFailed` or `InvalidArgument` if a callback has failed.
     pub fn wait_ready(&self, timeout: Duration) -> Pending<'static, ()> {
         self.call(move |agent| async move {
             let end = Deadline::after(&agent.scheduler, timeout);
             agent.group.wait_ready(timeout).await?;
             let ready = pin!(unless(agent.applied.ended.wait(), agent.ready.wait()));
-            let code = match end.limit(ready).await? {
-                Some(Ok(())) => Code::OpenFailed,
-                Some(Err(())) => return agent.read().await,
-                None => Code::Timeout,
-            };
-            let problem = agent.problems().into_iter().next();
-            problem.map_or(Ok(()), |problem| Err(Error::rejected(code, problem)))
+            match end.limit(ready).await? {
+                Some(Ok(())) => {
+                    // A replica in the way is the operator's problem, and not the program's.
+                    let failures = &agent.work.lock().failures;
+                    let failure = failures.values().find(|error| error.code != Code::GroupExists);
+                    failure.cloned().map_or(Ok(()), Err)
+                }
+                Some(Err(())) => agent.read().await,
+                None => Err(Error::rejected(Code::Timeout, agent.problems().join("; "))),
+            }
         })
     }
 

@@ -100,7 +100,7 @@ impl Replicas {
                 Ok(()) => drop(work.failures.remove(&group_id)),
                 Err(error) if matches!(error.code, Code::Closed | Code::Stopped) => {}
                 Err(error) => {
-                    if work.failures.insert(group_id, error.message.clone()).is_none() {
+                    if work.failures.insert(group_id, error.clone()).is_none() {
                         tracing::warn!(group = group_id, "{}", error.message);
                     }
                 }

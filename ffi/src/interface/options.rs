@@ -116,6 +116,11 @@ pub struct libraft_node_options {
     /// `cluster_key` or `certificate`. See `docs/connections.md`. NULL by default. You may free the
     /// handle after the call.
     pub connector: *mut libraft_connector,
+    /// The limit on the entry caches, pending proposals and unapplied entries of all groups
+    /// together. A quarter is for this node's pending proposals, and a thirty-second for caches. A
+    /// group may hold half of what the others leave, within its own limits, so a busy one does not
+    /// starve a quiet one. By default 2 GiB; from 1 MiB to 1,024 TiB.
+    pub memory_bytes_max: u64,
 }
 
 // SAFETY: pointers and integers, for which zero is a value; the size first.
@@ -156,6 +161,7 @@ unsafe impl SizeFirst for libraft_node_options {
             checkpoint_store: std::ptr::null_mut(),
             snapshot_transfers_max: default.snapshot_transfers_max,
             connector: std::ptr::null_mut(),
+            memory_bytes_max: default.memory_bytes_max,
         }
     }
 }
@@ -213,6 +219,7 @@ impl libraft_node_options {
                 checkpoint_store: read_checkpoint_store(self.checkpoint_store)?,
                 snapshot_transfers_max: self.snapshot_transfers_max,
                 connector: read_connector(self.connector)?,
+                memory_bytes_max: self.memory_bytes_max,
             })
         }
     }

@@ -140,6 +140,13 @@ export interface NodeOptions {
    * `clusterKey` or `certificate`. See `docs/connections.md`.
    */
   connector?: Connector | undefined;
+  /**
+   * The limit on the entry caches, pending proposals and unapplied entries of all groups together.
+   * A quarter is for this node's pending proposals, and a thirty-second for caches. A group may
+   * hold half of what the others leave, within its own limits, so a busy one does not starve a
+   * quiet one. By default 2 GiB; from 1 MiB to 1,024 TiB.
+   */
+  memoryBytesMax?: number | undefined;
 }
 
 /**
@@ -343,6 +350,7 @@ export const NODE_OPTIONS: Shape<NodeOptions> = {
     clusterKeys: 'texts',
     snapshotTransfersMax: 'number',
     connector: 'function',
+    memoryBytesMax: 'number',
   },
   required: ['cluster', 'nodeId', 'directory'],
 };

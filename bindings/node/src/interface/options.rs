@@ -33,6 +33,7 @@ pub fn node_options(given: &Object<'_>) -> Result<NodeOptions> {
     read(given, "clusterKeys", &mut options.cluster_keys)?;
     read(given, "snapshotTransfersMax", &mut options.snapshot_transfers_max)?;
     read(given, "connector", &mut options.connector)?;
+    read(given, "memoryBytesMax", &mut options.memory_bytes_max)?;
     Ok(options)
 }
 
@@ -93,6 +94,7 @@ pub fn spelled(name: &str) -> Option<&'static str> {
         "certificate_name" => "certificateName",
         "cluster_keys" => "clusterKeys",
         "snapshot_transfers_max" => "snapshotTransfersMax",
+        "memory_bytes_max" => "memoryBytesMax",
         "group_id" => "groupId",
         "initial_members" => "initialMembers",
         "proposal_bytes_max" => "proposalBytesMax",

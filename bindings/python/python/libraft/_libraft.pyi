@@ -267,6 +267,7 @@ class Node:
         cluster_keys: Sequence[str] = (),
         snapshot_transfers_max: int = 8,
         connector: Callable[[int, str], socket.socket] | None = None,
+        memory_bytes_max: int = 2147483648,
     ) -> Node:
         """Opens a node: its data directory, its log, and its address.
 
@@ -345,6 +346,11 @@ class Node:
             connector: Opens all connections to other nodes, for example through a proxy or the
                 port of an HTTP server. It gets a node's id and address, and returns a connected
                 socket. It requires `cluster_key` or `certificate`. See `docs/connections.md`.
+            memory_bytes_max: The limit on the entry caches, pending proposals and unapplied
+                entries of all groups together. A quarter is for this node's pending proposals, and
+                a thirty-second for caches. A group may hold half of what the others leave, within
+                its own limits, so a busy one does not starve a quiet one. By default 2 GiB; from 1
+                MiB to 1,024 TiB.
 
         Raises:
             UsageError: An option is missing or wrong; the message says which.

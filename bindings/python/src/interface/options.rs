@@ -20,7 +20,8 @@ macro_rules! open_signature {
         free_bytes_min=67108864, insecure_transport=False, snapshot_storage=None, \
         snapshot_send_bytes_per_second=0, snapshot_receive_bytes_per_second=0, log_directory=None, \
         cluster_key='', certificate='', private_key='', authorities='', certificate_name='', \
-        cluster_keys=(), snapshot_transfers_max=8, connector=None)\n--\n"
+        cluster_keys=(), snapshot_transfers_max=8, connector=None, \
+        memory_bytes_max=2147483648)\n--\n"
 };
 }
 pub(crate) use open_signature;
@@ -100,7 +101,12 @@ macro_rules! open_options {
         256.
     connector: Opens all connections to other nodes, for example through a proxy or the
         port of an HTTP server. It gets a node's id and address, and returns a connected
-        socket. It requires `cluster_key` or `certificate`. See `docs/connections.md`."
+        socket. It requires `cluster_key` or `certificate`. See `docs/connections.md`.
+    memory_bytes_max: The limit on the entry caches, pending proposals and unapplied
+        entries of all groups together. A quarter is for this node's pending proposals, and
+        a thirty-second for caches. A group may hold half of what the others leave, within
+        its own limits, so a busy one does not starve a quiet one. By default 2 GiB; from 1
+        MiB to 1,024 TiB."
     };
 }
 pub(crate) use open_options;
@@ -143,6 +149,7 @@ pub fn node_options(py: Python<'_>, keywords: Option<&Bound<'_, PyDict>>) -> PyR
             "cluster_keys" => options.cluster_keys = texts(&value, &what)?,
             "snapshot_transfers_max" => options.snapshot_transfers_max = number(&value, &what)?,
             "connector" => options.connector = optional_connector(&value, &what)?,
+            "memory_bytes_max" => options.memory_bytes_max = number(&value, &what)?,
             _ => return Err(unknown(py, "Node.open", &name)),
         }
     }

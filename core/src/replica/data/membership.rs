@@ -14,6 +14,7 @@ use crate::diagnostics::printable::printable;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{Index, NodeId, RaftId, Uuid, ADDRESS_BYTES_MAX, NUMBER_LIMIT};
 use crate::types::message::PeerIdentity;
+use crate::types::order::Order;
 use crate::types::status::Member as PublicMember;
 use crate::types::status::MemberRole;
 
@@ -359,7 +360,7 @@ impl Membership {
     pub fn peers(&self, own_node_id: NodeId) -> Vec<(PeerIdentity, String)> {
         let others = self.members.iter().rev().filter(|member| member.node_id != own_node_id);
         let mut peers: Vec<_> = others.map(|m| (m.identity(), m.address.clone())).collect();
-        peers.sort_by_key(|(peer, _)| peer.node_id);
+        peers.order_by_key(|(peer, _)| peer.node_id);
         peers
     }
 }

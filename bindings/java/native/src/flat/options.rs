@@ -41,6 +41,7 @@ pub fn node_options(
             24 => options.cluster_keys = reader.texts()?,
             25 => options.snapshot_transfers_max = reader.long()?,
             26 => options.connector = connector.clone(),
+            27 => options.memory_bytes_max = reader.long()?,
             other => return Err(unknown("option of NodeOptions", other)),
         }
     }
@@ -112,6 +113,7 @@ pub fn spelled(name: &str) -> Option<&'static str> {
         "certificate_name" => "certificateName",
         "cluster_keys" => "clusterKeys",
         "snapshot_transfers_max" => "snapshotTransfersMax",
+        "memory_bytes_max" => "memoryBytesMax",
         "group_id" => "groupId",
         "initial_members" => "initialMembers",
         "proposal_bytes_max" => "proposalBytesMax",

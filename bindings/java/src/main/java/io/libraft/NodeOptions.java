@@ -316,6 +316,20 @@ public final class NodeOptions {
         return this;
     }
 
+    /**
+     * The limit on the entry caches, pending proposals and unapplied entries of all groups
+     * together. A quarter is for this node's pending proposals, and a thirty-second for caches. A
+     * group may hold half of what the others leave, within its own limits, so a busy one does not
+     * starve a quiet one.
+     *
+     * @param memoryBytesMax By default 2 GiB; from 1 MiB to 1,024 TiB.
+     * @return this
+     */
+    public NodeOptions memoryBytesMax(long memoryBytesMax) {
+        options.number(27, "memoryBytesMax", memoryBytesMax);
+        return this;
+    }
+
     long nodeId() {
         return nodeId;
     }
