@@ -322,7 +322,7 @@ fn groups_whose_members_are_down_do_not_keep_later_ones_from_starting() {
     let node = Node::open(options).unwrap();
     let mut members = members_of(std::slice::from_ref(&node));
     members.push(InitialMember { node_id: 2, address: folder.address(2) });
-    let _stuck: Vec<_> = (1..=600).map(|group_id| start(&node, &members, group_id)).collect();
-    let (last, _) = start(&node, &members[..1], 601);
+    let _stuck: Vec<_> = (1..=300).map(|group_id| start(&node, &members, group_id)).collect();
+    let (last, _) = start(&node, &members[..1], 301);
     eventually("its start", || status(&last).leader);
 }

@@ -10,9 +10,13 @@ use std::collections::{BTreeMap, VecDeque};
 use super::super::calls::GroupKey;
 use super::groups::Stage;
 use super::EventLoop;
+use crate::replica::NodeState;
 
 /// Enough to keep the nodes busy during a sync of the log.
-const LEADERLESS_MAX: usize = 512;
+const LEADERLESS_MAX: usize = 256;
+/// After this many election timeouts a group gives way, even if all of its nodes run. Until then
+/// they may only be overloaded, which more groups would make worse.
+const PATIENCE_ELECTIONS: u64 = 10;
 
 #[derive(Default)]
 pub(super) struct Starts {
@@ -37,20 +41,29 @@ impl Starts {
         self.leaderless.remove(&key);
     }
 
-    /// A group whose members are down gives way after an election timeout.
-    pub(super) fn tick(&mut self, now: u64, election_ticks: u64) {
-        self.leaderless.retain(|_, opened_at| now - *opened_at < election_ticks);
-        if self.queued.is_empty() {
-            self.queued.shrink_to_fit();
-        }
-    }
-
     pub(super) fn is_due(&self) -> bool {
         !self.queued.is_empty() && self.leaderless.len() < LEADERLESS_MAX
     }
 }
 
 impl EventLoop {
+    /// A group gives way after an election timeout if one of its nodes is down.
+    pub(super) fn tick_starts(&mut self) {
+        let (now, election_ticks) = (self.ticks.count(), self.node.options.election_ticks);
+        let is_down = |node_id| self.sleepers.nodes.liveness(node_id).state == NodeState::Absent;
+        let lacks_node = |key: &GroupKey| {
+            let peers = self.groups.get(key).map_or(&[][..], |hosted| &hosted.peers);
+            peers.is_empty() || peers.iter().any(|(peer, _)| is_down(peer.node_id))
+        };
+        self.starts.leaderless.retain(|key, opened_at| match (now - *opened_at) / election_ticks {
+            0 => true,
+            elections => elections < PATIENCE_ELECTIONS && !lacks_node(key),
+        });
+        if self.starts.queued.is_empty() {
+            self.starts.queued.shrink_to_fit();
+        }
+    }
+
     pub(super) fn open_due_groups(&mut self) {
         while self.starts.is_due() {
             self.starts.queued.pop_front().into_iter().for_each(|key| self.open_queued(key));

@@ -93,7 +93,7 @@ impl EventLoop {
         self.check_sendings(now);
         self.check_receptions(now);
         self.check_dropped_transfers(now);
-        self.starts.tick(self.ticks.count, self.node.options.election_ticks);
+        self.tick_starts();
         self.tick_groups(now);
         if self.sleepers.awake.is_empty() {
             self.shrink_buffers();
