@@ -211,7 +211,8 @@ fn existing_data_wins_over_lists_of_initial_members() {
         initial_members.retain(|member| list.contains(&member.node_id));
         world.node_mut(1).options.group.initial_members = initial_members;
         world.restart(1).unwrap();
-        assert_eq!(world.status(1).role, Role::Follower, "with the list {list:?}");
+        // The former leader volunteers.
+        assert_eq!(world.status(1).role, Role::PreCandidate, "with the list {list:?}");
         let members = world.node(1).replica.as_ref().unwrap().members();
         assert_eq!(members.len(), 3);
     }

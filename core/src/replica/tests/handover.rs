@@ -354,7 +354,10 @@ fn a_member_that_does_not_take_over_is_followed_by_another() {
 #[test]
 fn a_preferred_member_that_never_takes_over_is_asked_less_and_less_often() {
     let mut world = preferring_node_3();
-    world.elect_by_transfer(1);
+    // A requested transfer would outrank the priority.
+    world.step(3, Event::Drain { is_drained: true });
+    live(&mut world, 3, &[], &[]);
+    world.step(3, Event::Drain { is_drained: false });
     let mut offers = 0;
     live_losing(&mut world, 1_000, &[], &[], &mut |packet| {
         offers += u64::from(is_offer(packet));

@@ -17,8 +17,8 @@ use crate::types::event::GroupEvent;
 use crate::types::ids::{Index, NodeId, RaftId, Term, Uuid, FEATURE_LEVEL};
 use crate::types::status::Role;
 
-/// Its first candidate is the first of up to six initial members.
-pub const GROUP: u64 = 61;
+/// Its first candidate is the first of up to seven initial members.
+pub const GROUP: u64 = 421;
 
 /// A simple model of one group's log, which shows what the records mean.
 #[derive(Clone, Default)]
