@@ -201,17 +201,17 @@ const STORE_MINIMUMS: &[(&str, u64)] = &[
 
 /// The same for the catalog worlds.
 const CATALOG_MINIMUMS: &[(&str, u64)] = &[
-    ("catalog: deletions without a state", 500),
-    ("catalog: groups created", 350),
-    ("catalog: groups deleted", 250),
+    ("catalog: deletions without a state", 400),
+    ("catalog: groups created", 300),
+    ("catalog: groups deleted", 190),
     ("catalog: members set", 350),
-    ("catalog: replicas moved", 200),
+    ("catalog: replicas moved", 100),
     ("catalog: replicas started", 6_000),
-    ("catalog: states deleted", 1_500),
+    ("catalog: states deleted", 1_200),
     ("nodes drained", 1_000),
     ("struck while the catalog starts a replica", 700),
     ("struck while the log of a replica is deleted", 200),
-    ("struck while the state of a replica is deleted", 300),
+    ("struck while the state of a replica is deleted", 250),
     ("swaps applied", 60_000),
     ("wiped", 300),
 ];

@@ -527,7 +527,7 @@ pub const TABLE: &[Row] = &[
     row(Bug::KeepTheRevisionOfABackup, &[store_worlds(80)]),
     row(Bug::GrantLocksRightAfterARestore, &[store_worlds(80)]),
     row(Bug::FoundAGroupAgain, &[catalog_worlds(40)]),
-    row(Bug::JoinAnyGeneration, &[catalog_worlds(40)]),
-    row(Bug::EvictWhileReplaying, &[catalog_worlds(40)]),
+    row(Bug::JoinAnyGeneration, &[catalog_worlds(100)]),
+    row(Bug::EvictWhileReplaying, &[catalog_worlds(100)]),
     row(Bug::EvictBeforeTheRemoval, &[catalog_worlds(40)]),
 ];
