@@ -122,7 +122,8 @@ fn show_one(order: &Arguments) -> ExitCode {
 fn show_many(order: &Arguments) -> ExitCode {
     let begun = Instant::now();
     let known = once_failed().map(|(settings, _)| settings).filter(|_| order.long);
-    // In a long run, a store world follows every third of the others, and a catalog world every sixth.
+    // In a long run, a store world follows every third of the others, and a catalog world every
+    // sixth.
     let with_catalog = |seed| order.long && seed % 6 == 3;
     let with_store = |seed| order.long && seed % 3 == 2;
     let seeds = order.seeds.clone().flat_map(|seed| {

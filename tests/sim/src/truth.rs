@@ -9,6 +9,7 @@ use libraft::ids::{GroupId, Index, RaftId, Uuid};
 use libraft::machine::MachineKind;
 use libraft::{GroupStatus, Member, Role};
 
+use crate::catalog::CATALOG;
 use crate::node::Node;
 use crate::observation::Place;
 use crate::operator::is_poison;
@@ -150,6 +151,11 @@ impl World {
             let may_be_lost = voter == place || node.damaged || node.lost_state.is_some();
             !may_be_lost && !self.is_gone(view.formation, raft_id, voter)
         };
+        // No operator forms a catalog again, so it must have formed on all initial members.
+        let has_formed = |other: &usize| self.nodes[*other].views.contains_key(&CATALOG);
+        if self.ledger.is_some() && !self.groups[0].initial.iter().all(has_formed) {
+            return false;
+        }
         kept.is_some() && views.all(|view| view.has_majority(|id, voter| stays(view, id, voter)))
     }
 

@@ -16,8 +16,10 @@ use crate::world::World;
 impl World {
     /// Every group must settle and serve, and every node must hold exactly its own groups.
     pub fn heal_catalog(&mut self, judge: &mut dyn Judge) {
-        // A restart makes a node look at all its groups again, which may hide one that it has missed.
-        if self.random.once_in(3) {
+        // A restart makes a node look at all its groups again, which hides one that it has missed.
+        // But only a restart ends a call that a storage never answers.
+        let is_waiting = |node: &Node| node.storage.as_ref().is_some_and(|it| !it.is_idle());
+        if self.random.once_in(3) || self.nodes.iter().any(is_waiting) {
             let last_run = self.last_run;
             self.restart_all();
             self.wait_for(&|world| world.not_restarted(last_run), judge);

@@ -63,10 +63,22 @@ impl Commits {
         self.groups.get(&history)?.position(index)
     }
 
-    /// The electorates that may have elected a leader with all committed entries.
-    pub fn newest_electorates(&self, history: History) -> impl Iterator<Item = &Electorate> {
-        let group = self.groups.get(&history).into_iter();
-        group.flat_map(|group| group.configurations.of_leader(group.last(), group.last()))
+    /// Whether an entry of a later term is committed.
+    pub fn has_passed(&self, history: History, term: Term) -> bool {
+        self.position(history, self.last(history)).is_some_and(|newest| newest.term > term)
+    }
+
+    /// The electorates that may have elected a leader of `term`, with all entries that were
+    /// committed before it. A paused candidate may count its votes when the group is long past it.
+    pub fn electorates_of(
+        &self,
+        history: History,
+        term: Term,
+    ) -> impl Iterator<Item = &Electorate> {
+        self.groups.get(&history).into_iter().flat_map(move |group| {
+            let last = group.terms.partition_point(|of| *of <= term).max(1) as Index - 1;
+            group.configurations.of_leader(last, last)
+        })
     }
 
     /// Called when a group at this place restarts or stops.

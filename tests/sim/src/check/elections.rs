@@ -128,7 +128,7 @@ impl Elections {
             true => own.is_some_and(|own| (own.term, own.vote) == (term, vote)),
             false => votes.is_some_and(|votes| votes.contains(&voter)),
         };
-        if commits.newest_electorates(history).any(|electorate| electorate.is_quorum(voted)) {
+        if commits.electorates_of(history, term).any(|electorate| electorate.is_quorum(voted)) {
             return Ok(());
         }
         broken("election quorum", || {

@@ -141,8 +141,7 @@ impl Checks {
     fn require_states(&self, history: History, at: Position) -> Verdict {
         // The change of a leader that has been overtaken follows an older configuration, and can
         // never be committed.
-        let newest = self.commits.position(history, self.commits.last(history));
-        if newest.is_some_and(|newest| newest.term > at.term) {
+        if self.commits.has_passed(history, at.term) {
             return Ok(());
         }
         let entry = self.logs.entries(history).and_then(|entries| entries.get(at));
