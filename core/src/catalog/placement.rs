@@ -198,3 +198,35 @@ fn plan(members: &[Member], wanted: &[Site]) -> Vec<Change> {
     let unwanted = members.iter().filter(|member| !wanted.iter().any(|site| is_at(member, site)));
     wanted.iter().filter(|site| !votes(site)).map(add).chain(unwanted.map(remove)).collect()
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_node_that_was_emptied_twice_loses_its_learner_before_it_is_added_again() {
+        let member = |directory, role| Member {
+            node_id: 3,
+            incarnation: Uuid([directory; 16]),
+            role,
+            raft_id: 0,
+            address: String::new(),
+            match_index: 0,
+            applied_index: 0,
+            last_contact_ms: 0,
+            sent_snapshot_bytes: 0,
+            sent_snapshot_total_bytes: 0,
+            different_at_index: 0,
+            text: String::new(),
+            machine_version: 0,
+            feature_level: 0,
+            problem: String::new(),
+        };
+        let members = [member(1, MemberRole::Voter), member(2, MemberRole::Learner)];
+        let wanted = [Site { node_id: 3, incarnation: [3; 16], address: "c:1".to_string() }];
+        let remove = |directory| Change::remove(3).of(Uuid([directory; 16]));
+        assert_eq!(plan(&members, &wanted), [remove(2)]);
+        let add = Change::add_voter(3, "c:1").of(Uuid([3; 16]));
+        assert_eq!(plan(&members[..1], &wanted), [add, remove(1)]);
+    }
+}
