@@ -228,7 +228,8 @@
  * LIBRAFT_ERR_FORKED or LIBRAFT_ERR_BUSY. All other errors are those of the completion. Any node of
  * the catalog can make any call, if a majority of its voters runs. Otherwise the call fails as a
  * proposal to the catalog's group does. After an error with an unknown outcome, the decision may be
- * recorded. The nodes then carry it out, and keep trying until another call replaces it.
+ * recorded. The nodes then carry it out, and keep trying until another call replaces it. A call
+ * that is pending when the node closes completes with LIBRAFT_ERR_STOPPED or LIBRAFT_ERR_CLOSED.
  *
  *
  * THE STORE
@@ -1233,6 +1234,13 @@ typedef struct {
    * handle after the call.
    */
   libraft_connector *connector;
+  /**
+   * The limit on the entry caches, pending proposals and unapplied entries of all groups
+   * together. A quarter is for this node's pending proposals, and a thirty-second for caches. A
+   * group may hold half of what the others leave, within its own limits, so a busy one does not
+   * starve a quiet one. By default 2 GiB; from 1 MiB to 1,024 TiB.
+   */
+  uint64_t memory_bytes_max;
 } libraft_node_options;
 
 /**

@@ -14,7 +14,7 @@ use super::replicas::Replicas;
 use crate::runtime::Handler;
 use crate::store::waiting::{detach, unless, Deadline};
 use crate::{
-    Code, Error, Group, GroupId, GroupOptions, Node, NodeId, Pending, Registration, Result,
+    Change, Code, Error, Group, GroupId, GroupOptions, Node, NodeId, Pending, Registration, Result,
 };
 
 /// The catalog of a cluster, on one node. All clones refer to the same one. It runs until its
@@ -30,8 +30,8 @@ use crate::{
 pub struct Catalog(Arc<Agent>);
 
 impl Catalog {
-    /// Starts the catalog on a node, and from then on the groups that it gives this node. Returns at
-    /// once. A node has at most one catalog.
+    /// Starts the catalog on a node, and from then on the groups that it gives this node. Returns
+    /// at once. A node has at most one catalog.
     ///
     /// `options` are those of the catalog's own group, the same on all nodes: `initial_members`
     /// lists its voters, and its `machine_version` is ignored. Any other node waits until it is
@@ -45,7 +45,7 @@ impl Catalog {
     ) -> Result<Catalog> {
         let (scheduler, handle) = (node.scheduler()?, node.handle());
         let started = Arc::<OnceLock<Weak<Agent>>>::default();
-        let handlers = add_handlers(node, &started)?;
+        let handlers = add_handlers(node, options.group_id, &started)?;
         let applied = Arc::new(Applied::new(handle.identity.node_id));
         let timeout = Duration::from_millis(options.proposal_timeout_ms);
         let options = GroupOptions { machine_version: 0, ..options };
@@ -63,7 +63,8 @@ impl Catalog {
         Ok(Catalog(agent))
     }
 
-    /// The catalog's own group. Change its members to add a node to the cluster, or to remove one.
+    /// The catalog's own group. Change its members to add a node to the cluster, or to remove one
+    /// that has no replicas.
     /// Stopping it leaves the other groups running.
     pub fn group(&self) -> &Group {
         &self.0.group
@@ -72,19 +73,22 @@ impl Catalog {
     /// Completes when the catalog has caught up on this node, and [`Node::group`] has each of the
     /// node's groups. They may not have a leader yet.
     ///
-    /// **Errors**: `Timeout`; `OpenFailed` if a group could not be started or deleted.
+    /// **Errors**: `Timeout`; `OpenFailed` or `InvalidArgument` if a callback has failed.
     pub fn wait_ready(&self, timeout: Duration) -> Pending<'static, ()> {
         self.call(move |agent| async move {
             let end = Deadline::after(&agent.scheduler, timeout);
             agent.group.wait_ready(timeout).await?;
             let ready = pin!(unless(agent.applied.ended.wait(), agent.ready.wait()));
-            let code = match end.limit(ready).await? {
-                Some(Ok(())) => Code::OpenFailed,
-                Some(Err(())) => return agent.read().await,
-                None => Code::Timeout,
-            };
-            let problem = agent.problems().into_iter().next();
-            problem.map_or(Ok(()), |problem| Err(Error::rejected(code, problem)))
+            match end.limit(ready).await? {
+                Some(Ok(())) => {
+                    // A replica in the way is the operator's problem, and not the program's.
+                    let failures = &agent.work.lock().failures;
+                    let failure = failures.values().find(|error| error.code != Code::GroupExists);
+                    failure.cloned().map_or(Ok(()), Err)
+                }
+                Some(Err(())) => agent.read().await,
+                None => Err(Error::rejected(Code::Timeout, agent.problems().join("; "))),
+            }
         })
     }
 
@@ -92,22 +96,23 @@ impl Catalog {
     /// if that is a member. Members that are down start it when they return.
     ///
     /// **Errors**: `GroupExists`; `UnknownMember` for a node that is not in the catalog;
-    /// `InvalidArgument`, `TooLarge`; `Timeout` with an unknown outcome if no majority has started
+    /// `InvalidArgument`, `TooLarge`; `Unreachable` if no majority of the members runs;
+    /// `Timeout` with an unknown outcome if no majority has started
     /// it in time.
     pub fn create_group(&self, spec: GroupSpec) -> Pending<'static, CatalogGroup> {
         self.call(move |agent| async move { agent.create(spec).await })
     }
 
-    /// Moves a group's replica from one node to another. Completes when the new member has the state
-    /// and votes, and the old one is removed. That node deletes its replica next, or when it
+    /// Moves a group's replica from one node to another. Completes when the new member has the
+    /// state and votes, and the old one is removed. That node deletes its replica next, or when it
     /// returns. The timeout is paused while the state is transferred.
     ///
     /// The call may be repeated. To abandon a move that cannot complete, move the replica back, or
     /// on to a third node.
     ///
-    /// **Errors**: `GroupNotFound`; `UnknownMember` if `from` is not a member, or `to` is not in the
-    /// catalog; `MembershipInvalid` if both are members; `Timeout` with an unknown outcome, which
-    /// says what is missing; `Overwritten` if another call has undone the move.
+    /// **Errors**: `GroupNotFound`; `UnknownMember` if `from` is not a member, or `to` is not in
+    /// the catalog; `MembershipInvalid` if both are members; `Timeout` with an unknown outcome,
+    /// which says what is missing; `Overwritten` if another call has undone the move.
     pub fn move_replica(
         &self,
         group_id: GroupId,
@@ -155,8 +160,12 @@ impl fmt::Debug for Catalog {
 }
 
 /// The name of the control handler also keeps a second catalog from starting.
-fn add_handlers(node: &Node, started: &Arc<OnceLock<Weak<Agent>>>) -> Result<[Registration; 3]> {
-    let [for_control, for_metrics, for_health] = [(); 3].map(|()| {
+fn add_handlers(
+    node: &Node,
+    group_id: GroupId,
+    started: &Arc<OnceLock<Weak<Agent>>>,
+) -> Result<[Registration; 4]> {
+    let [for_control, for_metrics, for_health, for_changes] = [(); 4].map(|()| {
         let started = started.clone();
         move || started.get().and_then(Weak::upgrade)
     });
@@ -168,7 +177,9 @@ fn add_handlers(node: &Node, started: &Arc<OnceLock<Weak<Agent>>>) -> Result<[Re
     let exists =
         |_| Error::rejected(Code::GroupExists, "a catalog runs on this node, or is stopping");
     let problems = move || for_health().map_or(Vec::new(), |agent| agent.problems());
+    let check = move |steps: &[Change]| for_changes().map_or(Ok(()), |it| it.check_change(steps));
     Ok([
+        node.register(Handler::Changes { group_id, check: Arc::new(check) })?,
         control.map_err(exists)?,
         node.add_metrics_handler(move || for_metrics().map_or(Vec::new(), |it| it.metrics()))?,
         node.register(Handler::Health(Arc::new(problems)))?,

@@ -47,6 +47,9 @@ impl EventLoop {
             return;
         }
         let Some(hosted) = self.groups.get_mut(&key) else { return };
+        if matches!(hosted.stage, Stage::Queued) && hosted.waiting_calls.is_empty() {
+            self.starts.prefer(key);
+        }
         let by_default = hosted.group.proposal_timeout_ticks;
         let timeout_ticks = timeout_of(&mut event).map_or(by_default, |ticks| *ticks);
         let deadline = self.ticks.count().saturating_add(timeout_ticks);
@@ -187,7 +190,9 @@ impl EventLoop {
             (Asker::Catalog(_), _) => {
                 return Err(Error::rejected(Code::NotLeader, "a later term has begun"))
             }
-            _ if hosted.group.charter.is_none() || keeps_members => {}
+            _ if hosted.group.charter.is_none() || keeps_members => {
+                self.node.handlers.check_change(hosted.queue.group_id, &steps)?;
+            }
             _ => {
                 let message = format!(
                     "the catalog decides on the members of group {}: use `move_replica` or \

@@ -19,6 +19,7 @@ use super::super::connections::BlockingConnections;
 use super::super::control::Control;
 use super::super::handlers::Handlers;
 use super::super::machine::threads::MachineThreads;
+use super::super::memory::Budget;
 use super::super::request_slots::RequestSlots;
 use super::super::snapshots::back_up::Backups;
 use super::super::snapshots::backup_schedule::BackupSchedule;
@@ -45,7 +46,8 @@ use crate::snapshot::SnapshotStore;
 use crate::transport::SuppliedSocket;
 use crate::types::charter::{Charter, Generation};
 use crate::types::error::{Code, Error, Result};
-use crate::types::ids::{GroupId, NodeId};
+use crate::types::ids::{GroupId, NodeId, Uuid};
+use crate::types::message::PeerIdentity;
 use crate::types::status::{Health, NodeStatus};
 use crate::types::storage::Storage;
 
@@ -88,7 +90,7 @@ pub(crate) struct NodeHandle {
     /// Groups that are not running here, each with the leader that considers this node a member.
     pub(in crate::runtime) missed_groups: Mutex<Vec<(GroupId, NodeId)>>,
     /// The nodes that are connected and were heard recently, as of the last tick.
-    pub(in crate::runtime) reachable_nodes: Mutex<Vec<NodeId>>,
+    pub(in crate::runtime) reachable_nodes: Mutex<Vec<PeerIdentity>>,
     /// Work that has failed temporarily and is being retried, as of the last tick.
     pub(in crate::runtime) shortages: Mutex<Vec<String>>,
     next_key: AtomicU64,
@@ -108,6 +110,7 @@ pub(crate) struct NodeHandle {
     pub(crate) events: Arc<Events>,
     pub(crate) timers: Arc<Timers>,
     pub(crate) handlers: Handlers,
+    pub(in crate::runtime) budget: Arc<Budget>,
     fork_generation: u64,
     end: Mutex<End>,
     ended: Condvar,
@@ -200,6 +203,7 @@ impl NodeHandle {
         let machine_snapshots =
             MachineSnapshots::new(store, saves, sends, system.clone(), has_storage);
         NodeHandle {
+            budget: Arc::new(Budget::new(options.memory_bytes_max)),
             options,
             identity,
             advertised_address,
@@ -271,7 +275,8 @@ impl NodeHandle {
         machine: Box<dyn RequestHandler>,
     ) -> Result<Arc<GroupHandle>> {
         let key = self.next_key.fetch_add(1, Ordering::Relaxed);
-        let mut group = GroupHandle::new(key, options, self.options.tick_ms).with_charter(charter);
+        let group = GroupHandle::new(key, options, self.options.tick_ms);
+        let mut group = group.on_node(self.budget.clone(), charter);
         group.metrics = Arc::new(GroupMetrics::new(self.counters.clone()));
         let group = Arc::new(group);
         // This runs the program's code. If that panics, the group id must remain free.
@@ -388,8 +393,19 @@ impl NodeHandle {
         self.recovered_groups.lock().get(&group_id).copied()
     }
 
-    pub(crate) fn can_reach(&self, node_id: NodeId) -> bool {
-        node_id == self.identity.node_id || self.reachable_nodes.lock().contains(&node_id)
+    /// The groups of a catalog that the log held when the node was opened, and still holds.
+    pub(crate) fn recovered_from_catalog(&self) -> Vec<GroupId> {
+        let recovered = self.recovered_groups.lock();
+        recovered.iter().filter(|(_, generation)| **generation != 0).map(|(id, _)| *id).collect()
+    }
+
+    /// The incarnation with which a node runs, if it can be reached.
+    pub(crate) fn reach(&self, node_id: NodeId) -> Option<Uuid> {
+        if node_id == self.identity.node_id {
+            return Some(self.identity.incarnation);
+        }
+        let nodes = self.reachable_nodes.lock();
+        nodes.iter().find(|peer| peer.node_id == node_id).map(|peer| peer.incarnation)
     }
 
     pub(crate) fn status(&self) -> NodeStatus {
