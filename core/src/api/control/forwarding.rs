@@ -5,9 +5,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use serde::Deserialize;
-
-use super::json::{snake_case, ToJson};
+use super::json::{field, snake_case, unquoted, ToJson};
 use super::{declined, encode, error_line, send, Client, IO_TIMEOUT, LOOK_EVERY, VIEW_TIMEOUT};
 use crate::api::group::Group;
 use crate::os::stream::{is_transient, Stream};
@@ -15,7 +13,7 @@ use crate::runtime::{ConnectionGuard, NodeHandle};
 use crate::transport::DialRequest;
 use crate::types::change::Change;
 use crate::types::error::{Code, Error, Leader, Outcome, Result};
-use crate::types::ids::{Index, NodeId, Term, Uuid};
+use crate::types::ids::{NodeId, Term, Uuid};
 use crate::types::message::{Completion, PeerIdentity};
 use crate::types::status::{GroupStatus, Role};
 use crate::wire::Intent;
@@ -64,23 +62,6 @@ impl Caller for Program<'_> {
     }
 }
 
-/// The leader's answer to `change`.
-#[derive(Deserialize)]
-struct Answer {
-    #[serde(default)]
-    index: Index,
-    #[serde(default)]
-    term: Term,
-    error: Option<Refusal>,
-}
-
-#[derive(Deserialize)]
-struct Refusal {
-    code: String,
-    outcome: String,
-    message: String,
-}
-
 /// Has the leader make a change. Blocks. Returns `None` if this node is to answer itself.
 pub(in crate::api) fn forward_change(
     node: &Arc<NodeHandle>,
@@ -103,22 +84,24 @@ pub(in crate::api) fn forward_change(
     let words: Vec<&str> = words.iter().map(String::as_str).collect();
     let _slot = node.request_slots.take(&words, false)?;
     let line = Forwarder { node, words: &words }.forward(group, &mut Program(group))?;
-    line.map(|line| parse(&line)).transpose()
+    let unknown = || Error::unknown(Code::NewerFormat, "the leader's answer is not understood");
+    let parsed = |line: Vec<u8>| parse(&String::from_utf8_lossy(&line));
+    line.map(|line| parsed(line).unwrap_or_else(|| Err(unknown()))).transpose()
 }
 
-fn parse(line: &[u8]) -> Result<Completion> {
-    let Answer { index, term, error } = serde_json::from_slice(line).map_err(|error| {
-        Error::unknown(Code::NewerFormat, format!("the leader's answer is not understood: {error}"))
-    })?;
-    let Some(Refusal { code, outcome, message }) = error else {
-        return Ok(Completion { index, term, ..Completion::default() });
+/// Reads the leader's answer to `change`.
+fn parse(line: &str) -> Option<Result<Completion>> {
+    let Some(error) = field(line, "error") else {
+        let number = |name| field(line, name)?.split([',', '}']).next()?.parse().ok();
+        let (index, term) = (number("index")?, number("term")?);
+        return Some(Ok(Completion { index, term, ..Completion::default() }));
     };
-    let is_named = |value: &dyn ToJson, name: &str| value.to_json() == name.to_string().to_json();
-    let code = Code::ALL.iter().find(|known| is_named(*known, &code)).unwrap_or(&Code::Internal);
-    Err(match is_named(&Outcome::Rejected, &outcome) {
-        true => Error::rejected(*code, message),
-        false => Error::unknown(*code, message),
-    })
+    let has = |name, value: &dyn ToJson| {
+        field(error, name).is_some_and(|rest| rest.starts_with(&value.to_json()))
+    };
+    let code = *Code::ALL.iter().find(|code| has("code", *code))?;
+    let make = if has("outcome", &Outcome::Rejected) { Error::rejected } else { Error::unknown };
+    Some(Err(make(code, unquoted(field(error, "message")?)?)))
 }
 
 /// A leader whose state machine has failed has the role `Stopped`.
@@ -246,4 +229,24 @@ fn read_for(
         }
     }
     Err(io::ErrorKind::TimedOut.into())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_answer_of_the_leader_is_read_as_it_was_written() {
+        let done = Completion { index: 12, term: 3, ..Completion::default() };
+        assert_eq!(parse(&super::super::place(&done)).unwrap().unwrap(), done);
+        let message = "a \"code\":\"BUSY\" in C:\\ä\n\u{1}";
+        for error in [Error::rejected(Code::Timeout, message), Error::unknown(Code::Io, "")] {
+            let read = parse(&error_line(&error)).unwrap().unwrap_err();
+            assert_eq!((read.code, read.outcome), (error.code, error.outcome));
+            assert_eq!(read.message, error.message);
+        }
+        assert!(
+            parse("{}").is_none() && parse(r#"{"error":{"code":"IO","message":"\u1"#).is_none()
+        );
+    }
 }

@@ -58,6 +58,31 @@ objects! {
     Backup { group_id, index, term, bytes, written_bytes }
 }
 
+/// What follows the first field with this name, in a line that this module has written. A name
+/// cannot be found inside a text, where quotes are escaped. A JSON library is not worth its size
+/// for the one answer that a node reads.
+pub fn field<'a>(line: &'a str, name: &str) -> Option<&'a str> {
+    line.split_once(&format!("\"{name}\":")).map(|(_, rest)| rest)
+}
+
+/// The text at the beginning of `json`, which this module has written.
+pub fn unquoted(json: &str) -> Option<String> {
+    let (mut characters, mut text) = (json.strip_prefix('"')?.chars(), String::new());
+    loop {
+        text.push(match characters.next()? {
+            '"' => return Some(text),
+            '\\' => match characters.next()? {
+                'u' => {
+                    let digits: String = characters.by_ref().take(4).collect();
+                    char::from_u32(u32::from_str_radix(&digits, 16).ok()?)?
+                }
+                escaped => escaped,
+            },
+            other => other,
+        });
+    }
+}
+
 pub fn object(out: &mut String, fields: &[(&str, &dyn ToJson)]) {
     out.push('{');
     for (position, (name, value)) in fields.iter().enumerate() {
