@@ -202,7 +202,9 @@ impl Forwarder<'_> {
             if answer.len() > PASSED_BYTES_MAX {
                 return Err(gone(&"its answer is too long"));
             }
-            client.keep_alive()?;
+            if !answer.ends_with(b"\n") {
+                client.keep_alive().map_err(|error| gone(&error))?;
+            }
         }
         if answer.trim_ascii_end() == error_line(&declined()).as_bytes() {
             let message = format!("node {node_id} no longer leads the group: try again");
