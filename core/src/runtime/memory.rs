@@ -61,10 +61,12 @@ impl Pool {
     }
 
     /// Counts a call of a group that then holds `own_bytes`. Returns whether it fits; it is counted
-    /// anyway. A group's only call may exceed its share, or a large one could never be made.
+    /// anyway. A group's only call may exceed its share, or a large one could never be made. But
+    /// such calls leave a quarter of the pool to the others.
     pub(crate) fn add(&self, bytes: u64, own_bytes: u64) -> bool {
         let before = self.used_bytes.fetch_add(bytes, Ordering::Relaxed);
-        own_bytes <= self.share(own_bytes) || own_bytes == bytes && before < self.bytes_max
+        let leaves_room = before == 0 || before + bytes <= self.bytes_max / 4 * 3;
+        own_bytes <= self.share(own_bytes) || own_bytes == bytes && leaves_room
     }
 
     pub(crate) fn remove(&self, bytes: u64) {
@@ -75,5 +77,23 @@ impl Pool {
         if old_bytes != new_bytes {
             self.used_bytes.fetch_add(new_bytes.wrapping_sub(old_bytes), Ordering::Relaxed);
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn many_groups_with_one_large_call_each_leave_room_for_a_small_one() {
+        let pool = Budget::new(128 << 20).pending;
+        let admit = |bytes| {
+            let fits = pool.add(bytes, bytes);
+            pool.remove(if fits { 0 } else { bytes });
+            fits
+        };
+        let admitted = (0..100).filter(|_| admit(1 << 20)).count();
+        assert!((24..32).contains(&admitted), "{admitted}");
+        assert!(admit(1 << 10));
     }
 }
