@@ -472,7 +472,7 @@ impl<C> HealthHandler<'_, C> {
     /// short pause for a snapshot it does so later: the leader accepts no proposals meanwhile.
     pub fn accept_offer(&mut self, offer: &Message) -> bool {
         let (term, may_campaign) = (offer.term, self.diagnosis().may_campaign());
-        if offer.reject {
+        if offer.reject && may_campaign {
             self.health.handover.chosen_in = Some(term + 1);
         }
         if may_campaign && self.diagnosis().is_paused() && !is_on(Bug::LeadWhileSaving) {
