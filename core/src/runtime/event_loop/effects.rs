@@ -8,7 +8,7 @@ use super::super::calls::GroupKey;
 use super::super::machine::queue::Work;
 use super::super::snapshots::restore::Restore;
 use super::groups::Stage;
-use super::waiting_calls::not_running;
+use super::waiting_calls::{carries_call, not_running};
 use super::{Called, EventLoop};
 use crate::log::Record;
 use crate::replica::{Effects, Event, MachineWork};
@@ -43,7 +43,10 @@ impl EventLoop {
                 replica.step(event);
                 hosted.mark_dirty(&mut self.dirty);
             }
-            Stage::Queued if matches!(event, Event::Message { .. }) => {
+            Stage::Queued
+                if matches!(event, Event::Message { .. })
+                    || carries_call(&event) && self.starts.has_reserve() =>
+            {
                 self.open_queued(key);
                 self.step(key, event);
             }

@@ -31,6 +31,12 @@ impl Starts {
         self.queued.push_back(key);
     }
 
+    /// Whether a group may open out of turn, because a call waits for it. A program may also wait
+    /// for all of its groups at once.
+    pub(super) fn has_reserve(&self) -> bool {
+        self.leaderless.len() < 2 * LEADERLESS_MAX
+    }
+
     /// A call waits for the group.
     pub(super) fn prefer(&mut self, key: GroupKey) {
         self.queued.push_front(key);

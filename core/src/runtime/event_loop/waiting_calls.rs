@@ -229,7 +229,7 @@ pub(super) fn not_running(group: Option<&HostedGroup>) -> Error {
     group.and_then(|hosted| hosted.group.check_in_service().err()).unwrap_or_else(stopped)
 }
 
-fn carries_call(event: &Event<Call>) -> bool {
+pub(super) fn carries_call(event: &Event<Call>) -> bool {
     matches!(
         event,
         Event::Propose { .. }
