@@ -617,3 +617,19 @@ def test_deleting_a_row_that_a_join_reads_fails_only_the_command(machine: Machin
     machine.run("CREATE TABLE checked(a CHECK (a > 0))")
     with pytest.raises(CommandError, match="CHECK"):
         machine.run("INSERT INTO checked VALUES (0)")
+
+
+def test_a_cascade_into_the_join_of_its_statement_fails_only_the_command(machine: Machine) -> None:
+    schema = """
+        CREATE TABLE u(id INTEGER PRIMARY KEY, last);
+        CREATE TABLE o(id INTEGER PRIMARY KEY, u REFERENCES u ON DELETE CASCADE, price);
+        CREATE INDEX ou ON o(u);
+        CREATE TABLE l(id INTEGER PRIMARY KEY, o INTEGER, price); CREATE INDEX lo ON l(o);
+        INSERT INTO u VALUES (1, 0); INSERT INTO o VALUES (1, 1, 5);
+        INSERT INTO l VALUES (1, 1, 1), (2, 1, 2), (3, 1, NULL)
+    """
+    machine.run(lambda connection: connection.executescript(schema).fetchall())
+    join = "FROM o JOIN l ON l.o = o.id WHERE o.u = 1"
+    with contextlib.suppress(CommandError):  # whether SQLite notices depends on its version
+        machine.run(f"INSERT OR REPLACE INTO u SELECT o.u, coalesce(l.price, o.price) {join}")
+    machine.run("INSERT INTO u VALUES (2, 0)")

@@ -34,7 +34,7 @@ def _fetching(method: Callable[..., Any]) -> Any:
             return method(cursor, *arguments, **options)
         except sqlite3.Error as error:
             if cursor._writes_before != cursor.connection.writes:
-                rules.note_stale_cursor(error)
+                rules.note_stale_cursor(error, "call `fetchall()` before you write")
             raise
 
     return _guarded(fetch)
@@ -93,7 +93,13 @@ class Cursor(sqlite3.Cursor):
         connection = self.connection
         self._rows, self._writes_before, changes = None, connection.writes, connection.total_changes
         text, code = connection.admit(sql)
-        _with_true_error(execute, text, parameters)
+        try:
+            _with_true_error(execute, text, parameters)
+        except sqlite3.Error as error:
+            # What its triggers and cascades have changed is counted although the statement failed.
+            if connection.total_changes != changes:
+                rules.note_stale_cursor(error, "keep triggers and cascades away from its tables")
+            raise
         if connection.total_changes != changes or _MAY_WRITE.search(code):
             connection.writes += 1
         return str(code)

@@ -74,12 +74,12 @@ def local_cause(error: BaseException | None) -> BaseException | None:
     return None
 
 
-def note_stale_cursor(error: BaseException) -> None:
-    """A SELECT has failed after a write. A join reports a row that was deleted as damage."""
+def note_stale_cursor(error: BaseException, advice: str) -> None:
+    """A statement has failed after a write. A join reports a row that was deleted as damage."""
     if getattr(error, "sqlite_errorcode", None) == sqlite3.SQLITE_CORRUPT:
         vars(error)[_OF_STALE_CURSOR] = True
-        cause = "the command may have deleted a row that this SELECT was reading"
-        error.args = (f"{error}, or {cause}: call `fetchall()` before you write",)
+        cause = "the command may have deleted a row that this statement was reading"
+        error.args = (f"{error}, or {cause}: {advice}",)
 
 
 def is_of_stale_cursor(error: BaseException) -> bool:
