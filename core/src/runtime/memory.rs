@@ -47,26 +47,36 @@ impl Budget {
     pub(super) fn shares(&self, own: Memory) -> Memory {
         Memory {
             cache_bytes: self.cache.share(own.cache_bytes),
-            pending_bytes: self.pending.share(own.pending_bytes),
+            pending_bytes: self.pending.call_limit(own.pending_bytes, own.pending_bytes == 0),
             backlog_bytes: self.backlog.share(own.backlog_bytes),
         }
     }
 }
 
 impl Pool {
+    fn of_others(&self, own_bytes: u64) -> u64 {
+        self.used_bytes.load(Ordering::Relaxed).saturating_sub(own_bytes)
+    }
+
     /// The limit of a group that holds `own_bytes`.
-    pub(crate) fn share(&self, own_bytes: u64) -> u64 {
-        let of_others = self.used_bytes.load(Ordering::Relaxed).saturating_sub(own_bytes);
-        self.bytes_max.saturating_sub(of_others) / 2
+    fn share(&self, own_bytes: u64) -> u64 {
+        self.bytes_max.saturating_sub(self.of_others(own_bytes)) / 2
+    }
+
+    /// A group's only call may exceed its share, or a large one could never be made. It waits until
+    /// half of the pool is free, which no single busy group can prevent.
+    fn call_limit(&self, own_bytes: u64, is_only_call: bool) -> u64 {
+        match is_only_call && self.of_others(own_bytes) <= self.bytes_max / 2 {
+            true => u64::MAX,
+            false => self.share(own_bytes),
+        }
     }
 
     /// Counts a call of a group that then holds `own_bytes`. Returns whether it fits; it is counted
-    /// anyway. A group's only call may exceed its share, or a large one could never be made. But
-    /// such calls leave a quarter of the pool to the others.
+    /// anyway.
     pub(crate) fn add(&self, bytes: u64, own_bytes: u64) -> bool {
-        let before = self.used_bytes.fetch_add(bytes, Ordering::Relaxed);
-        let leaves_room = before == 0 || before + bytes <= self.bytes_max / 4 * 3;
-        own_bytes <= self.share(own_bytes) || own_bytes == bytes && leaves_room
+        self.used_bytes.fetch_add(bytes, Ordering::Relaxed);
+        own_bytes <= self.call_limit(own_bytes, own_bytes == bytes)
     }
 
     pub(crate) fn remove(&self, bytes: u64) {
@@ -84,16 +94,40 @@ impl Pool {
 mod tests {
     use super::*;
 
+    const MIB: u64 = 1 << 20;
+
+    /// Makes the only call of a group.
+    fn admit(pool: &Pool, bytes: u64) -> bool {
+        let fits = pool.add(bytes, bytes);
+        pool.remove(if fits { 0 } else { bytes });
+        fits
+    }
+
     #[test]
     fn many_groups_with_one_large_call_each_leave_room_for_a_small_one() {
-        let pool = Budget::new(128 << 20).pending;
-        let admit = |bytes| {
-            let fits = pool.add(bytes, bytes);
-            pool.remove(if fits { 0 } else { bytes });
-            fits
-        };
-        let admitted = (0..100).filter(|_| admit(1 << 20)).count();
+        let pool = Budget::new(128 * MIB).pending;
+        let admitted = (0..100).filter(|_| admit(&pool, MIB)).count();
         assert!((24..32).contains(&admitted), "{admitted}");
-        assert!(admit(1 << 10));
+        assert!(admit(&pool, 1 << 10));
+    }
+
+    #[test]
+    fn a_busy_group_does_not_starve_a_call_as_large_as_the_pool() {
+        let pool = Budget::new(128 * MIB).pending;
+        assert!(pool.add(MIB, MIB) && pool.add(15 * MIB, 16 * MIB));
+        assert!(admit(&pool, 32 * MIB));
+        assert!(!admit(&pool, 32 * MIB));
+    }
+
+    #[test]
+    fn the_replica_is_told_of_room_exactly_when_its_call_would_be_admitted() {
+        for of_others in [0, 16 * MIB, 17 * MIB, 31 * MIB, 40 * MIB] {
+            for wanted in [1, MIB, 8 * MIB, 64 * MIB] {
+                let budget = Budget::new(128 * MIB);
+                budget.pending.add(of_others, of_others);
+                let has_room = wanted <= budget.shares(Memory::default()).pending_bytes;
+                assert_eq!(has_room, admit(&budget.pending, wanted), "{of_others} and {wanted}");
+            }
+        }
     }
 }

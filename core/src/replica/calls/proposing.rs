@@ -262,7 +262,7 @@ impl<C> CallHandler<'_, C> {
         let count_max = group.pending_count_max;
         let bytes_max = group.pending_bytes_max.min(self.cx.shares.pending_bytes);
         let fits = |used: u64, wanted: u64, max: u64| {
-            used == 0 || used <= max / 2 && used.saturating_add(wanted) <= max
+            used <= max / 2 && used.saturating_add(wanted) <= max
         };
         let is_overloaded = overload(self.cx, self.machine).is_some();
         let has_room = |wanted: Wanted| {
