@@ -83,7 +83,8 @@ pub(in crate::api) fn forward_change(
     }
     let words: Vec<&str> = words.iter().map(String::as_str).collect();
     let _slot = node.request_slots.take(&words, false)?;
-    let line = Forwarder { node, words: &words }.forward(group, &mut Program(group))?;
+    let line = Forwarder { node, words: &words, purpose: Purpose::Change }
+        .forward(group, &mut Program(group))?;
     let unknown = || Error::unknown(Code::NewerFormat, "the leader's answer is not understood");
     let parsed = |line: Vec<u8>| parse(&String::from_utf8_lossy(&line));
     line.map(|line| parsed(line).unwrap_or_else(|| Err(unknown()))).transpose()
@@ -113,6 +114,15 @@ pub(super) fn leads(node: &NodeHandle, status: &GroupStatus) -> bool {
 pub(super) struct Forwarder<'a> {
     pub node: &'a Arc<NodeHandle>,
     pub words: &'a [&'a str],
+    pub purpose: Purpose,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Purpose {
+    /// The leader's view of the group. This node's own will do, if the leader does not answer soon.
+    View,
+    /// Something that only the leader can do.
+    Change,
 }
 
 impl Forwarder<'_> {
@@ -135,8 +145,7 @@ impl Forwarder<'_> {
                 match self.dial(group, leader, status.term).and_then(|it| self.pass_on(it, client))
                 {
                     Ok(answer) => return Ok(Some(answer)),
-                    // Fall back to this node's own view.
-                    Err(_) if self.words[0] == "group" => return Ok(None),
+                    Err(_) if self.purpose == Purpose::View => return Ok(None),
                     Err(error) if error.outcome == Outcome::Unknown => return Err(error),
                     Err(error) => failed = Some(((leader.node_id, status.term), error)),
                 }
@@ -158,7 +167,7 @@ impl Forwarder<'_> {
         Leader { node_id, address }: &Leader,
         term: Term,
     ) -> Result<Forwarding<'_>> {
-        let timeout = if self.words[0] == "group" { VIEW_TIMEOUT } else { IO_TIMEOUT };
+        let timeout = if self.purpose == Purpose::View { VIEW_TIMEOUT } else { IO_TIMEOUT };
         let expected = PeerIdentity { node_id: *node_id, incarnation: Uuid::NIL };
         let request = DialRequest::new(expected, Intent::Control, vec![address.clone()]);
         let check = || match group.status()? {

@@ -67,7 +67,7 @@ mod status;
 pub use channel::ControlClient;
 pub use client::{ask, Answer};
 pub(super) use forwarding::forward_change;
-use forwarding::{leads, Forwarder};
+use forwarding::{leads, Forwarder, Purpose};
 use json::{object, snake_case, ToJson};
 use status::described;
 
@@ -246,14 +246,15 @@ struct Request<'a> {
 
 impl Request<'_> {
     fn answer(&self, client: &mut Client) -> Result<()> {
-        if let ["group" | "change" | "transfer" | "skip", group_id, ..] = self.words {
+        if let [verb @ ("group" | "change" | "transfer" | "skip"), group_id, ..] = self.words {
             let group = match self.origin.is_peer() {
                 true => self.led_group(group_id)?,
                 false => self.started_group(group_id)?,
             };
             self.authorize(&group)?;
             if !self.origin.is_peer() {
-                let forwarder = Forwarder { node: self.node, words: self.words };
+                let purpose = if *verb == "group" { Purpose::View } else { Purpose::Change };
+                let forwarder = Forwarder { node: self.node, words: self.words, purpose };
                 if let Some(answer) = forwarder.forward(&group, client)? {
                     return client.send(&answer);
                 }
