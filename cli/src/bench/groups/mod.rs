@@ -97,6 +97,12 @@ fn idle(directory: &Path, groups: u64) -> Outcome<()> {
     nodes.ask_all(&format!("outlive {}", busiest + 1))?;
     row(&format!("new leaders for {led} groups of a killed node"), seconds(begun.elapsed()));
 
+    nodes.wait_until_asleep(groups)?;
+    let begun = Instant::now();
+    nodes.restart(busiest, groups)?;
+    row("that node restarts", seconds(begun.elapsed()));
+
+    nodes.wait_until_asleep(groups)?;
     drop(nodes.processes);
     let begun = Instant::now();
     let mut nodes = Nodes::open(folder.path(), &nodes.addresses)?;
@@ -107,6 +113,13 @@ fn idle(directory: &Path, groups: u64) -> Outcome<()> {
 
 fn seconds(time: Duration) -> String {
     format!("{:.2} s", time.as_secs_f64())
+}
+
+fn spawn(directory: &Path, position: usize, listen_address: &str) -> Outcome<Process> {
+    let (mut command, node_id) = (Command::new(std::env::current_exe()?), position + 1);
+    command.args(["bench-groups-node", &format!("{node_id}"), listen_address]);
+    command.arg(directory.join(format!("node-{node_id}")));
+    Ok(Process::piped(command)?)
 }
 
 struct Nodes<'a> {
@@ -122,16 +135,22 @@ impl<'a> Nodes<'a> {
     }
 
     fn open(directory: &'a Path, listen_addresses: &[String]) -> Outcome<Nodes<'a>> {
-        let mut processes = Vec::new();
-        for (node_id, address) in (1..).zip(listen_addresses) {
-            let mut command = Command::new(std::env::current_exe()?);
-            command.args(["bench-groups-node", &format!("{node_id}"), address]);
-            command.arg(directory.join(format!("node-{node_id}")));
-            processes.push(Process::piped(command)?);
-        }
+        let spawn = |(position, address): (usize, &String)| spawn(directory, position, address);
+        let mut processes =
+            listen_addresses.iter().enumerate().map(spawn).collect::<Outcome<Vec<Process>>>()?;
         let addresses = processes.iter_mut().map(|process| process.read_line(TIMEOUT));
         let addresses = addresses.collect::<Result<_, _>>()?;
         Ok(Nodes { directory, processes, addresses })
+    }
+
+    /// Starts a node again that was killed, and waits until each of its groups is ready.
+    fn restart(&mut self, position: usize, groups: u64) -> Outcome<()> {
+        let mut process = spawn(self.directory, position, &self.addresses[position])?;
+        process.read_line(TIMEOUT)?;
+        process.send_line(&format!("start {groups}{}", self.members()))?;
+        process.read_line(TIMEOUT)?;
+        self.processes.insert(position, process);
+        Ok(())
     }
 
     /// Sends a command to all nodes at once, and returns the number that each answers.
@@ -154,7 +173,9 @@ impl<'a> Nodes<'a> {
     fn wait_until_asleep(&mut self, groups: u64) -> Outcome<Duration> {
         let begun = Instant::now();
         poll(TIMEOUT, 10 * POLL_INTERVAL, || match self.ask_all("sleeping") {
-            Ok(counts) if counts != [groups; MEMBERS] => Err(format!("only {counts:?} sleep")),
+            Ok(counts) if counts.iter().any(|count| *count != groups) => {
+                Err(format!("only {counts:?} sleep"))
+            }
             result => Ok(result),
         })??;
         Ok(begun.elapsed())

@@ -32,7 +32,7 @@ const WRITE_PAUSE: Duration = Duration::from_millis(5);
 const LOAD_LENGTH: Duration = Duration::from_secs(3);
 const LOAD_ENTRY: [u8; 256] = [1; 256];
 const CATALOG_ID: GroupId = 1 << 32;
-const CATALOG_CALLS_MAX: usize = 256;
+const CALLS_MAX: usize = 256;
 
 /// The process of a node. It exits at the end of its input.
 pub fn run_node(node_id: NodeId, listen_address: String, directory: &Path) -> Outcome<()> {
@@ -98,7 +98,7 @@ fn start(node: &Node, count: u64, members: &[&str]) -> Outcome<Vec<Group>> {
         node.start_group(GroupOptions { group_id, ..options.clone() }, Counter::default())
     };
     let groups = (1..=count).map(start).collect::<Result<Vec<Group>, _>>()?;
-    groups.iter().try_for_each(|group| group.wait_ready(TIMEOUT).wait())?;
+    for_each(count, |id| groups[id as usize - 1].wait_ready(TIMEOUT))?;
     Ok(groups)
 }
 
@@ -185,14 +185,15 @@ impl GroupFactory for Counters {
     }
 }
 
-fn for_each<T: Send + 'static>(
+/// Makes a call for each group, with a limited number in flight.
+fn for_each<'a, T: Send + 'static>(
     count: u64,
-    call: impl Fn(GroupId) -> Pending<'static, T>,
+    call: impl Fn(GroupId) -> Pending<'a, T>,
 ) -> Outcome<()> {
     let mut calls = VecDeque::new();
     for group_id in 1..=count {
         calls.push_back(call(group_id).submit()?);
-        if calls.len() == CATALOG_CALLS_MAX {
+        if calls.len() == CALLS_MAX {
             calls.pop_front().map(|oldest| oldest.wait()).transpose()?;
         }
     }
