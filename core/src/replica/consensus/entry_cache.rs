@@ -31,8 +31,9 @@ impl EntryCache {
         self.entries.front().map(|entry| entry.index)
     }
 
-    pub fn bytes(&self) -> u64 {
-        self.bytes
+    /// With the place of each entry in the queue, which is larger than a small entry's data.
+    pub fn memory_bytes(&self) -> u64 {
+        self.bytes + (self.entries.len() * size_of::<Entry>()) as u64
     }
 
     /// The size of the largest cached entry, or 0 if no entry is large. This is an upper bound:
@@ -115,7 +116,7 @@ impl EntryCache {
     /// Evicts the oldest entries until the rest fits into the limit and into `share_bytes`, but
     /// none above `evictable`.
     pub fn evict(&mut self, evictable: Index, share_bytes: u64) {
-        while self.bytes > self.bytes_max.min(share_bytes)
+        while (self.bytes > self.bytes_max || self.memory_bytes() > share_bytes)
             && self.entries.front().is_some_and(|entry| entry.index <= evictable)
         {
             let entry = self.entries.pop_front();
@@ -156,7 +157,7 @@ mod tests {
         let mut cache = cache(300, 5..=14);
         cache.evict(8, u64::MAX);
         assert_eq!(cache.first_index(), Some(9));
-        assert_eq!(cache.bytes(), 600);
+        assert_eq!(cache.bytes, 600);
         cache.evict(14, u64::MAX);
         assert_eq!(cache.first_index(), Some(12), "it evicts no more than it must");
     }
@@ -169,7 +170,7 @@ mod tests {
         cache.append(&[other]);
         assert_eq!(cache.get(7).map(|entry| entry.term), Some(2));
         assert!(cache.get(8).is_none());
-        assert_eq!(cache.bytes(), 300);
+        assert_eq!(cache.bytes, 300);
     }
 
     #[test]

@@ -202,7 +202,7 @@ impl ReplicaStorage {
     }
 
     pub fn cached_bytes(&self) -> u64 {
-        self.cache.bytes()
+        self.cache.memory_bytes()
     }
 
     /// Like `evict`, but keeps no entry that may go.

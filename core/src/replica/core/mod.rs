@@ -302,6 +302,7 @@ impl<C> Replica<C> {
     pub fn shrink(&mut self) {
         self.phase.consensus_mut().into_iter().for_each(|it| it.shrink(self.machine.applying()));
         self.cx.outbox.shrink();
+        self.members.shrink();
         self.calls.shrink();
         self.machine.shrink();
     }

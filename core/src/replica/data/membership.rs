@@ -361,6 +361,7 @@ impl Membership {
         let others = self.members.iter().rev().filter(|member| member.node_id != own_node_id);
         let mut peers: Vec<_> = others.map(|m| (m.identity(), m.address.clone())).collect();
         peers.order_by_key(|(peer, _)| peer.node_id);
+        peers.shrink_to_fit();
         peers
     }
 }

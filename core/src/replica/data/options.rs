@@ -15,7 +15,7 @@ pub struct ReplicaOptions {
     /// `None` unless a catalog has started the group.
     pub charter: Option<Arc<Charter>>,
     /// `advertised_address` is the one that other nodes dial, even if the program left it empty.
-    pub node: NodeOptions,
+    pub node: Arc<NodeOptions>,
     /// Identifies the data directory. A directory that was emptied gets a new incarnation.
     pub incarnation: Uuid,
     /// How often the data directory was opened.

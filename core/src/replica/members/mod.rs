@@ -197,6 +197,10 @@ impl Members {
         self.history.iter().rfind(|(since, _)| *since <= index).map(|(_, bytes)| bytes.clone())
     }
 
+    pub fn shrink(&mut self) {
+        self.history.shrink_to_fit();
+    }
+
     /// No snapshot will be taken before `index` any more.
     pub fn trim_history(&mut self, index: Index) {
         while self.history.get(1).is_some_and(|(since, _)| *since <= index) {

@@ -26,7 +26,7 @@ const WORTHWHILE_BYTES: u64 = 1 << 20;
 pub struct Schedule<C> {
     /// The number of the next snapshot. Its id also contains the raft id and the boot counter.
     next_sequence: u64,
-    taking: Option<Taking<C>>,
+    taking: Option<Box<Taking<C>>>,
     /// Calls for the next snapshot, and for how many ticks that could not begin.
     calls: Vec<C>,
     waited_ticks: u64,
@@ -341,7 +341,7 @@ impl<C> Schedule<C> {
         let SnapshotMeta { snapshot, index, term, membership } = meta.clone();
         cx.outbox.submit(MachineWork::TakeSnapshot { snapshot, index, term, membership });
         let (calls, wanted) = (std::mem::take(&mut self.calls), self.wanted.take());
-        self.taking = Some(Taking {
+        self.taking = Some(Box::new(Taking {
             meta,
             calls,
             begun_at: cx.now(),
@@ -350,13 +350,13 @@ impl<C> Schedule<C> {
             was_due,
             wanted,
             has_met_damage: false,
-        });
+        }));
     }
 
     /// Completes the calls for the snapshot that was being taken.
     pub fn finish(&mut self, cx: &mut Context<C>, result: Result<SnapshotTaken>) -> Option<Taken> {
         let Taking { meta, calls, begun_at, was_due, wanted, has_met_damage, .. } =
-            self.taking.take()?;
+            *self.taking.take()?;
         let (group, now, duration_ticks) = (cx.group_id(), cx.now(), cx.clock.since(begun_at));
         self.ended_at = Some(now);
         if cx.options.machine_kind == MachineKind::InMemory {

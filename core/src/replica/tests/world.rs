@@ -206,7 +206,7 @@ pub fn options(node_id: NodeId, initial: &[NodeId]) -> ReplicaOptions {
     ReplicaOptions {
         group,
         charter: None,
-        node,
+        node: node.into(),
         incarnation: Uuid([node_id as u8; 16]),
         boot_counter: 1,
         feature_level: FEATURE_LEVEL,

@@ -383,6 +383,11 @@ impl GroupHandle {
         self.view().condition = Some(condition);
     }
 
+    /// Lasts until the next `publish_condition`.
+    pub(crate) fn withdraw_can_stop(&self) {
+        self.view().condition.iter_mut().for_each(|condition| condition.can_stop = false);
+    }
+
     pub(crate) fn publish_members(&self, members: Vec<Member>) {
         self.view().members = members;
     }

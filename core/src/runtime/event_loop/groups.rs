@@ -21,7 +21,6 @@ use super::waiting_calls::WaitingCalls;
 use super::EventLoop;
 use crate::log::{EntryReader, Lsn, RecoveredGroup};
 use crate::machine::{MachineKind, MachineResult, Opened};
-use crate::options::NodeOptions;
 use crate::replica::{
     ConditionKey, Event, InitialState, Memory, Replica, ReplicaOptions, SnapshotMeta,
 };
@@ -594,12 +593,11 @@ fn replica_options(
         // would be useless to nodes that join later.
         alone.address = node.advertised_address.clone();
     }
-    let advertised_address = node.advertised_address.clone();
     let newest = node.snapshots.newest(group.group_id).ok().flatten();
     ReplicaOptions {
         group,
         charter: hosted.group.charter.clone(),
-        node: NodeOptions { advertised_address, ..node.options.clone() },
+        node: node.options_of_replicas.clone(),
         incarnation: node.identity.incarnation,
         boot_counter: node.identity.boot_counter,
         feature_level: FEATURE_LEVEL,

@@ -160,16 +160,13 @@ impl EventLoop {
             Inbound::Disconnected { node_id: peer } => {
                 let node = self.node.identity.node_id;
                 self.peers.strangers.remove(&peer);
-                self.sleepers.nodes.set_connected(peer, None);
                 if self.is_member(peer)
                     && self.peers.lost.insert(peer)
                     && !self.shutdown.has_begun()
                 {
                     tracing::warn!(node, peer, "the connection is lost; reconnecting");
                 }
-                for key in self.keys_of_groups_with(peer) {
-                    self.step(key, Event::ConnectionLost { node_id: peer });
-                }
+                self.on_connection_lost(peer);
             }
             Inbound::Refused { node_id } => {
                 for key in self.keys_of_groups_with(node_id) {
@@ -208,7 +205,7 @@ impl EventLoop {
         }
         let nodes = |all: &[(NodeId, String)]| BTreeSet::from_iter(all.iter().map(|(id, _)| *id));
         for node_id in &nodes(&failures) ^ &nodes(&self.peers.dial_failures) {
-            self.wake_groups_with(node_id);
+            self.wake_for_dial_failure(node_id);
         }
         self.peers.dial_failures = failures.into();
         for key in self.keys_of_running_groups() {
@@ -264,7 +261,11 @@ impl EventLoop {
     /// Notifies leaders of silent members whose nodes respond with a different data directory.
     pub(super) fn detect_returned_nodes(&mut self) {
         let (mut returned, mut emptied) = (Vec::new(), Vec::new());
-        for (key, hosted) in &self.groups {
+        // The few listings show whether thousands of groups need to be searched.
+        let has_candidate = self.peers.listed().any(|(listed, _)| {
+            self.network.last_seen(listed.node_id).is_some_and(|it| it.0 != listed.incarnation)
+        });
+        for (key, hosted) in self.groups.iter().take_while(|_| has_candidate) {
             let Stage::Running(replica) = &hosted.stage else { continue };
             for member in replica.silent_members() {
                 let PeerIdentity { node_id, incarnation: listed } = member;

@@ -12,6 +12,7 @@ mod dropped_transfers;
 mod effects;
 mod forget;
 mod groups;
+mod heap;
 mod identify;
 mod liveness;
 pub(super) mod lock;
@@ -55,6 +56,7 @@ use call_spin::CallSpin;
 use disk::{Disk, Space};
 use forget::Deletions;
 use groups::{HostedGroup, StoppedGroup};
+use heap::HeapUse;
 use messages::Peers;
 use missed_groups::MissedGroups;
 use shares::Shares;
@@ -105,6 +107,7 @@ pub(super) struct EventLoop {
     sleepers: Sleepers,
     shares: Shares,
     starts: Starts,
+    heap_use: HeapUse,
     /// Groups whose replicas may have effects.
     dirty: Vec<GroupKey>,
     disk: Disk,
@@ -167,6 +170,7 @@ impl EventLoop {
             stopped_groups: recovered.into_iter().map(StoppedGroup::of_log).collect(),
             shares: Shares::default(),
             starts: Starts::default(),
+            heap_use: HeapUse::default(),
             deletions: Deletions::default(),
             missed_groups: MissedGroups::default(),
             dirty: Vec::new(),

@@ -2,8 +2,11 @@
 //!
 //! A sleeping group gets no ticks, so it costs no time. It wakes before any event that concerns it,
 //! at its own alarm, and when the liveness of one of its nodes changes.
+//!
+//! A lost connection wakes only the groups that the other node leads, so that thousands of others
+//! do not delay their elections. The others are told when they next wake, before any other event.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::super::calls::completions::{Call, Delivered};
 use super::super::calls::{Done, GroupKey};
@@ -21,6 +24,9 @@ pub(super) struct Sleepers {
     pub(super) nodes: Nodes,
     /// The sleeping groups that have a timer, with its tick.
     alarms: BTreeSet<(u64, GroupKey)>,
+    /// The nodes whose lost connection some groups have slept through, each with the tick at which
+    /// those wake.
+    losses: BTreeMap<NodeId, u64>,
     refreshes: Vec<Refresh>,
     /// The last tick at which a group woke.
     woken_at: Option<u64>,
@@ -31,6 +37,8 @@ pub(super) struct Asleep {
     terms: Sleep,
     /// The first tick that it has missed.
     since: u64,
+    /// The nodes whose connection was lost meanwhile.
+    lost_nodes: Vec<NodeId>,
 }
 
 /// A call that has woken all groups, and waits until what they know of their members is fresh.
@@ -48,6 +56,7 @@ impl Sleepers {
             awake: BTreeSet::new(),
             nodes: Nodes::new(options.election_ticks, options.heartbeat_ticks),
             alarms: BTreeSet::new(),
+            losses: BTreeMap::new(),
             refreshes: Vec::new(),
             woken_at: None,
         }
@@ -65,7 +74,7 @@ impl EventLoop {
     /// Records that a replica has fallen asleep in place of the current tick.
     pub(super) fn fall_asleep(&mut self, key: GroupKey, terms: Sleep) {
         let Some(hosted) = self.groups.get_mut(&key) else { return };
-        let asleep = Asleep { terms, since: self.ticks.count() };
+        let asleep = Asleep { terms, since: self.ticks.count(), lost_nodes: Vec::new() };
         self.sleepers.awake.remove(&key);
         self.sleepers.nodes.add_sleeper(&asleep.terms);
         self.sleepers.alarms.extend(asleep.alarm().map(|at| (at, key)));
@@ -91,6 +100,12 @@ impl EventLoop {
         }
         nodes.remove_sleeper(&asleep.terms);
         hosted.mark_dirty(&mut self.dirty);
+        for &node_id in &asleep.lost_nodes {
+            self.step(key, Event::ConnectionLost { node_id });
+        }
+        if !asleep.lost_nodes.is_empty() {
+            self.tell_of_dial_failures(key);
+        }
     }
 
     /// Prepares a sleeping group for an event. Returns whether the event is still to be stepped.
@@ -105,14 +120,48 @@ impl EventLoop {
             Event::Unreachable { node_id } if !asleep.terms.partners.contains(node_id) => {
                 return false
             }
-            // `report_dial_failures` wakes the groups for which more than a text has changed.
-            Event::Persisted { .. } | Event::DialFailures { .. } => {}
+            // It is told of them when it wakes.
+            Event::DialFailures { .. } if !asleep.lost_nodes.is_empty() => return false,
+            // `wake_for_dial_failure` wakes the groups for which more than a text has changed.
+            Event::Persisted { .. } | Event::DialFailures { .. }
+                if asleep.lost_nodes.is_empty() => {}
+            // A follower that sleeps has no reason to doubt its leader.
+            Event::ConnectionRefused { .. } => return false,
             _ => self.wake(key),
         }
         true
     }
 
-    pub(super) fn wake_groups_with(&mut self, node_id: NodeId) {
+    pub(super) fn on_connection_lost(&mut self, node_id: NodeId) {
+        self.sleepers.nodes.set_connected(node_id, None);
+        let due = self.ticks.count() + self.node.options.election_ticks;
+        for key in self.keys_of_groups_with(node_id) {
+            let Some(hosted) = self.groups.get_mut(&key) else { continue };
+            let has_other_leader =
+                |it: &&mut Asleep| hosted.leads || !it.terms.partners.contains(&node_id);
+            match hosted.asleep.as_mut().filter(|it| !hosted.dirty && has_other_leader(it)) {
+                Some(asleep) if asleep.lost_nodes.contains(&node_id) => {}
+                Some(asleep) => {
+                    asleep.lost_nodes.push(node_id);
+                    self.sleepers.losses.entry(node_id).or_insert(due);
+                    // The group may need this node now. It finds out when it wakes.
+                    hosted.group.withdraw_can_stop();
+                    hosted.published = None;
+                }
+                None => self.step(key, Event::ConnectionLost { node_id }),
+            }
+        }
+    }
+
+    /// Dials of a node have begun to fail, or no longer do.
+    pub(super) fn wake_for_dial_failure(&mut self, node_id: NodeId) {
+        if !self.sleepers.losses.contains_key(&node_id) {
+            self.wake_groups_with(node_id);
+        }
+    }
+
+    fn wake_groups_with(&mut self, node_id: NodeId) {
+        self.sleepers.losses.remove(&node_id);
         self.wake_where(|_, peers| peers.iter().any(|(peer, _)| peer.node_id == node_id));
     }
 
@@ -165,6 +214,9 @@ impl EventLoop {
             (self.ticks.count(), self.failure.is_some() || self.disk_hangs_for().is_some());
         let connected: Vec<(PeerIdentity, u32)> = self.network.connected_nodes().collect();
         for node_id in self.sleepers.nodes.tick(is_sick, connected.iter().map(|(peer, _)| *peer)) {
+            self.wake_groups_with(node_id);
+        }
+        while let Some((&node_id, _)) = self.sleepers.losses.iter().find(|(_, due)| **due <= now) {
             self.wake_groups_with(node_id);
         }
         while let Some((_, key)) = self.sleepers.alarms.first().filter(|(at, _)| *at <= now) {

@@ -56,6 +56,8 @@ pub(crate) struct NodeHandle {
     pub(crate) identity: Identity,
     /// The address that peers connect to.
     pub(crate) advertised_address: String,
+    /// `options` with that address, which all replicas share.
+    pub(in crate::runtime) options_of_replicas: Arc<NodeOptions>,
     pub(crate) inbox: Arc<Inbox>,
     pub(crate) system: Arc<dyn System>,
     /// `None` without TLS.
@@ -204,6 +206,10 @@ impl NodeHandle {
             MachineSnapshots::new(store, saves, sends, system.clone(), has_storage);
         NodeHandle {
             budget: Arc::new(Budget::new(options.memory_bytes_max)),
+            options_of_replicas: Arc::new(NodeOptions {
+                advertised_address: advertised_address.clone(),
+                ..options.clone()
+            }),
             options,
             identity,
             advertised_address,
