@@ -16,7 +16,8 @@ import libraft
 import pytest
 from conftest import ALONE, TIMEOUT_S, OpenNode, fails, wait_for
 from libraft import Code
-from libraft.sqlite import CommandError, Database, SqliteStateMachine
+from libraft.sqlite import CommandError, Database, SqliteStateMachine, decode_result
+from libraft.sqlite.encoding import Proposal
 from libraft.sqlite.file import View
 from libraft.testing import ClusterNode
 from libraft.testing.fixtures import ClusterFactory
@@ -312,3 +313,38 @@ def test_a_file_with_one_command_more_than_the_restored_backup_stops_its_member(
     assert [restored[node_id].propose(3) for node_id in (1, 2)] == [2, 3]
     with pytest.raises(libraft.StateMachineError, match="belongs to another history"):
         rows(restored[3])
+
+
+def test_a_member_with_another_schema_stops_and_its_commands_have_no_effect(
+    libraft_cluster: ClusterFactory,
+) -> None:
+    class Edited(Ledger):
+        schema = Ledger.schema.replace("cents > 0", "cents > 10")
+
+    cluster = libraft_cluster(lambda node: starter(Edited if node.node_id == 3 else Ledger)(node))
+    assert cluster[1].propose(5) == 1
+    with pytest.raises(libraft.StateMachineError, match="another `schema`"):
+        rows(cluster[3])
+    late = Proposal(b"j20", 0, schema_hash=cluster[3].machine.schema_hash).encode()
+    with pytest.raises(libraft.UsageError, match="`schema`"):
+        decode_result(cluster[2].group.propose(late).result().result)
+    assert len(rows(cluster[2])) == 1
+
+
+def test_a_new_command_is_deployed_one_member_at_a_time(libraft_cluster: ClusterFactory) -> None:
+    class Refunding(Ledger):
+        def execute(self, connection: sqlite3.Connection, command: Any) -> Any:
+            if command == "refund":
+                return connection.execute("DELETE FROM payments").rowcount
+            return super().execute(connection, command)
+
+    starters = dict.fromkeys((1, 2, 3), starter())
+    cluster = libraft_cluster(lambda node: starters[node.node_id](node))
+    for node_id in starters:
+        assert cluster[1].group.status().machine_version == 0
+        starters[node_id] = starter(Refunding, machine_version=1)
+        cluster.restart(node_id)
+        cluster[node_id].propose(5, idempotency_key=f"payment {node_id}")
+    wait_for(lambda: cluster[1].group.status().machine_version == 1)
+    assert cluster[1].propose("refund") == 3
+    assert [rows(cluster[node_id]) for node_id in starters] == [[], [], []]

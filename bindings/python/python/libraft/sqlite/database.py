@@ -88,7 +88,7 @@ class Database:
                 `since`. But after Code.OUTCOME_LOST its key may have expired: check the database.
             Error: The group has stopped or failed on this node.
         """
-        return _run(self._propose(command, idempotency_key, since, time.monotonic() + timeout))
+        return _run(self._propose(command, idempotency_key, since, _deadline(timeout)))
 
     async def apropose(
         self,
@@ -99,7 +99,7 @@ class Database:
         timeout: float = 30.0,
     ) -> Any:
         """Like `propose`, but awaitable. If its task is cancelled, the outcome is unknown."""
-        deadline = time.monotonic() + timeout
+        deadline = _deadline(timeout)
         return await _await(self._propose(command, idempotency_key, since, deadline))
 
     def mark(self, *, timeout: float = 30.0) -> str:
@@ -109,11 +109,11 @@ class Database:
         it as `since` to every attempt, on any member. It waits and fails like a linearizable read,
         because a command with the position of a member that lags might never be executed.
         """
-        return str(_run(self._position(time.monotonic() + timeout)))
+        return str(_run(self._position(_deadline(timeout))))
 
     async def amark(self, *, timeout: float = 30.0) -> str:
         """Like `mark`, but awaitable."""
-        return str(await _await(self._position(time.monotonic() + timeout)))
+        return str(await _await(self._position(_deadline(timeout))))
 
     @contextlib.contextmanager
     def read(self, *, local: bool = False, timeout: float = 30.0) -> Iterator[sqlite3.Connection]:
@@ -129,7 +129,7 @@ class Database:
             Error: The group has stopped or failed on this node.
         """
         if not local:
-            _run(self._catch_up(time.monotonic() + timeout))
+            _run(self._catch_up(_deadline(timeout)))
         with self.machine.read() as connection:
             yield connection
 
@@ -142,7 +142,7 @@ class Database:
         The end of the block, also by cancellation, interrupts a query that still runs.
         """
         if not local:
-            await _await(self._catch_up(time.monotonic() + timeout))
+            await _await(self._catch_up(_deadline(timeout)))
         with self.machine.read() as connection:
             yield connection
 
@@ -163,6 +163,7 @@ class Database:
             since=given or Position(formation, applied_index),
             formation_base=self.machine.formation_base(formation),
             expire_through=self._window.expired_through(applied_index),
+            schema_hash=self.machine.schema_hash,
         ).encode()
         done = yield from _retry(
             lambda: self.group.propose(entry), deadline, has_effect=True, is_idempotent=bool(key)
@@ -200,6 +201,13 @@ class _Window:
             if not samples or now - samples[-1][0] >= self._length_s / _SAMPLES_PER_WINDOW:
                 samples.append((now, applied_index))
             return self._expired_through
+
+
+def _deadline(timeout: float) -> float:
+    if not isinstance(timeout, int | float):
+        message = f"`timeout` must be a number of seconds, not {type(timeout).__name__}"
+        raise ArgumentTypeError(message, code=Code.INVALID_ARGUMENT)
+    return time.monotonic() + timeout
 
 
 def _retry(

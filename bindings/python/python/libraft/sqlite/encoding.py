@@ -10,10 +10,12 @@ from libraft.exceptions import ArgumentTypeError, OutcomeUnknownError, UsageErro
 
 KEY_BYTES_MAX = 1024
 NO_FORMATION = bytes(16)
+NO_SCHEMA = bytes(8)
 
 _MAGIC = b"LRSQ"
-_VERSION = 1
-_HEADER = struct.Struct("<4sBq16sqq16sqH")
+_VERSION = 2
+_HEADER = struct.Struct("<4sBq16sqq16sq8sH")
+_HEADER_BYTES_MIN = _HEADER.size - len(NO_SCHEMA)  # that of version 1
 _TIME_MS_MAX = 253_402_300_799_999  # the end of the year 9999, and of SQLite's calendar
 _MESSAGE_CHARACTERS_MAX = 4096
 
@@ -24,6 +26,7 @@ RAISED = b"e"
 KEY_REUSED = b"r"
 KEY_EXPIRED = b"x"
 NO_COMMAND = b"n"
+OTHER_SCHEMA = b"s"
 
 
 class CommandError(Exception):
@@ -72,25 +75,34 @@ class Proposal(NamedTuple):
     """The group's formation, and the proposer's applied index before its first command."""
     expire_through: int = 0
     """The keys that were recorded at or below this index are older than the window."""
+    schema_hash: bytes = NO_SCHEMA
+    """The beginning of the hash of the proposer's `schema`."""
 
     def encode(self) -> bytes:
         fields = (self.time_ms, *self.formation_base, self.expire_through, *self.since)
-        return _HEADER.pack(_MAGIC, _VERSION, *fields, len(self.key)) + self.key + self.command
+        header = _HEADER.pack(_MAGIC, _VERSION, *fields, self.schema_hash, len(self.key))
+        return header + self.key + self.command
 
     @classmethod
     def decode(cls, data: bytes) -> "Proposal | None":
         """Returns None for bytes that are no proposal. Raises for one of a newer format."""
-        if len(data) < _HEADER.size or not data.startswith(_MAGIC):
+        if len(data) < _HEADER_BYTES_MIN or not data.startswith(_MAGIC):
             return None
-        _, version, time_ms, *fields, key_bytes = _HEADER.unpack_from(data)
+        version = data[len(_MAGIC)]
+        # Other members execute it, so a refusal here would be a divergent result.
+        if version == 1:
+            raise RuntimeError("the entry has format version 1: apply it with the earlier libraft")
+        if len(data) < _HEADER.size:
+            return None
         if version > _VERSION:
-            # Newer members execute it, so a refusal here would be a divergent result.
             raise RuntimeError(f"the entry has format version {version}: upgrade libraft here")
+        _, _, time_ms, *fields, schema_hash, key_bytes = _HEADER.unpack_from(data)
         key_end = _HEADER.size + key_bytes
         key, command = data[_HEADER.size : key_end], data[key_end:]
         if command[:1] not in (_JSON, _BYTES) or not 0 <= time_ms <= _TIME_MS_MAX:
             return None
-        return cls(command, time_ms, key, Position(*fields[3:]), Position(*fields[:2]), fields[2])
+        since, formation_base = Position(*fields[3:]), Position(*fields[:2])
+        return cls(command, time_ms, key, since, formation_base, fields[2], schema_hash)
 
 
 def encode_command(command: Any, *, idempotency_key: str | None = None, time_ms: int = 0) -> bytes:
@@ -122,6 +134,8 @@ def decode_result(result: bytes) -> Any:
             code=Code.OUTCOME_LOST,
             outcome=Outcome.UNKNOWN,
         )
+    if kind == OTHER_SCHEMA:
+        raise invalid("the command had no effect: its proposer's `schema` is not the group's")
     if kind not in (_JSON, _BYTES):
         raise invalid("the entry has no command: propose through libraft.sqlite.Database")
     return decode_value(result)

@@ -2,6 +2,7 @@
 
 import abc
 import contextlib
+import functools
 import inspect
 import logging
 import os
@@ -22,7 +23,7 @@ from libraft.sqlite.connection import Connection
 from libraft.sqlite.encoding import Position, Proposal
 from libraft.sqlite.file import DatabaseFile, View
 from libraft.sqlite.functions import Functions
-from libraft.sqlite.tables import Applied, Tables, check_state
+from libraft.sqlite.tables import Applied, Tables, check_state, schema_hash_of
 
 _log = logging.getLogger("libraft.sqlite")
 
@@ -75,6 +76,11 @@ class SqliteStateMachine(OnDiskStateMachine[View]):
     def applied_index(self) -> int:
         """The index of the last entry in the database."""
         return self.__applied.entry
+
+    @functools.cached_property
+    def schema_hash(self) -> bytes:
+        """Identifies `schema` in the entries that `Database` proposes."""
+        return schema_hash_of(self.schema)
 
     def formation_base(self, formation: bytes) -> Position:
         """The applied index before the first command of a formation, which `Database` proposes."""
@@ -166,11 +172,15 @@ class SqliteStateMachine(OnDiskStateMachine[View]):
         writer, tables = self.__opened().writer, self.__tables
         proposal = Proposal.decode(entry.data)
         if proposal is None:
-            applied = self.__applied._replace(entry=entry.index)
-            with _transaction(writer):
-                tables.set_applied(applied)
-            self.__applied = applied
-            return encoding.NO_COMMAND
+            return self.__refuse(entry, encoding.NO_COMMAND)
+        if proposal.schema_hash not in (encoding.NO_SCHEMA, self.schema_hash):
+            # The group's first command decides which schema is the right one.
+            if self.__applied.last_command == 0:
+                raise RuntimeError(
+                    f"the group began with another `schema` than that of {self.path}. Restore the "
+                    "text of `schema`, delete that file, and alter the tables with a command"
+                )
+            return self.__refuse(entry, encoding.OTHER_SCHEMA)
         with _transaction(writer):
             applied = self.__begin(entry, proposal)
             result = tables.earlier_result(proposal)
@@ -180,6 +190,14 @@ class SqliteStateMachine(OnDiskStateMachine[View]):
                     writer.own("BEGIN IMMEDIATE")
                     self.__begin(entry, proposal)
                     tables.record_result(proposal, entry.index, result)
+        self.__applied = applied
+        return result
+
+    def __refuse(self, entry: Entry, result: bytes) -> bytes:
+        """Records only the index."""
+        applied = self.__applied._replace(entry=entry.index)
+        with _transaction(self.__opened().writer):
+            self.__tables.set_applied(applied)
         self.__applied = applied
         return result
 

@@ -8,7 +8,14 @@ from pathlib import Path
 from typing import NamedTuple
 
 from libraft.sqlite.connection import Connection
-from libraft.sqlite.encoding import KEY_EXPIRED, KEY_REUSED, NO_FORMATION, Position, Proposal
+from libraft.sqlite.encoding import (
+    KEY_EXPIRED,
+    KEY_REUSED,
+    NO_FORMATION,
+    NO_SCHEMA,
+    Position,
+    Proposal,
+)
 from libraft.sqlite.file import DatabaseFile
 from libraft.sqlite.integrity import check_loadable
 from libraft.sqlite.rules import RESERVED
@@ -190,6 +197,11 @@ def check_state(what: str, row: tuple[int, bytes], schema: str) -> None:
             f"{what} was created with another `schema`. A member that replays the log from its "
             "start would differ. Restore the text of `schema`, and alter the tables with a command"
         )
+
+
+def schema_hash_of(schema: str) -> bytes:
+    """What an entry has of its proposer's `schema`."""
+    return _hash_text(schema)[: len(NO_SCHEMA)]
 
 
 def _hash_text(schema: str) -> bytes:

@@ -55,6 +55,9 @@ class Page:
     def __iter__(self) -> Iterator[Item]:
         return iter(self.items)
 
+    def __len__(self) -> int:
+        return len(self.items)
+
 
 @dataclass(frozen=True, slots=True)
 class TxnResult:
