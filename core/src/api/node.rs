@@ -76,7 +76,7 @@ impl Node {
         if handle.recovered_generation(options.group_id).is_none() {
             check_named(handle.identity.node_id, &options)?;
         }
-        let group = handle.start_group(options, None, machine.into().0)?;
+        let group = handle.start_group(options, None, machine.into())?;
         Ok(Group::new(handle.clone(), group))
     }
 

@@ -14,7 +14,8 @@ use super::replicas::Replicas;
 use crate::runtime::Handler;
 use crate::store::waiting::{detach, unless, Deadline};
 use crate::{
-    Change, Code, Error, Group, GroupId, GroupOptions, Node, NodeId, Pending, Registration, Result,
+    Change, Code, Error, Group, GroupId, GroupOptions, Machine, Node, NodeId, Pending,
+    Registration, Result,
 };
 
 /// The catalog of a cluster, on one node. All clones refer to the same one. It runs until its
@@ -49,7 +50,8 @@ impl Catalog {
         let applied = Arc::new(Applied::new(handle.identity.node_id));
         let timeout = Duration::from_millis(options.proposal_timeout_ms);
         let options = GroupOptions { machine_version: 0, ..options };
-        let group = node.start_group(options, CatalogMachine(applied.clone()))?;
+        let machine = Machine::in_memory(CatalogMachine(applied.clone())).on_reserved_threads();
+        let group = node.start_group(options, machine)?;
         let (node, (caught_up, ready, work)) = (handle.clone(), Default::default());
         let agent =
             Arc::new(Agent { node, group, scheduler, applied, timeout, caught_up, ready, work });

@@ -151,7 +151,7 @@ impl Replicas {
             check_options(group_id, &options)?;
             agent
                 .node
-                .start_group(options, Some(record.charter_for(agent.node_id())), machine.0)
+                .start_group(options, Some(record.charter_for(agent.node_id())), machine)
                 .map(drop)
         };
         self.agent.scheduler.spawn_blocking(start).await

@@ -31,12 +31,14 @@ pub(crate) mod lock;
 mod mark;
 mod presence;
 mod receipt;
+mod user;
 
 pub use identity::{Identity, Opening, CLUSTER_BYTES_MAX, FORMAT_VERSION, OPENINGS_MAX};
 pub use layout::{check_snapshot_owner, claim, Claim};
 pub use mark::Mark;
 pub(crate) use presence::Presence;
 pub use receipt::{Receipt, Secret};
+pub(crate) use user::check_user;
 
 use lock::DirectoryLock;
 

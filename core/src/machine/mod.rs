@@ -32,6 +32,7 @@ mod traits;
 pub use request::{AnyReply, Argument, RequestKind};
 pub use request::{Request, RequestHandler, SnapshotSaver};
 pub use snapshot_reader::{SnapshotInfo, SnapshotReader};
+pub(crate) use traits::ThreadPool;
 pub use traits::{
     ConcurrentStateMachine, Machine, OnDiskStateMachine, PreparedSnapshot, StateMachine,
 };

@@ -152,7 +152,17 @@ impl PreparedSnapshot for Vec<u8> {
 
 /// A state machine of any kind, for [`Node::start_group`](crate::Node::start_group). A
 /// [`StateMachine`] converts to it implicitly.
-pub struct Machine(pub(crate) Box<dyn RequestHandler>);
+pub struct Machine {
+    pub(crate) handler: Box<dyn RequestHandler>,
+    pub(crate) pool: ThreadPool,
+}
+
+/// The threads that call a state machine.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum ThreadPool {
+    Common,
+    Reserved,
+}
 
 impl Machine {
     /// A state machine in memory.
@@ -172,7 +182,14 @@ impl Machine {
 
     /// A state machine of any kind that may answer later, from another thread or a task.
     pub fn deferred(handler: impl RequestHandler) -> Machine {
-        Machine(Box::new(handler))
+        Machine { handler: Box::new(handler), pool: ThreadPool::Common }
+    }
+
+    /// Has its callbacks run on threads that only such state machines share, so that slow or blocked
+    /// callbacks of other groups cannot delay them. Stores and the catalog use those threads, so
+    /// its callbacks must be short.
+    pub fn on_reserved_threads(self) -> Machine {
+        Machine { pool: ThreadPool::Reserved, ..self }
     }
 }
 
@@ -184,7 +201,7 @@ impl<M: StateMachine> From<M> for Machine {
 
 impl fmt::Debug for Machine {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("Machine").field(&self.0.kind()).finish()
+        f.debug_tuple("Machine").field(&self.handler.kind()).finish()
     }
 }
 

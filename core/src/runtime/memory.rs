@@ -3,6 +3,9 @@
 //! Each kind of memory has a pool, and a group may hold half of what the other groups leave of it.
 //! So n busy groups get a share of 1/(n + 1) each, and as much stays free for a quiet one. This is
 //! the dynamic threshold of Choudhury and Hahne, with which switches share their buffers.
+//!
+//! A group that exceeds half of a pool with one large call counts as half, so that it never takes
+//! all room from the others.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -54,8 +57,12 @@ impl Budget {
 }
 
 impl Pool {
+    fn counted(&self, own_bytes: u64) -> u64 {
+        own_bytes.min(self.bytes_max / 2)
+    }
+
     fn of_others(&self, own_bytes: u64) -> u64 {
-        self.used_bytes.load(Ordering::Relaxed).saturating_sub(own_bytes)
+        self.used_bytes.load(Ordering::Relaxed).saturating_sub(self.counted(own_bytes))
     }
 
     /// The limit of a group that holds `own_bytes`.
@@ -64,9 +71,9 @@ impl Pool {
     }
 
     /// A group's only call may exceed its share, or a large one could never be made. It waits until
-    /// half of the pool is free, which no single busy group can prevent.
+    /// more than half of the pool is free.
     fn call_limit(&self, own_bytes: u64, is_only_call: bool) -> u64 {
-        match is_only_call && self.of_others(own_bytes) <= self.bytes_max / 2 {
+        match is_only_call && self.of_others(own_bytes) < self.bytes_max / 2 {
             true => u64::MAX,
             false => self.share(own_bytes),
         }
@@ -75,17 +82,15 @@ impl Pool {
     /// Counts a call of a group that then holds `own_bytes`. Returns whether it fits; it is counted
     /// anyway.
     pub(crate) fn add(&self, bytes: u64, own_bytes: u64) -> bool {
-        self.used_bytes.fetch_add(bytes, Ordering::Relaxed);
+        self.replace(own_bytes - bytes, own_bytes);
         own_bytes <= self.call_limit(own_bytes, own_bytes == bytes)
     }
 
-    pub(crate) fn remove(&self, bytes: u64) {
-        self.used_bytes.fetch_sub(bytes, Ordering::Relaxed);
-    }
-
-    fn replace(&self, old_bytes: u64, new_bytes: u64) {
-        if old_bytes != new_bytes {
-            self.used_bytes.fetch_add(new_bytes.wrapping_sub(old_bytes), Ordering::Relaxed);
+    /// A group that held `old_bytes` now holds `new_bytes`.
+    pub(crate) fn replace(&self, old_bytes: u64, new_bytes: u64) {
+        let difference = self.counted(new_bytes).wrapping_sub(self.counted(old_bytes));
+        if difference != 0 {
+            self.used_bytes.fetch_add(difference, Ordering::Relaxed);
         }
     }
 }
@@ -99,7 +104,7 @@ mod tests {
     /// Makes the only call of a group.
     fn admit(pool: &Pool, bytes: u64) -> bool {
         let fits = pool.add(bytes, bytes);
-        pool.remove(if fits { 0 } else { bytes });
+        pool.replace(bytes, if fits { bytes } else { 0 });
         fits
     }
 
@@ -112,19 +117,20 @@ mod tests {
     }
 
     #[test]
-    fn a_busy_group_does_not_starve_a_call_as_large_as_the_pool() {
+    fn a_call_as_large_as_the_pool_passes_a_busy_group_and_leaves_room_for_a_small_one() {
         let pool = Budget::new(128 * MIB).pending;
-        assert!(pool.add(MIB, MIB) && pool.add(15 * MIB, 16 * MIB));
+        assert!(pool.add(MIB, MIB) && pool.add(14 * MIB, 15 * MIB));
         assert!(admit(&pool, 32 * MIB));
         assert!(!admit(&pool, 32 * MIB));
+        assert!(admit(&pool, 1 << 10));
     }
 
     #[test]
     fn the_replica_is_told_of_room_exactly_when_its_call_would_be_admitted() {
-        for of_others in [0, 16 * MIB, 17 * MIB, 31 * MIB, 40 * MIB] {
+        for of_others in [0, 15 * MIB, 16 * MIB, 31 * MIB, 32 * MIB] {
             for wanted in [1, MIB, 8 * MIB, 64 * MIB] {
                 let budget = Budget::new(128 * MIB);
-                budget.pending.add(of_others, of_others);
+                budget.pending.used_bytes.store(of_others, Ordering::Relaxed);
                 let has_room = wanted <= budget.shares(Memory::default()).pending_bytes;
                 assert_eq!(has_room, admit(&budget.pending, wanted), "{of_others} and {wanted}");
             }

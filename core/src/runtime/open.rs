@@ -15,7 +15,7 @@ use super::storage::{Disks, Storage};
 use super::system::random::{new_incarnation, new_secret, Random};
 use super::system::spawn::{spawn, with_signals_blocked};
 use super::system::OperatingSystem;
-use crate::directory::{Directory, Secret};
+use crate::directory::{check_user, Directory, Secret};
 use crate::disk::FileSystem;
 use crate::log::{check_sled_usable, CheckpointPlace, SLED_FOLDER};
 use crate::options::NodeOptions;
@@ -41,6 +41,7 @@ pub(crate) fn open(
     if options.checkpoint_store.is_none() {
         check_sled_usable()?;
     }
+    check_user(&options.directory)?;
     let mut random = Random::from_system()?;
     let mut directory = Directory::open(
         &options.directory,

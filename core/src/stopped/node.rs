@@ -1,10 +1,8 @@
 //! The open directory of a stopped node, and the repairs on it.
 
-use std::os::unix::fs::MetadataExt;
-use std::path::Path;
 use std::sync::Arc;
 
-use crate::directory::{Access, Claim, Directory, Identity, Mark, Secret};
+use crate::directory::{check_user, Access, Claim, Directory, Identity, Mark, Secret};
 use crate::disk::FileSystem;
 use crate::log::{
     check_journal_exists, check_sled_usable, CheckpointPlace, Log, LogOptions, LogStatus,
@@ -78,7 +76,7 @@ impl StoppedNode {
     /// `PermissionDenied` if this process is root and the node ran as another user, who could not
     /// read the files that root would create; any error from [`crate::Node::open`].
     pub fn open(options: &NodeOptions) -> Result<StoppedNode> {
-        check_owner(&options.directory)?;
+        check_user(&options.directory)?;
         let directory = open_directory(Access::Write, options)?;
         let checkpoint = match program_store(options, &directory) {
             Some(store) => CheckpointPlace::Program(store),
@@ -349,19 +347,4 @@ pub(super) fn open_directory(access: Access, options: &NodeOptions) -> Result<Di
     let node_id = if options.node_id == 0 { node_id } else { options.node_id };
     let claim = Claim { cluster, node_id, new_incarnation: incarnation };
     Directory::open_for(access, path, log_directory, snapshot_directory, &claim)
-}
-
-/// Rejects root if the node last ran as another user. Every start rewrites the identity, so that
-/// user owns it.
-fn check_owner(path: &Path) -> Result<()> {
-    let owner = path.join("identity").symlink_metadata().map_or(0, |metadata| metadata.uid());
-    // SAFETY: takes no arguments, and cannot fail.
-    if owner == 0 || unsafe { libc::geteuid() } != 0 {
-        return Ok(());
-    }
-    let message = format!(
-        "{} belongs to user {owner}, who could not read the files that root would create there: open it as that user",
-        path.display()
-    );
-    Err(Error::rejected(Code::PermissionDenied, message))
 }

@@ -216,10 +216,10 @@ impl GroupHandle {
         self.refused_bytes.store(bytes, Ordering::Relaxed);
         if is_within_limits {
             let message = format!(
-                "{} bytes are pending in group {}, which is its share of the node's \
-                 `memory_bytes_max`: wait for completions",
-                weighed - bytes,
-                options.group_id
+                "group {} has {} bytes pending, and no room for {bytes} more in the share of \
+                 `memory_bytes_max` that the node's other groups leave it: wait for room",
+                options.group_id,
+                weighed - bytes
             );
             return Err(Error::rejected(Code::Busy, message));
         }
@@ -270,8 +270,8 @@ impl GroupHandle {
 
     pub(crate) fn release(&self, count: usize, bytes: usize) {
         self.pending_count.fetch_sub(count, Ordering::Relaxed);
-        self.pending_bytes.fetch_sub(bytes, Ordering::Relaxed);
-        self.budget.pending.remove(bytes as u64);
+        let held = self.pending_bytes.fetch_sub(bytes, Ordering::Relaxed) as u64;
+        self.budget.pending.replace(held, held - bytes as u64);
     }
 
     pub(crate) fn status(&self) -> GroupStatus {

@@ -12,7 +12,7 @@ use super::completions::Call;
 use super::group_handle::GroupHandle;
 use super::saving_state::SavingState;
 use super::{closed, Done, GroupKey};
-use crate::machine::{MachineKind, MachineResult, Opened, RequestHandler};
+use crate::machine::{Machine, MachineKind, MachineResult, Opened, RequestHandler, ThreadPool};
 use crate::os::lock::Mutex;
 use crate::replica::{
     Event, InitialState, Payload, Replica, SnapshotTaken, StateHash, BLOCK_BYTES,
@@ -136,12 +136,13 @@ pub(crate) struct NewMachine {
     pub(crate) kind: MachineKind,
     /// Whether `apply` may run on the event loop.
     pub(crate) quick: bool,
+    pub(crate) pool: ThreadPool,
 }
 
 impl NewMachine {
     /// Calls the program's code, so it must not run on the event loop.
-    pub(crate) fn new(handler: Box<dyn RequestHandler>) -> NewMachine {
-        NewMachine { kind: handler.kind(), quick: handler.quick(), handler }
+    pub(crate) fn new(Machine { handler, pool }: Machine) -> NewMachine {
+        NewMachine { kind: handler.kind(), quick: handler.quick(), pool, handler }
     }
 }
 

@@ -22,7 +22,7 @@ use crate::diagnostics::metrics::GroupMetrics;
 use crate::machine::cancellable::Cancellable;
 use crate::machine::{
     Apply, MachineError, MachineKind, MachineResult, Reply, Request, RequestHandler, Saved,
-    SnapshotSaver, SnapshotWriter,
+    SnapshotSaver, SnapshotWriter, ThreadPool,
 };
 use crate::os::lock::{Mutex, MutexGuard};
 use crate::types::cancellation::Cancellation;
@@ -118,6 +118,7 @@ pub(in crate::runtime) struct MachineQueue {
     pub(in crate::runtime) kind: MachineKind,
     /// Whether `apply` may run on the event loop.
     pub(in crate::runtime) quick: bool,
+    pub(super) pool: ThreadPool,
     state_id: StateId,
     /// The program has a request that it has not answered.
     has_open_request: AtomicBool,
@@ -178,6 +179,7 @@ impl MachineQueue {
             has_open_request: AtomicBool::new(false),
             kind: machine.kind,
             quick: machine.quick,
+            pool: machine.pool,
             cancellation: Cancellation::default(),
             restored_bytes: Arc::default(),
             save_activity: SaveActivity::default(),

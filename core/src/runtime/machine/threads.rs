@@ -2,24 +2,36 @@
 //!
 //! A callback may block indefinitely, because of an hour-long restore or a bug. Only its own group
 //! is delayed, because another thread starts when a queue has waited for a whole tick.
+//! Hundreds of slow callbacks still make a long line, so a store, whose leases depend on prompt
+//! applies, has a pool of its own.
 
 use std::collections::VecDeque;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
 use std::thread::JoinHandle;
 
 use super::super::system::spawn::spawn;
 use super::queue::MachineQueue;
 use crate::deliberate::{is_on, Bug};
+use crate::machine::ThreadPool;
 use crate::os::lock::{Condvar, Mutex};
 use crate::types::error::Result;
 
-/// Limit on the threads of a node. If this many callbacks block at the same time, other groups are
+/// Limit on the threads of a pool. If this many callbacks block at the same time, other groups are
 /// delayed too.
 const THREADS_MAX: usize = 256;
 
-/// The queues that need a thread. Each is here at most once, so the number of groups bounds them.
 #[derive(Default)]
 pub(in crate::runtime) struct MachineThreads {
+    common: Arc<Pool>,
+    /// The common pool does its work until it has a thread. In a simulator it never has.
+    reserved: Arc<Pool>,
+    is_reserved_wanted: AtomicBool,
+}
+
+/// The queues that need a thread. Each is here at most once, so the number of groups bounds them.
+#[derive(Default)]
+struct Pool {
     state: Mutex<State>,
     arrived: Condvar,
 }
@@ -37,6 +49,48 @@ struct State {
 
 impl MachineThreads {
     pub(super) fn schedule(&self, queue: Arc<MachineQueue>) {
+        if queue.pool == ThreadPool::Reserved {
+            if self.reserved.is_running() {
+                return self.reserved.schedule(queue);
+            }
+            self.is_reserved_wanted.store(true, Ordering::Relaxed);
+        }
+        self.common.schedule(queue);
+    }
+
+    /// Returns the queue that has waited longest, without blocking.
+    pub(in crate::runtime) fn try_next(&self) -> Option<Arc<MachineQueue>> {
+        self.common.state.lock().waiting.pop_front()
+    }
+
+    /// Starts one more thread.
+    pub(in crate::runtime) fn add_thread(&self) -> Result<()> {
+        self.common.add_thread()
+    }
+
+    /// Called at every tick: starts the threads that are missing.
+    pub(in crate::runtime) fn relieve(&self) -> Result<()> {
+        let is_wanted = self.is_reserved_wanted.load(Ordering::Relaxed);
+        if is_wanted && !self.reserved.is_running() && self.common.is_running() {
+            self.reserved.add_thread()?;
+        }
+        self.common.relieve().and(self.reserved.relieve())
+    }
+
+    /// Lets the threads exit once no queue is waiting, and blocks until they have.
+    pub(in crate::runtime) fn stop(&self) {
+        self.reserved.stop();
+        self.common.stop();
+    }
+}
+
+impl Pool {
+    fn is_running(&self) -> bool {
+        let state = self.state.lock();
+        !state.threads.is_empty() && !state.stopped
+    }
+
+    fn schedule(&self, queue: Arc<MachineQueue>) {
         self.state.lock().waiting.push_back(queue);
         self.arrived.notify_one();
     }
@@ -48,22 +102,15 @@ impl MachineThreads {
         }
     }
 
-    /// Returns the queue that has waited longest, without blocking.
-    pub(in crate::runtime) fn try_next(&self) -> Option<Arc<MachineQueue>> {
-        self.state.lock().waiting.pop_front()
-    }
-
-    /// Starts one more thread.
-    pub(in crate::runtime) fn add_thread(self: &Arc<MachineThreads>) -> Result<()> {
+    fn add_thread(self: &Arc<Pool>) -> Result<()> {
         let threads = self.clone();
         let thread = spawn("libraft-apply", move || threads.run())?;
         self.state.lock().threads.push(thread);
         Ok(())
     }
 
-    /// Called at every tick: starts one more thread if a queue waits and no thread has taken one
-    /// since the last tick.
-    pub(in crate::runtime) fn relieve(self: &Arc<MachineThreads>) -> Result<()> {
+    /// Starts one more thread if a queue waits and no thread has taken one since the last tick.
+    fn relieve(self: &Arc<Pool>) -> Result<()> {
         let mut state = self.state.lock();
         let now = (!state.waiting.is_empty()).then_some(state.taken);
         let is_stuck = now.is_some() && state.taken_at_tick == now;
@@ -77,8 +124,7 @@ impl MachineThreads {
         self.add_thread()
     }
 
-    /// Lets the threads exit once no queue is waiting, and blocks until they have.
-    pub(in crate::runtime) fn stop(&self) {
+    fn stop(&self) {
         let mut state = self.state.lock();
         state.stopped = true;
         let threads = std::mem::take(&mut state.threads);

@@ -37,7 +37,7 @@ use crate::diagnostics::overview::Overview;
 use crate::directory::Identity;
 use crate::disk::Disk;
 use crate::log::FinishedMaintenance;
-use crate::machine::RequestHandler;
+use crate::machine::Machine;
 use crate::options::{GroupOptions, NodeOptions};
 use crate::os::fork::fork_generation;
 use crate::os::lock::{Condvar, Mutex};
@@ -278,7 +278,7 @@ impl NodeHandle {
         &self,
         options: GroupOptions,
         charter: Option<Arc<Charter>>,
-        machine: Box<dyn RequestHandler>,
+        machine: Machine,
     ) -> Result<Arc<GroupHandle>> {
         let key = self.next_key.fetch_add(1, Ordering::Relaxed);
         let group = GroupHandle::new(key, options, self.options.tick_ms);

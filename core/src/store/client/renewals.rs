@@ -12,7 +12,8 @@ use crate::store::waiting::{detach, Deadline};
 use crate::store::{Command, LeaseId, Response};
 use crate::Result;
 
-const BATCH_MAX: usize = 4096;
+/// So that a batch fits into the smallest `proposal_bytes_max` of a store.
+const BATCH_MAX: usize = 400;
 
 /// The TTL of a lease that was renewed; `None` if it has ended.
 type Renewed = Result<Option<Duration>>;

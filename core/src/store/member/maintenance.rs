@@ -21,7 +21,9 @@ const PERIOD_MAX: Duration = Duration::from_millis(100);
 /// costs few entries: about 60 in its first day, and 3 in its second.
 const BACKOFF_DIVISOR: u32 = 4;
 const SWEPT_PER_ROUND: usize = 8192;
-const EXPIRED_PER_ENTRY: usize = 4096;
+const EXPIRED_PER_ENTRY: u64 = 4096;
+/// More than the encoding of an expired lease takes.
+const EXPIRED_BYTES: u64 = 24;
 
 pub(super) struct Maintenance {
     member: Arc<Member>,
@@ -162,8 +164,9 @@ impl Maintenance {
     fn expire_leases(&mut self, leading_since: Duration) {
         let has_waited = self.now >= leading_since + 2 * self.member.election_timeout;
         let time = if has_waited { self.now } else { Duration::ZERO };
+        let count_max = EXPIRED_PER_ENTRY.min(self.member.proposal_bytes_max / EXPIRED_BYTES);
         let deadlines = self.member.lease_deadlines.lock();
-        let expired: Vec<_> = deadlines.due(time).take(EXPIRED_PER_ENTRY).collect();
+        let expired: Vec<_> = deadlines.due(time).take(count_max as usize).collect();
         drop(deadlines);
         if !expired.is_empty() {
             self.expiring_leases.propose(&self.member, Command::Expire(expired));

@@ -26,7 +26,7 @@ use super::command::{decode, encode, unexpected_answer};
 use super::request::{handler_name, Answer, Freshness, Identity, Request, WriteKind};
 use super::state::State;
 use super::waiting::{detach, unless, Deadline, Latch};
-use super::{without_effect, Command, LeaseId, LeaseInfo, Response};
+use super::{invalid, without_effect, Command, LeaseId, LeaseInfo, Response};
 use crate::deliberate::{is_on, Bug};
 use crate::os::lock::Mutex;
 use crate::{
@@ -37,6 +37,8 @@ use crate::{
 /// An answer for another process is copied, often on the event loop. So the items of a range are
 /// sent in parts of about this size.
 const PART_BYTES: usize = 1 << 20;
+/// A batch of renewals fits into this.
+const PROPOSAL_BYTES_MIN: u64 = 4096;
 
 pub(super) struct Member {
     node: Node,
@@ -44,6 +46,7 @@ pub(super) struct Member {
     scheduler: Scheduler,
     timeout: Duration,
     election_timeout: Duration,
+    proposal_bytes_max: u64,
     is_shared: bool,
     applied: Arc<Applied>,
     admission: Arc<Admission>,
@@ -71,15 +74,23 @@ impl Member {
         is_shared: bool,
         wrap: impl FnOnce(StoreMachine) -> Machine,
     ) -> Result<Arc<Member>> {
+        if options.proposal_bytes_max < PROPOSAL_BYTES_MIN {
+            return Err(invalid(format!(
+                "`proposal_bytes_max` is {}, but a store needs {PROPOSAL_BYTES_MIN} for its leases",
+                options.proposal_bytes_max
+            )));
+        }
         let (scheduler, applied) = (node.scheduler()?, Arc::new(Applied::new()));
+        let machine = wrap(StoreMachine(applied.clone())).on_reserved_threads();
         let member = Arc::new(Member {
             node: node.clone(),
             scheduler,
             timeout: Duration::from_millis(options.proposal_timeout_ms),
             election_timeout: node.election_timeout(),
+            proposal_bytes_max: options.proposal_bytes_max,
             is_shared,
             admission: Arc::new(Admission::new(&options)),
-            group: node.start_group(options, wrap(StoreMachine(applied.clone())))?,
+            group: node.start_group(options, machine)?,
             applied,
             lease_deadlines: Mutex::default(),
             start_index: OnceLock::new(),
@@ -242,12 +253,24 @@ impl Member {
         permit: Option<Permit>,
         end: Deadline<'_>,
     ) -> Result<Bytes> {
-        let (sender, completed) = oneshot::channel();
-        self.group.propose(command).on_complete_quick(move |completion| {
-            drop(permit);
-            // The call may have timed out.
-            let _ = sender.send(completion);
-        })?;
+        // A proposal that is refused drops its callback, and must not release the permit.
+        let permit = permit.map(Arc::new);
+        let completed = loop {
+            let ((sender, completed), permit) = (oneshot::channel(), permit.clone());
+            let proposed = self.group.propose(command).on_complete_quick(move |completion| {
+                drop(permit);
+                // The call may have timed out.
+                let _ = sender.send(completion);
+            });
+            match proposed {
+                // Other groups have reduced this one's share of the node's memory.
+                Err(error) if error.code == Code::Busy && !end.has_passed() => {
+                    Box::pin(self.wait_for_room(end)).await?;
+                }
+                proposed => break proposed.map(|()| completed)?,
+            }
+        };
+        drop(permit);
         // A proposal can be lost with a leader. One that may be repeated need not wait for long.
         let end = if kind == WriteKind::Once { end } else { end.at_most(self.attempt_timeout()) };
         match end.limit(completed).await {
@@ -258,6 +281,10 @@ impl Member {
             )),
             Err(closed) => Err(Error::unknown(closed.code, closed.message)),
         }
+    }
+
+    async fn wait_for_room(&self, end: Deadline<'_>) -> Result<()> {
+        self.group.wait_for_room(end.left()).await.map(drop).map_err(without_effect)
     }
 
     async fn reach(&self, freshness: Freshness, deadline: Deadline<'_>) -> Result<()> {
@@ -361,7 +388,9 @@ impl Member {
     }
 
     fn timed_out(&self, outcome: Outcome, what: &str) -> Error {
-        let problems = self.node.health().map(|health| health.problems).unwrap_or_default();
+        let mut problems = self.node.health().map(|health| health.problems).unwrap_or_default();
+        let own = format!("group {}:", self.group.group_id());
+        problems.retain(|problem| problem.starts_with(&own) || !problem.starts_with("group "));
         let mut error = match problems.is_empty() {
             true => Error::rejected(Code::Timeout, what),
             false => Error::rejected(Code::Timeout, format!("{what}: {}", problems.join("; "))),

@@ -92,3 +92,22 @@ fn leases_idempotency_keys_and_history_expire_although_the_node_keeps_restarting
             .then_some(())
     });
 }
+
+#[test]
+fn more_leases_expire_together_than_fit_into_one_proposal() {
+    let folder = Folder::new();
+    folder.expect_elections();
+    let open = |proposal_bytes_max| {
+        let options = GroupOptions { proposal_bytes_max, ..options(&folder, 1) };
+        Store::open(node_options(&folder, 1), options)
+    };
+    assert_eq!(open(4095).unwrap_err().code, Code::InvalidArgument);
+    let store = open(4096).unwrap();
+    let grant = |_| store.lease(SHORT_TTL, Renewal::Automatic).submit().unwrap();
+    let leases: Vec<_> = (0..1500).map(grant).collect();
+    let _held: Vec<_> = leases.into_iter().map(|lease| lease.wait()).collect();
+    store.close().wait().unwrap();
+    // After a restart they are all due at the same time.
+    let store = open(4096).unwrap();
+    eventually("the expiry", || store.leases().wait().unwrap().is_empty().then_some(()));
+}

@@ -3,6 +3,7 @@
 mod keys;
 mod leases;
 mod locks;
+mod neighbours;
 mod sharing;
 mod watches;
 

@@ -166,3 +166,12 @@ fn a_store_opens_while_the_process_that_runs_its_node_is_closing() {
         owner = successor;
     }
 }
+
+#[test]
+fn root_does_not_take_over_the_directory_of_another_user() {
+    let folder = Folder::new();
+    alone(&folder).close().wait().unwrap();
+    let is_root = std::os::unix::fs::chown(folder.node(1).join("identity"), Some(1), None).is_ok();
+    let error = Store::open(node_options(&folder, 1), options(&folder, 1)).err();
+    assert_eq!(error.map(|error| error.code), is_root.then_some(Code::PermissionDenied));
+}

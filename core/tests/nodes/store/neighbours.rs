@@ -1,0 +1,46 @@
+//! A store beside other groups on its node.
+
+use std::sync::{Arc, RwLock};
+
+use libraft::{Node, NodeOptions};
+
+use super::*;
+use crate::support::{recorder, Behaviour};
+
+#[test]
+fn a_store_serves_while_more_state_machines_block_than_the_node_has_threads() {
+    let folder = Folder::new();
+    let node = Node::open(node_options(&folder, 1)).unwrap();
+    let store = Store::start(&node, options(&folder, 1)).unwrap();
+    let gate = Arc::new(RwLock::new(()));
+    let start = |group_id| {
+        let gate = gate.clone();
+        let pass = Box::new(move || gate.read().map(drop).or(Ok(())));
+        let (machine, _) = recorder(Behaviour { before_apply: Some(pass), ..Behaviour::default() });
+        node.start_group(GroupOptions { group_id, ..options(&folder, 1) }, machine).unwrap()
+    };
+    let groups: Vec<_> = (2..300).map(start).collect();
+    groups.iter().for_each(|group| group.wait_ready(TIMEOUT).wait().unwrap());
+    let _closed = gate.write().unwrap();
+    for group in &groups {
+        let index = group.status().unwrap().commit_index;
+        group.propose(b"entry").on_complete_quick(drop).unwrap();
+        eventually("the commit", || (group.status().unwrap().commit_index > index).then_some(()));
+    }
+    assert_eq!(put(&store, "key", "value"), 2);
+}
+
+#[test]
+fn writes_wait_for_the_share_of_memory_that_a_stuck_neighbour_leaves() {
+    let folder = Folder::new();
+    let small = NodeOptions { memory_bytes_max: 16 << 20, ..node_options(&folder, 1) };
+    let node = Node::open(small).unwrap();
+    let store = Store::start(&node, options(&folder, 1)).unwrap();
+    let unformed = GroupOptions { group_id: 2, ..options(&folder, 2) };
+    let stuck = node.start_group(unformed, recorder(Behaviour::default()).0).unwrap();
+    stuck.propose(&vec![1; 8 << 20]).on_complete_quick(drop).unwrap();
+
+    let put = |number| store.put(format!("{number}"), vec![1; 100_000]).submit().unwrap();
+    let puts: Vec<_> = (0..100).map(put).collect();
+    puts.into_iter().for_each(|put| assert!(put.wait().unwrap() > 1));
+}
