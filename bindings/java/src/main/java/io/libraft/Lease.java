@@ -73,7 +73,8 @@ public final class Lease implements AutoCloseable {
     }
 
     /**
-     * Reports the end of the lease.
+     * Reports the end of the lease. All callers get the same future, so it cannot be cancelled, and
+     * its {@code orTimeout} returns a copy.
      *
      * @return completes when {@link #validFor} has become zero, also by {@link #revoke}
      */

@@ -77,7 +77,8 @@ public final class Lock implements AutoCloseable {
     }
 
     /**
-     * Reports the end of the lock.
+     * Reports the end of the lock. All callers get the same future, so it cannot be cancelled, and
+     * its {@code orTimeout} returns a copy.
      *
      * @return completes when {@link #validFor} has become zero, also by {@link #unlock}
      */

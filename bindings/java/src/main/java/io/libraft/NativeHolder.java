@@ -30,12 +30,14 @@ final class NativeHolder {
     private final long pointer;
     private final StoreCalls calls;
     private final CompletableFuture<Void> lost = new CompletableFuture<>();
+    private final Pending<Void> signal;
     private boolean isOwner;
 
     /** Has no effect, so that a result can be decoded again. {@link #adopt} must follow. */
     NativeHolder(long pointer, StoreCalls calls) {
         this.pointer = pointer;
         this.calls = calls;
+        signal = calls.<Void>pending(Pending.Effect.SIGNAL).follow(lost);
     }
 
     /** Takes ownership of the pointer. May be repeated if it runs out of memory. */
@@ -53,7 +55,7 @@ final class NativeHolder {
     }
 
     Pending<Void> lost() {
-        return calls.<Void>pending(Pending.Effect.WAIT).follow(lost);
+        return signal;
     }
 
     boolean awaitLost(Duration timeout) throws InterruptedException {

@@ -47,7 +47,9 @@ public final class Pending<T> extends CompletableFuture<T> {
         /** Changes nothing, and may last until it is cancelled. */
         WAIT,
         /** Acquires a lock or a lease, which is renewed forever if no one receives it. */
-        GRANT
+        GRANT,
+        /** Reports an event to all who ask, so none of them can end it. */
+        SIGNAL
     }
 
     final Effect effect;
@@ -196,6 +198,20 @@ public final class Pending<T> extends CompletableFuture<T> {
         return endEarly(() -> super.cancel(mayInterruptIfRunning));
     }
 
+    @Override
+    public CompletableFuture<T> orTimeout(long timeout, TimeUnit unit) {
+        return effect == Effect.SIGNAL
+                ? copy().orTimeout(timeout, unit)
+                : super.orTimeout(timeout, unit);
+    }
+
+    @Override
+    public CompletableFuture<T> completeOnTimeout(T value, long timeout, TimeUnit unit) {
+        return effect == Effect.SIGNAL
+                ? copy().completeOnTimeout(value, timeout, unit)
+                : super.completeOnTimeout(value, timeout, unit);
+    }
+
     /**
      * Runs {@code end}, and cancels the grant that this future still waits for. The grant is
      * decided first, so that no lock arrives in between. It is cancelled last, so that this future
@@ -203,6 +219,9 @@ public final class Pending<T> extends CompletableFuture<T> {
      * program and its timeouts end a dependent here.
      */
     private boolean endEarly(BooleanSupplier end) {
+        if (effect == Effect.SIGNAL) {
+            return false;
+        }
         boolean isAbandoned = grant != null && !isDone() && grant.decide();
         try {
             return end.getAsBoolean();

@@ -65,7 +65,7 @@ public final class Txn {
      * Applies the transaction at most once. Within {@link Limits#idempotencyWindow}, a repetition
      * through any member returns the first result, and another transaction with the same key fails
      * with {@link ErrorCode#IDEMPOTENCY_CONFLICT}. The store then retries by itself when the
-     * outcome is unknown. A transaction that ends with an error does not use up its key.
+     * outcome is unknown. A transaction that is rejected does not use up its key.
      *
      * @param key identifies the request
      * @return this

@@ -48,7 +48,9 @@ class LockTest extends OneStore {
     void aHolderLearnsThatItsLockWasRevoked() throws Exception {
         try (Lock lock = store.lock("x").await()) {
             lock.lost().cancel(false);
+            lock.lost().orTimeout(0, TimeUnit.SECONDS).exceptionally(timeout -> null).join();
             Pending<Void> lost = lock.lost();
+            assertTrue(lost == lock.lost(), "a program that polls must not accumulate futures");
             assertFalse(lost.isDone());
             store.revokeLease(lock.leaseId()).await();
             assertTrue(lock.awaitLost(TIMEOUT));
