@@ -340,10 +340,11 @@ impl Store {
         client.group().ok_or_else(|| Error::rejected(Code::NotFound, message))
     }
 
-    /// The status of the store, as this member has applied it. It needs no quorum, except that it
-    /// waits for a process that has taken over, if it would otherwise go back in time.
+    /// The status of the store, as this member has applied it. After a start, it waits until the
+    /// member has replayed its log. It needs a quorum only if the store has not formed, or if it
+    /// would go back in time after a takeover.
     pub fn status(&self) -> Pending<'static, StoreStatus> {
-        self.run(|client| async move { client.status(Freshness::Any, client.deadline()).await })
+        self.run(|client| async move { client.status(Freshness::Replayed, client.deadline()).await })
     }
 
     /// Replaces the limits on all members. Keys, leases and locks that exceed them stay.

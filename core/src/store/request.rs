@@ -50,8 +50,8 @@ pub(super) enum WriteKind {
 /// How current an answer must be.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(super) enum Freshness {
-    /// Whatever the member has applied, even before it serves.
-    Any,
+    /// The member has replayed its own log, which needs no quorum.
+    Replayed,
     /// The member has caught up at least once since it started.
     CaughtUp,
     Linearizable,

@@ -289,7 +289,7 @@ impl Member {
 
     async fn reach(&self, freshness: Freshness, deadline: Deadline<'_>) -> Result<()> {
         match freshness {
-            Freshness::Any => Ok(()),
+            Freshness::Replayed => self.wait_replayed(deadline).await,
             Freshness::BeforeWrite { bytes } if !self.caught_up.is_set() => {
                 let _permit = self.admit(bytes, WriteKind::Repeatable, deadline).await?;
                 Box::pin(self.catch_up(deadline)).await

@@ -226,3 +226,15 @@ fn keyed_writes_that_wait_for_a_quorum_are_limited_like_others() {
     let mut writes: Vec<_> = (0..20).map(write).collect();
     assert_eq!(writes.pop().unwrap().wait().unwrap_err().code, Code::Busy);
 }
+
+#[test]
+fn the_status_right_after_a_restart_is_not_that_of_an_empty_store() {
+    let folder = Folder::new();
+    folder.expect_elections();
+    for keys in 0..5 {
+        let store = alone(&folder);
+        assert_eq!(store.status().wait().unwrap().keys, keys);
+        put(&store, &format!("{keys}"), "");
+        store.close().wait().unwrap();
+    }
+}
