@@ -344,7 +344,9 @@ impl Store {
     /// member has replayed its log. It needs a quorum only if the store has not formed, or if it
     /// would go back in time after a takeover.
     pub fn status(&self) -> Pending<'static, StoreStatus> {
-        self.run(|client| async move { client.status(Freshness::Replayed, client.deadline()).await })
+        self.run(
+            |client| async move { client.status(Freshness::Replayed, client.deadline()).await },
+        )
     }
 
     /// Replaces the limits on all members. Keys, leases and locks that exceed them stay.

@@ -107,7 +107,13 @@ impl<C> Replica<C> {
     }
 
     pub fn status(&self) -> GroupStatus {
-        self.diagnosis().status()
+        self.status_and_key().0
+    }
+
+    /// Cheaper than [`Replica::status`] and [`Replica::condition_key`] apart.
+    pub(crate) fn status_and_key(&self) -> (GroupStatus, ConditionKey) {
+        let key = self.condition_key();
+        (self.diagnosis().status(key), key)
     }
 
     pub fn condition(&self) -> Condition {

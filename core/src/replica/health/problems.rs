@@ -109,6 +109,10 @@ impl ConditionKey {
     pub fn has_problems(self) -> bool {
         self.problems != 0
     }
+
+    fn has(self, problem: Problem) -> bool {
+        self.problems >> problem as u32 & 1 != 0
+    }
 }
 
 impl<C> Diagnosis<'_, C> {
@@ -138,6 +142,11 @@ impl<C> Diagnosis<'_, C> {
     /// The first lasting problem of this replica.
     pub(super) fn warning(&self) -> Option<Error> {
         WARNINGS.into_iter().find(|problem| self.has(*problem)).map(|found| self.describe(found))
+    }
+
+    /// Like `warning`, given the current key.
+    pub(super) fn warning_in(&self, key: ConditionKey) -> Option<Error> {
+        WARNINGS.into_iter().find(|problem| key.has(*problem)).map(|found| self.describe(found))
     }
 
     /// The first reason why this replica should not lead.

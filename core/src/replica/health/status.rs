@@ -1,11 +1,13 @@
 //! The status of a replica and of its members, as programs see it.
 
 use super::diagnosis::Diagnosis;
+use super::problems::ConditionKey;
 use crate::types::ids::RaftId;
 use crate::types::status::{GroupStatus, Member};
 
 impl<C> Diagnosis<'_, C> {
-    pub fn status(&self) -> GroupStatus {
+    /// `key` is the current one, so that the problems are not looked for twice.
+    pub fn status(&self, key: ConditionKey) -> GroupStatus {
         let (membership, leadership) =
             (self.members.membership(), self.health.announced.leadership);
         let (pending_proposals, pending_bytes) = self.calls.pending();
@@ -24,7 +26,7 @@ impl<C> Diagnosis<'_, C> {
             feature_level: membership.feature_level.into(),
             has_predecessor: membership.has_predecessor,
             failure: self.failure(),
-            warning: self.warning(),
+            warning: self.warning_in(key),
             ..GroupStatus::default()
         };
         if let Some(roster) = self.roster() {

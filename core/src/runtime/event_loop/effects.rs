@@ -238,7 +238,7 @@ impl EventLoop {
     pub(super) fn publish(&mut self, key: GroupKey) {
         let Some(hosted) = self.groups.get_mut(&key) else { return };
         let Stage::Running(replica) = &hosted.stage else { return };
-        let status = replica.status();
+        let (status, condition_key) = replica.status_and_key();
         self.shares.count(&mut hosted.leads, replica.leads());
         if status.leader.is_some() {
             self.starts.finish(key);
@@ -247,7 +247,7 @@ impl EventLoop {
             .group
             .metrics
             .note_snapshot(status.snapshot_index, || self.node.system.unix_seconds());
-        let now = (self.ticks.count(), replica.condition_key());
+        let now = (self.ticks.count(), condition_key);
         if hosted.published.replace(now) != Some(now) {
             hosted.group.publish_progress(|members| replica.fill_in_progress(members));
             hosted.group.publish_condition(replica.condition());

@@ -54,6 +54,8 @@ pub(super) struct HostedGroup {
     /// What the node's budget counts for the replica.
     pub(super) memory: Memory,
     pub(super) waiting_calls: WaitingCalls,
+    /// What has arrived while the replica was being opened.
+    pub(super) early_messages: Vec<Event<Call>>,
     pub(super) commit_updates: CommitUpdates,
     /// The other members, as last reported by the replica.
     pub(super) peers: Vec<(PeerIdentity, String)>,
@@ -176,6 +178,7 @@ impl EventLoop {
             queued_bytes: 0,
             memory: Memory::default(),
             waiting_calls: WaitingCalls::default(),
+            early_messages: Vec::new(),
             commit_updates: CommitUpdates::default(),
             peers: Vec::new(),
             restore_deadline: None,
@@ -183,7 +186,6 @@ impl EventLoop {
             offered_snapshot: None,
         };
         self.groups.insert(key, Box::new(hosted));
-        self.sleepers.awake.insert(key);
         self.starts.push(key);
         self.open_due_groups();
         self.publish_node();

@@ -6,7 +6,7 @@ use crate::os::heap;
 /// A smaller decline has freed only a few megabytes, which is not worth a walk of the host's heap.
 const DECLINE_MIN: usize = 1024;
 
-/// The *load* counts each group once, and once more while it is awake.
+/// The *load* counts each group once, and once more unless it sleeps.
 #[derive(Default)]
 pub(super) struct HeapUse {
     /// The highest load since the last trim.
@@ -30,7 +30,7 @@ impl HeapUse {
 impl EventLoop {
     /// Called at every tick.
     pub(super) fn tick_heap(&mut self) {
-        let load = self.groups.len() + self.sleepers.awake.len();
+        let load = 2 * self.groups.len() - self.sleepers.count as usize;
         self.heap_use.peak = self.heap_use.peak.max(load);
         if self.ticks.count() % self.node.options.election_ticks == 0 && self.heap_use.sample(load)
         {

@@ -302,9 +302,9 @@ impl EventLoop {
         let free_bytes_min = self.log.free_bytes_min();
         let (groups, failure) = (self.groups.len() as u64, self.failure.clone());
         let disk_wait = self.disk.waiting_for(self.now()).unwrap_or_default();
-        let (sendings, awake) = (self.count_sendings(), self.sleepers.awake.len() as u64);
+        let sendings = self.count_sendings();
         self.node.publish(|status| {
-            (status.groups, status.sleeping_groups) = (groups, groups.saturating_sub(awake));
+            (status.groups, status.sleeping_groups) = (groups, self.sleepers.count);
             (status.led_groups, status.drained) = (self.shares.led(), self.shares.is_drained());
             (status.sending_snapshots, status.waiting_snapshots) = sendings;
             status.connected_peers = network.connected_peers;

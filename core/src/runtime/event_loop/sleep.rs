@@ -19,8 +19,10 @@ use crate::types::ids::{NodeId, FEATURE_LEVEL_NODE_HEARTBEATS};
 use crate::types::message::{Envelope, NodeHeartbeat, PeerIdentity};
 
 pub(super) struct Sleepers {
-    /// The groups that get ticks: all that do not sleep.
+    /// The groups that get ticks: all that neither sleep nor wait for their turn to start.
     pub(super) awake: BTreeSet<GroupKey>,
+    /// How many sleep.
+    pub(super) count: u64,
     pub(super) nodes: Nodes,
     /// The sleeping groups that have a timer, with its tick.
     alarms: BTreeSet<(u64, GroupKey)>,
@@ -54,6 +56,7 @@ impl Sleepers {
     pub(super) fn new(options: &NodeOptions) -> Sleepers {
         Sleepers {
             awake: BTreeSet::new(),
+            count: 0,
             nodes: Nodes::new(options.election_ticks, options.heartbeat_ticks),
             alarms: BTreeSet::new(),
             losses: BTreeMap::new(),
@@ -76,6 +79,7 @@ impl EventLoop {
         let Some(hosted) = self.groups.get_mut(&key) else { return };
         let asleep = Asleep { terms, since: self.ticks.count(), lost_nodes: Vec::new() };
         self.sleepers.awake.remove(&key);
+        self.sleepers.count += 1;
         self.sleepers.nodes.add_sleeper(&asleep.terms);
         self.sleepers.alarms.extend(asleep.alarm().map(|at| (at, key)));
         hosted.asleep = Some(asleep);
@@ -88,7 +92,8 @@ impl EventLoop {
     pub(super) fn wake(&mut self, key: GroupKey) {
         let Some(hosted) = self.groups.get_mut(&key) else { return };
         let Some(asleep) = hosted.asleep.take() else { return };
-        let Sleepers { awake, nodes, alarms, woken_at, .. } = &mut self.sleepers;
+        let Sleepers { awake, count, nodes, alarms, woken_at, .. } = &mut self.sleepers;
+        *count -= 1;
         *woken_at = Some(self.ticks.count());
         awake.insert(key);
         if let Some(at) = asleep.alarm() {

@@ -80,6 +80,7 @@ impl EventLoop {
         let Some(hosted) = self.groups.get_mut(&key) else { return };
         if let Stage::Queued = hosted.stage {
             hosted.stage = Stage::WaitingForDisk;
+            self.sleepers.awake.insert(key);
             self.starts.leaderless.insert(key, self.ticks.count());
             self.open_replica(key);
         }

@@ -2,6 +2,8 @@
 //! membership change adds are identified. Each completes, whatever happens to the group, and none
 //! waits longer than its timeout.
 
+use raft::eraftpb::MessageType;
+
 use super::super::calls::completions::{Asker, Call};
 use super::super::calls::inbox::{stopped, Command};
 use super::super::calls::GroupKey;
@@ -11,6 +13,10 @@ use super::EventLoop;
 use crate::replica::Event;
 use crate::types::change::{Change, ChangeKind};
 use crate::types::error::{Code, Error, Result};
+
+/// How many messages wait for a replica that is being opened. Their senders would repeat them, but
+/// only at their next tick.
+const EARLY_MESSAGES_MAX: usize = 2;
 
 /// The waiting calls of one group. Its limits on pending calls bound their number.
 #[derive(Default)]
@@ -43,10 +49,16 @@ impl WaitingCalls {
 impl EventLoop {
     /// Keeps an event until the group's replica is open, if it carries a call.
     pub(super) fn keep_waiting(&mut self, key: GroupKey, mut event: Event<Call>) {
+        let Some(hosted) = self.groups.get_mut(&key) else { return };
         if !carries_call(&event) {
+            let messages = &mut hosted.early_messages;
+            if matches!(hosted.stage, Stage::Opening) && messages.len() < EARLY_MESSAGES_MAX {
+                messages.extend(is_small_message(&event).then_some(event));
+            }
             return;
         }
-        let Some(hosted) = self.groups.get_mut(&key) else { return };
+        // For its timeout.
+        self.sleepers.awake.insert(key);
         if matches!(hosted.stage, Stage::Queued) && hosted.waiting_calls.is_empty() {
             self.starts.prefer(key);
         }
@@ -56,10 +68,14 @@ impl EventLoop {
         hosted.waiting_calls.for_replica.push((deadline, event));
     }
 
-    /// Passes the waiting calls to the replica, which has just opened.
+    /// Passes the waiting messages and calls to the replica, which has just opened.
     pub(super) fn resume_waiting(&mut self, key: GroupKey) {
         let Some(hosted) = self.groups.get_mut(&key) else { return };
-        for (deadline, mut event) in std::mem::take(&mut hosted.waiting_calls.for_replica) {
+        let calls = std::mem::take(&mut hosted.waiting_calls.for_replica);
+        for message in std::mem::take(&mut hosted.early_messages) {
+            self.step(key, message);
+        }
+        for (deadline, mut event) in calls {
             if let Some(ticks) = timeout_of(&mut event) {
                 *ticks = deadline.saturating_sub(self.ticks.count()).max(1);
             }
@@ -134,6 +150,7 @@ impl EventLoop {
                 let nodes = nodes.collect::<Vec<String>>().join(" or ");
                 let waiting = MembershipCall { number, deadline, nodes, call };
                 hosted.waiting_calls.for_identities.push(waiting);
+                self.sleepers.awake.insert(key);
             }
             hosted => {
                 let error = not_running(hosted.map(|hosted| &**hosted));
@@ -251,4 +268,10 @@ fn timeout_of(event: &mut Event<Call>) -> Option<&mut u64> {
         | Event::TransferLeadership { timeout_ticks, .. } => Some(timeout_ticks),
         _ => None,
     }
+}
+
+/// Whether it is a heartbeat or a request for a pre-vote.
+fn is_small_message(event: &Event<Call>) -> bool {
+    let Event::Message { envelope, .. } = event else { return false };
+    matches!(envelope.raft_type(), Some(MessageType::MsgHeartbeat | MessageType::MsgRequestPreVote))
 }
