@@ -361,3 +361,17 @@ fn a_group_that_is_created_on_a_node_that_was_just_emptied_forms() {
     create(&hosts[0], &[1, 3]);
     propose(&emptied.room(), "formed").unwrap();
 }
+
+#[test]
+fn a_new_start_of_the_catalog_starts_a_group_that_was_stopped() {
+    let folder = Folder::new();
+    let mut hosts = hosts(&folder, 3);
+    create(&hosts[0], &[1, 2, 3]);
+    let host = &mut hosts[0];
+    propose(&host.room(), "entry").unwrap();
+    host.room().stop().wait().unwrap();
+    host.catalog.group().stop().wait().unwrap();
+    let start = || Catalog::start(&host.node, group_options(&[]), Factory(host.program.clone()));
+    host.catalog = eventually("the end of the earlier catalog", || start().ok());
+    assert_eq!(host.texts(), ["entry"]);
+}
