@@ -630,6 +630,13 @@ def test_a_cascade_into_the_join_of_its_statement_fails_only_the_command(machine
     """
     machine.run(lambda connection: connection.executescript(schema).fetchall())
     join = "FROM o JOIN l ON l.o = o.id WHERE o.u = 1"
+
+    def replace(connection: sqlite3.Connection) -> None:
+        try:
+            connection.execute(f"REPLACE INTO u SELECT o.u, coalesce(l.price, o.price) {join}")
+        finally:
+            connection.execute("INSERT INTO u VALUES (3, 0)")
+
     with contextlib.suppress(CommandError):  # whether SQLite notices depends on its version
-        machine.run(f"INSERT OR REPLACE INTO u SELECT o.u, coalesce(l.price, o.price) {join}")
+        machine.run(replace)
     machine.run("INSERT INTO u VALUES (2, 0)")

@@ -246,6 +246,9 @@ class Connection(sqlite3.Connection):
 
     def record(self, error: BaseException) -> None:
         if self._is_writer:
+            if self.suspect_error is not None and rules.is_of_stale_cursor(self.suspect_error):
+                # SQLite repeats the error for each later write of the transaction.
+                rules.note_stale_cursor(error, "see the command's first error")
             self.local_error = self.local_error or rules.local_cause(error)
             if rules.may_be_misuse(error):
                 self.suspect_error = self.suspect_error or error

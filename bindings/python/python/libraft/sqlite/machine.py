@@ -177,8 +177,9 @@ class SqliteStateMachine(OnDiskStateMachine[View]):
             # The group's first command decides which schema is the right one.
             if self.__applied.last_command == 0:
                 raise RuntimeError(
-                    f"the group began with another `schema` than that of {self.path}. Restore the "
-                    "text of `schema`, delete that file, and alter the tables with a command"
+                    f"the group's first command came from a member with another `schema` than that "
+                    f"of {self.path}. Adopt that member's text, and delete this file. If that text "
+                    "is the wrong one, stop that member, and drop its commands with `raftctl skip`"
                 )
             return self.__refuse(entry, encoding.OTHER_SCHEMA)
         with _transaction(writer):

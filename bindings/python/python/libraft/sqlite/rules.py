@@ -76,7 +76,8 @@ def local_cause(error: BaseException | None) -> BaseException | None:
 
 def note_stale_cursor(error: BaseException, advice: str) -> None:
     """A statement has failed after a write. A join reports a row that was deleted as damage."""
-    if getattr(error, "sqlite_errorcode", None) == sqlite3.SQLITE_CORRUPT:
+    code = getattr(error, "sqlite_errorcode", None)
+    if code == sqlite3.SQLITE_CORRUPT and not is_of_stale_cursor(error):
         vars(error)[_OF_STALE_CURSOR] = True
         cause = "the command may have deleted a row that this statement was reading"
         error.args = (f"{error}, or {cause}: {advice}",)
