@@ -201,15 +201,21 @@ public final class Pending<T> extends CompletableFuture<T> {
     @Override
     public CompletableFuture<T> orTimeout(long timeout, TimeUnit unit) {
         return effect == Effect.SIGNAL
-                ? copy().orTimeout(timeout, unit)
+                ? orElse(new CompletableFuture<T>().orTimeout(timeout, unit))
                 : super.orTimeout(timeout, unit);
     }
 
     @Override
     public CompletableFuture<T> completeOnTimeout(T value, long timeout, TimeUnit unit) {
         return effect == Effect.SIGNAL
-                ? copy().completeOnTimeout(value, timeout, unit)
+                ? orElse(new CompletableFuture<T>().completeOnTimeout(value, timeout, unit))
                 : super.completeOnTimeout(value, timeout, unit);
+    }
+
+    /** Unlike a {@code copy}, this does not stay attached to this future when it has timed out. */
+    private Pending<T> orElse(CompletableFuture<T> timeout) {
+        Pending<T> first = new Pending<>(deliveries, Effect.WAIT);
+        return first.follow(timeout.applyToEither(this, Function.identity()));
     }
 
     /**

@@ -48,8 +48,11 @@ class LockTest extends OneStore {
     void aHolderLearnsThatItsLockWasRevoked() throws Exception {
         try (Lock lock = store.lock("x").await()) {
             lock.lost().cancel(false);
-            lock.lost().orTimeout(0, TimeUnit.SECONDS).exceptionally(timeout -> null).join();
+            for (int poll = 0; poll < 5; poll++) {
+                lock.lost().orTimeout(1, TimeUnit.MILLISECONDS).exceptionally(e -> null).join();
+            }
             Pending<Void> lost = lock.lost();
+            assertTrue(lost.getNumberOfDependents() <= 1);
             assertTrue(lost == lock.lost(), "a program that polls must not accumulate futures");
             assertFalse(lost.isDone());
             store.revokeLease(lock.leaseId()).await();
