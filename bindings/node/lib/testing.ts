@@ -8,6 +8,7 @@ import { connect, createServer, type AddressInfo, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { Catalog, GroupFactory } from './catalog';
 import { generateClusterKey } from './credentials';
 import { invalidArgument, LibraftError } from './error';
 import type { Group } from './group';
@@ -48,6 +49,8 @@ export class ClusterNode {
   /** @internal */
   readonly groups = new Map<bigint, Group>();
   /** @internal */
+  catalog: Catalog | undefined;
+  /** @internal */
   readonly cleanups: (() => Awaitable<unknown>)[] = [];
 
   /** @internal */
@@ -73,6 +76,23 @@ export class ClusterNode {
     const store = await this.node.startStore({ groupId: 1, initialMembers, ...options });
     this.register(store.group);
     return store;
+  }
+
+  /**
+   * Like `Node.startCatalog`, with all nodes as its voters. From then on, `waitReady` and `leader`
+   * include all groups of the node.
+   */
+  async startCatalog(options: GroupOptions, factory: GroupFactory): Promise<Catalog> {
+    const { initialMembers } = this;
+    this.catalog = await this.node.startCatalog({ initialMembers, ...options }, factory);
+    this.register(this.catalog.group);
+    return this.catalog;
+  }
+
+  /** @internal */
+  knownGroups(): Map<bigint, Group> {
+    const all = [...(this.catalog ? this.node.groups() : []), ...this.groups.values()];
+    return new Map(all.map((group) => [group.groupId, group]));
   }
 
   /** Includes a group that was started in another way in `waitReady` and `leader`. */
@@ -219,10 +239,17 @@ export class Cluster<T> implements AsyncDisposable {
   async waitReady(): Promise<void> {
     const deadline = performance.now() + this.#timeoutMs;
     for (const node of this.#nodes.values()) {
-      for (const group of node.groups.values()) {
+      const waitFor = (group: Group) => {
         const what = `group ${group.groupId} on node ${node.nodeId}`;
-        await this.#wait(what, deadline, () => isReady(node, group, deadline));
+        return this.#wait(what, deadline, () => isReady(node, group, deadline));
+      };
+      if (node.catalog) {
+        await waitFor(node.catalog.group);
+        await node.catalog.waitReady(timeLeftMs(deadline)).catch((error: unknown) => {
+          if (!hasEnded(error)) throw error;
+        });
       }
+      for (const group of node.knownGroups().values()) await waitFor(group);
     }
   }
 
@@ -232,7 +259,7 @@ export class Cluster<T> implements AsyncDisposable {
    */
   async leader(groupId?: Id): Promise<bigint> {
     const nodes = [...this.#nodes.values()];
-    const known = [...new Set(nodes.flatMap(({ groups }) => [...groups.keys()]))];
+    const known = [...new Set(nodes.flatMap((node) => [...node.knownGroups().keys()]))];
     const only = known.length === 1 ? known[0] : undefined;
     const id = groupId === undefined ? only : toId('groupId', groupId);
     if (id === undefined || !known.includes(id)) {
@@ -240,9 +267,9 @@ export class Cluster<T> implements AsyncDisposable {
       throw invalidArgument(`\`groupId\` must be a group of the running nodes: [${choice}]`);
     }
     return this.#wait(`a leader of group ${id}`, performance.now() + this.#timeoutMs, () => {
-      const all = nodes.flatMap(({ nodeId, groups }) => {
-        const status = groups.get(id)?.status();
-        return status ? [{ nodeId, role: status.role, term: status.term }] : [];
+      const all = nodes.flatMap((node) => {
+        const status = node.knownGroups().get(id)?.status();
+        return status ? [{ nodeId: node.nodeId, role: status.role, term: status.term }] : [];
       });
       const isNewest = (term: bigint) => all.every((other) => other.term <= term);
       return all.find(({ role, term }) => role === 'leader' && isNewest(term))?.nodeId;
@@ -325,11 +352,10 @@ export class Cluster<T> implements AsyncDisposable {
 
 async function isReady(on: ClusterNode, group: Group, deadline: number): Promise<boolean> {
   try {
-    await group.waitReady(Math.max(POLL_MS, Math.ceil(deadline - performance.now())));
+    await group.waitReady(timeLeftMs(deadline));
   } catch (error) {
     if (!(error instanceof LibraftError)) throw error;
-    // The test has stopped or removed the group.
-    if (['CLOSED', 'REMOVED', 'STOPPED'].includes(error.code)) return true;
+    if (hasEnded(error)) return true;
     if (error.retriable || error.code === 'TIMEOUT') return false;
     throw error;
   }
@@ -361,4 +387,13 @@ async function reserveAddress(holders: Socket[]): Promise<string> {
   } finally {
     server.close();
   }
+}
+
+function timeLeftMs(deadline: number): number {
+  return Math.max(POLL_MS, Math.ceil(deadline - performance.now()));
+}
+
+/** Whether the test has stopped or removed a group. */
+function hasEnded(error: unknown): boolean {
+  return error instanceof LibraftError && ['CLOSED', 'REMOVED', 'STOPPED'].includes(error.code);
 }

@@ -5,6 +5,7 @@
 const assert = require('node:assert/strict');
 const { once } = require('node:events');
 const test = require('node:test');
+const { Cluster } = require('libraft/testing');
 const {
   TIMEOUT_MS,
   Recorder,
@@ -212,4 +213,19 @@ test('wrong arguments are explained', async (t) => {
   await assert.rejects(node.startCatalog({ groupId: 2 }, new Rooms()), { code: 'GROUP_EXISTS' });
   await assert.rejects(catalog.createGroup({ groupId: 7, members: 1 }), /must be an array/);
   await assert.rejects(catalog.createGroup({ groupId: 7, members: [9] }), { code: 'UNKNOWN_MEMBER' });
+});
+
+test('the test cluster waits for the groups of a catalog', async (t) => {
+  const start = (node) => node.startCatalog({ groupId: 1, ...PATIENT }, new Rooms());
+  const cluster = await Cluster.open(start, { directory: folder(t) });
+  try {
+    await cluster.get(1).createGroup({ groupId: ROOM, members: [1, 2, 3] });
+    for (const nodeId of [2, 3]) {
+      await cluster.empty(nodeId);
+      await cluster.start(nodeId);
+    }
+    await cluster.node(await cluster.leader(ROOM)).node.group(ROOM).propose('entry');
+  } finally {
+    await cluster.close();
+  }
 });

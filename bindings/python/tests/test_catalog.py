@@ -10,6 +10,7 @@ import libraft
 import pytest
 from conftest import ALONE, TIMEOUT_S, Counter, OpenNode, fails, wait_for
 from libraft import CatalogGroup, Code
+from libraft.testing.fixtures import ClusterFactory
 
 PATIENT: dict[str, Any] = {"proposal_timeout_ms": 60_000}
 ROOM = 7
@@ -241,3 +242,14 @@ def test_wrong_arguments_are_explained(open_node: OpenNode) -> None:
         catalog.create_group(ROOM, 1)  # type: ignore[arg-type]
     with fails(Code.UNKNOWN_MEMBER):
         catalog.create_group(ROOM, [1, 9]).result()
+
+
+def test_the_test_cluster_waits_for_the_groups_of_a_catalog(
+    libraft_cluster: ClusterFactory,
+) -> None:
+    cluster = libraft_cluster(lambda node: node.start_catalog(1, Rooms(), **PATIENT))
+    cluster[1].create_group(ROOM, [1, 2, 3]).result()
+    for node_id in (2, 3):
+        cluster.empty(node_id)
+        cluster.start(node_id)
+    room_on(cluster.node(cluster.leader(ROOM)).node).propose(b"entry").result()

@@ -10,7 +10,8 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any, Generic, TypeVar
 
-from libraft._libraft import Group, Node, generate_cluster_key
+from libraft._libraft import Catalog, Group, Node, generate_cluster_key
+from libraft.catalog import GroupFactory
 from libraft.codes import Code
 from libraft.errors import Error
 from libraft.exceptions import ClosedError, UsageError
@@ -43,6 +44,7 @@ class ClusterNode:
         """The groups that the cluster knows of, by their ids."""
         self._cleanups: list[Callable[[], object]] = []
         self._stores: list[Store] = []
+        self._catalog: Catalog | None = None
 
     def start_group(
         self, group_id: int, machine: StateMachine | ConcurrentStateMachine[Any], **options: Any
@@ -61,6 +63,19 @@ class ClusterNode:
         self.register(store.group)
         self._stores.append(store)
         return store
+
+    def start_catalog(self, group_id: int, factory: GroupFactory, **options: Any) -> Catalog:
+        """Like `Node.start_catalog`, with all nodes as its voters. From then on, `wait_ready` and
+        `leader` include all groups of the node.
+        """
+        options.setdefault("initial_members", self.initial_members)
+        self._catalog = self.node.start_catalog(group_id, factory, **options)
+        self.register(self._catalog.group)
+        return self._catalog
+
+    def _known_groups(self) -> dict[int, Group]:
+        of_catalog = self.node.groups() if self._catalog else []
+        return {group.group_id: group for group in of_catalog} | self.groups
 
     def register(self, group: Group) -> Group:
         """Includes a group that was started in another way in `wait_ready` and `leader`."""
@@ -191,7 +206,11 @@ class Cluster(Generic[_T]):
         """
         deadline = time.monotonic() + self._timeout
         for node in self._nodes.values():
-            for group in node.groups.values():
+            if node._catalog:
+                with contextlib.suppress(ClosedError):
+                    self._wait_for_group(node, node._catalog.group, deadline)
+                    node._catalog.wait_ready(max(_POLL_S, deadline - time.monotonic())).result()
+            for group in node._known_groups().values():
                 with contextlib.suppress(ClosedError):  # the test has stopped or removed it
                     self._wait_for_group(node, group, deadline)
 
@@ -201,16 +220,16 @@ class Cluster(Generic[_T]):
         `group_id` may be omitted if there is only one group. On a busy host, the leadership can
         move at any time.
         """
-        known = sorted({known for node in self._nodes.values() for known in node.groups})
+        known = sorted({known for node in self._nodes.values() for known in node._known_groups()})
         if group_id is None and len(known) == 1:
             [group_id] = known
         if group_id not in known:
             raise _invalid(f"`group_id` must be one of the groups of the running nodes: {known}")
 
         def find() -> int | None:
-            nodes = [node for node in self._nodes.values() if group_id in node.groups]
-            statuses = {node.node_id: node.groups[group_id].status() for node in nodes}
-            term = max(status.term for status in statuses.values())
+            groups = {id_: node._known_groups().get(group_id) for id_, node in self._nodes.items()}
+            statuses = {node_id: group.status() for node_id, group in groups.items() if group}
+            term = max((status.term for status in statuses.values()), default=0)
             leaders = (
                 node_id
                 for node_id, status in statuses.items()

@@ -12,6 +12,8 @@ import static org.junit.jupiter.api.Assertions.assertSame;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.libraft.testing.Cluster;
+
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
@@ -281,5 +283,18 @@ class CatalogTest {
             assertFails(ErrorCode.INVALID_ARGUMENT, () -> await(call));
         }
         assertFails(ErrorCode.UNKNOWN_MEMBER, () -> await(catalog.setMembers(ROOM, List.of(9L))));
+    }
+
+    @Test
+    void theTestClusterWaitsForTheGroupsOfACatalog() throws Exception {
+        GroupOptions options = new GroupOptions(1).proposalTimeout(TIMEOUT);
+        try (Cluster<Catalog> cluster = Cluster.open(it -> it.startCatalog(options, new Rooms()))) {
+            await(cluster.get(1).createGroup(new GroupSpec(ROOM, List.of(1L, 2L, 3L))));
+            for (long nodeId = 2; nodeId <= 3; nodeId++) {
+                cluster.empty(nodeId);
+                cluster.start(nodeId);
+            }
+            await(roomOn(cluster.node(cluster.leader(ROOM)).node()).propose(bytes("entry")));
+        }
     }
 }

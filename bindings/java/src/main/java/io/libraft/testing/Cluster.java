@@ -225,12 +225,15 @@ public final class Cluster<T> implements AutoCloseable {
     public void waitReady() {
         long deadline = System.nanoTime() + timeout.toNanos();
         for (ClusterNode node : nodes.values()) {
-            for (Group group : node.groups.values()) {
-                waitFor(
-                        "group " + group.groupId() + " on node " + node.nodeId(),
-                        deadline,
-                        () -> Optional.of(group).filter(it -> isReady(node, it, deadline)));
+            if (node.catalog != null) {
+                waitForGroup(node, node.catalog.group(), deadline);
+                try {
+                    node.catalog.waitReady(timeLeft(deadline));
+                } catch (ClosedException e) {
+                    // The test has stopped it.
+                }
             }
+            node.knownGroups().values().forEach(group -> waitForGroup(node, group, deadline));
         }
     }
 
@@ -299,10 +302,20 @@ public final class Cluster<T> implements AutoCloseable {
         }
     }
 
+    private void waitForGroup(ClusterNode node, Group group, long deadline) {
+        waitFor(
+                "group " + group.groupId() + " on node " + node.nodeId(),
+                deadline,
+                () -> Optional.of(group).filter(it -> isReady(node, it, deadline)));
+    }
+
+    private static Duration timeLeft(long deadline) {
+        return Duration.ofNanos(Math.max(POLL.toNanos(), deadline - System.nanoTime()));
+    }
+
     private static boolean isReady(ClusterNode node, Group group, long deadline) {
         try {
-            long leftNanos = Math.max(POLL.toNanos(), deadline - System.nanoTime());
-            group.waitReady(Duration.ofNanos(leftNanos));
+            group.waitReady(timeLeft(deadline));
         } catch (ClosedException e) {
             return true; // the test has stopped or removed the group
         } catch (LibraftException e) {
@@ -323,15 +336,17 @@ public final class Cluster<T> implements AutoCloseable {
     }
 
     private List<Long> groupIds() {
-        Stream<Long> all = nodes.values().stream().flatMap(node -> node.groups.keySet().stream());
+        Stream<Long> all =
+                nodes.values().stream().flatMap(node -> node.knownGroups().keySet().stream());
         return all.distinct().sorted().toList();
     }
 
     private Optional<Long> findLeader(long groupId) {
         Map<Long, GroupStatus> statuses = new TreeMap<>();
         for (ClusterNode node : nodes.values()) {
-            if (node.groups.containsKey(groupId)) {
-                statuses.put(node.nodeId(), node.groups.get(groupId).status());
+            Group group = node.knownGroups().get(groupId);
+            if (group != null) {
+                statuses.put(node.nodeId(), group.status());
             }
         }
         long term = statuses.values().stream().mapToLong(GroupStatus::term).max().orElse(0);

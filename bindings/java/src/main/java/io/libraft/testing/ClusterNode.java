@@ -1,6 +1,8 @@
 package io.libraft.testing;
 
+import io.libraft.Catalog;
 import io.libraft.Group;
+import io.libraft.GroupFactory;
 import io.libraft.GroupOptions;
 import io.libraft.Node;
 import io.libraft.StateMachine;
@@ -15,7 +17,10 @@ import java.util.TreeMap;
 
 /** One run of a node of a {@link Cluster}, from its start to its stop. */
 public final class ClusterNode {
-    final Map<Long, Group> groups = new TreeMap<>();
+    private final Map<Long, Group> groups = new TreeMap<>();
+
+    /** Null if the node has none. */
+    Catalog catalog;
 
     /** In the order of closing: the node is last. */
     final Deque<AutoCloseable> resources = new ArrayDeque<>();
@@ -104,6 +109,28 @@ public final class ClusterNode {
         resources.push(store);
         register(store.group());
         return store;
+    }
+
+    /**
+     * Like {@link Node#startCatalog}, with all nodes as its voters. From then on, {@link
+     * Cluster#waitReady} and {@link Cluster#leader} include all groups of the node.
+     *
+     * @param options options without initial members; they are not changed, and may be reused
+     * @param factory supplies the state machines
+     * @return the catalog
+     */
+    public Catalog startCatalog(GroupOptions options, GroupFactory factory) {
+        catalog = node.startCatalog(withMembers(options), factory);
+        register(catalog.group());
+        return catalog;
+    }
+
+    Map<Long, Group> knownGroups() {
+        Map<Long, Group> known = new TreeMap<>(groups);
+        if (catalog != null) {
+            node.groups().forEach(group -> known.putIfAbsent(group.groupId(), group));
+        }
+        return known;
     }
 
     /**
