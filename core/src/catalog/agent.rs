@@ -42,9 +42,10 @@ pub struct Work {
     pub busy: BTreeMap<GroupId, Instant>,
     /// Why a group could not be started or deleted here.
     pub failures: BTreeMap<GroupId, Error>,
-    /// The groups that have a task in `placement.rs`, and how many of these change the members.
+    /// The groups that have a task in `placement.rs`.
     pub settling: BTreeSet<GroupId>,
-    pub changes: usize,
+    /// How many of these change the members, by the nodes that they add.
+    pub changes: BTreeMap<Vec<NodeId>, usize>,
 }
 
 /// Pauses that grow up to half an election timeout.

@@ -73,7 +73,12 @@ impl Agent {
             return Err(exists("runs on this node, outside the catalog: choose another id"));
         }
         self.read().await?;
-        if self.applied.state().record(group_id).is_some() {
+        let existing = self.applied.state().record(group_id).cloned();
+        if let Some(record) = existing {
+            // The call may be a repetition, whose caller then relies on the group.
+            if record.is_forming() {
+                self.wait_settled(group_id, record.charter.generation, "exists already").await?;
+            }
             return Err(exists("exists already"));
         }
         let founders = self.founders(checked(members)?).await?;
@@ -149,15 +154,31 @@ impl Agent {
     }
 
     pub async fn delete(&self, group_id: GroupId) -> Result<()> {
-        let record = self.read_record(group_id).await?;
+        self.read().await?;
+        let Some(record) = self.applied.state().record(group_id).cloned() else {
+            // The call may be a repetition, whose caller then relies on the free space.
+            self.wait_evicted(group_id, Vec::new(), Generation::MAX).await?;
+            return Err(not_found(group_id));
+        };
         let generation = record.charter.generation;
         let deleted = self.propose(Command::Delete { group_id, generation }).await?;
         deleted.ok_or_else(|| not_found(group_id))?;
+        self.wait_evicted(group_id, record.nodes().collect(), generation).await
+    }
+
+    /// Waits until no node that can be reached has a replica of a generation up to `last`.
+    async fn wait_evicted(
+        &self,
+        group_id: GroupId,
+        mut nodes: Vec<NodeId>,
+        last: Generation,
+    ) -> Result<()> {
         // The group may have moved since it was read.
-        let mut nodes: Vec<NodeId> = self.group.members()?.iter().map(|it| it.node_id).collect();
-        nodes.extend(record.nodes());
+        nodes.extend(self.group.members()?.iter().map(|it| it.node_id));
         let late = |state: &State| {
-            let is_late = |node: &NodeId| state.is_evicted(*node, group_id, generation);
+            let is_late = |node: &NodeId| {
+                state.eviction(*node, group_id).is_some_and(|(_, it)| it.generation <= last)
+            };
             nodes.iter().copied().filter(is_late).find(|node| self.node.reach(*node).is_some())
         };
         let end = self.deadline();

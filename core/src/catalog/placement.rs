@@ -14,10 +14,12 @@ use crate::runtime::Asker;
 use crate::store::waiting::{detach, unless, Deadline};
 use crate::types::charter::Site;
 use crate::{
-    Cancellation, Change, Code, Group, GroupId, Index, Member, MemberRole, Result, Role, Term, Uuid,
+    Cancellation, Change, Code, Group, GroupId, Index, Member, MemberRole, NodeId, Result, Role,
+    Term, Uuid,
 };
 
-/// How many groups a node moves at a time.
+/// How many groups a node moves to the same nodes at a time. Targets that are stuck hold up no
+/// others.
 const CHANGES_MAX: usize = 32;
 /// How much of an error the catalog records.
 const PROBLEM_CHARS_MAX: usize = 512;
@@ -66,12 +68,14 @@ struct Attempt<'a> {
     revision: Index,
 }
 
-/// Counts as one of the node's changes, until it is dropped.
-struct Turn<'a>(&'a Agent);
+/// Counts as one of the changes that add these nodes, until it is dropped.
+struct Turn<'a>(&'a Agent, Vec<NodeId>);
 
 impl Drop for Turn<'_> {
     fn drop(&mut self) {
-        self.0.work.lock().changes -= 1;
+        let changes = &mut self.0.work.lock().changes;
+        changes.entry(std::mem::take(&mut self.1)).and_modify(|count| *count -= 1);
+        changes.retain(|_, count| *count > 0);
     }
 }
 
@@ -81,8 +85,8 @@ impl Attempt<'_> {
         let Attempt { agent, group, term, revision } = *self;
         agent.read().await?;
         let Some(wanted) = self.wanted() else { return Ok(false) };
-        let needs_change = !plan(&group.members()?, &wanted).is_empty();
-        let turn = needs_change.then(|| self.take_turn());
+        let steps = plan(&group.members()?, &wanted);
+        let turn = (!steps.is_empty()).then(|| self.take_turn(added_by(&steps)));
         if matches!(turn, Some(None)) {
             return Ok(false);
         }
@@ -117,11 +121,12 @@ impl Attempt<'_> {
         Some(members)
     }
 
-    fn take_turn(&self) -> Option<Turn<'_>> {
+    fn take_turn(&self, added: Vec<NodeId>) -> Option<Turn<'_>> {
         let changes = &mut self.agent.work.lock().changes;
-        (*changes < CHANGES_MAX).then(|| {
-            *changes += 1;
-            Turn(self.agent)
+        let count = changes.entry(added.clone()).or_default();
+        (*count < CHANGES_MAX).then(|| {
+            *count += 1;
+            Turn(self.agent, added)
         })
     }
 
@@ -129,8 +134,7 @@ impl Attempt<'_> {
     async fn change(&self, steps: Vec<Change>) -> Result<bool> {
         let Attempt { agent, group, term, revision } = *self;
         let (group_id, cancellation) = (group.group_id(), Cancellation::default());
-        let added = steps.iter().filter(|step| step.kind.adds()).map(|step| step.node_id);
-        let added: Vec<_> = added.collect();
+        let added = added_by(&steps);
         let change = group.change_membership_for(steps, Asker::Catalog(term), cancellation.clone());
         let mut change = change.submit()?;
         let result = match unless(&mut change, self.report_until_superseded()).await {
@@ -174,6 +178,10 @@ impl Attempt<'_> {
         let record = state.record(self.group.group_id());
         record.is_none_or(|record| record.revision != self.revision).then_some(())
     }
+}
+
+fn added_by(steps: &[Change]) -> Vec<NodeId> {
+    steps.iter().filter(|step| step.kind.adds()).map(|step| step.node_id).collect()
 }
 
 /// The change after which exactly the `wanted` directories are members, and all vote; or a step

@@ -247,6 +247,11 @@ impl Record {
         self.progress == Progress::Settled
     }
 
+    /// Whether it has yet to settle with its founders.
+    pub fn is_forming(&self) -> bool {
+        !self.is_settled() && self.leaving.is_empty() && self.members == self.charter.founders
+    }
+
     /// The charter with which a node starts the group. A former founder is none any more.
     pub fn charter_for(&self, node_id: NodeId) -> Arc<Charter> {
         match self.former_founders.contains(&node_id) && !is_on(Bug::FoundAGroupAgain) {

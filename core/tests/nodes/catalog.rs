@@ -375,3 +375,22 @@ fn a_new_start_of_the_catalog_starts_a_group_that_was_stopped() {
     host.catalog = eventually("the end of the earlier catalog", || start().ok());
     assert_eq!(host.texts(), ["entry"]);
 }
+
+#[test]
+fn a_repeated_deletion_ends_only_when_the_state_is_deleted() {
+    let folder = Folder::new();
+    let hosts = hosts(&folder, 3);
+    create(&hosts[0], &[1, 2, 3]);
+    let (catalog, slow) = (&hosts[0].catalog, &hosts[2]);
+    slow.program.refuses_deletion.store(true, Ordering::SeqCst);
+    let _first = catalog.delete_group(ROOM).submit().unwrap();
+    eventually("the record", || catalog.list_groups().wait().ok()?.is_empty().then_some(()));
+    let (program, (sender, ended)) = (slow.program.clone(), std::sync::mpsc::channel());
+    let repeated = catalog.delete_group(ROOM).on_complete(move |result| {
+        sender.send((result.unwrap_err().code, program.deleted.lock().unwrap().len())).unwrap();
+    });
+    repeated.unwrap();
+    catalog.list_groups().wait().unwrap();
+    slow.program.refuses_deletion.store(false, Ordering::SeqCst);
+    assert_eq!(ended.recv().unwrap(), (Code::GroupNotFound, 1));
+}
