@@ -2,6 +2,7 @@
 
 use super::world::{options, options_with, Machine, StoredSnapshot, World};
 use crate::replica::{InitialState, ReplicaOptions, SnapshotMeta};
+use crate::types::charter::{Charter, Site};
 use crate::types::error::Code;
 use crate::types::ids::Uuid;
 use crate::types::status::Role;
@@ -337,4 +338,22 @@ fn a_program_that_was_replaced_by_an_older_one_while_the_group_formed_is_refused
     let failure = world.status(2).failure.expect("it is refused");
     assert!(failure.message.contains("has version 5, and this program understands 4"), "{failure}");
     assert_eq!((world.applied(1).len(), world.applied(2).len()), (1, 0));
+}
+
+#[test]
+fn a_replica_that_waits_to_be_added_does_not_join_an_earlier_generation() {
+    let site = |node_id| {
+        let address = format!("host{node_id}:1");
+        Site { node_id, incarnation: [node_id as u8; 16], address }
+    };
+    let deleted =
+        Charter { generation: 5, founders: (1..=3).map(site).collect(), machine_version: 0 };
+    let new = Charter { generation: 6, founders: vec![site(4)], machine_version: 0 };
+    let mut world = World::default();
+    for (node_id, charter) in [(1, &deleted), (2, &deleted), (3, &new)] {
+        let charter = Some(charter.clone().into());
+        world.add(ReplicaOptions { charter, ..options(node_id, &[]) }).unwrap();
+    }
+    assert!(world.serves(&[1, 2]));
+    assert_eq!(world.status(3).raft_id, 0);
 }

@@ -527,7 +527,13 @@ pub const TABLE: &[Row] = &[
     row(Bug::KeepTheRevisionOfABackup, &[store_worlds(80)]),
     row(Bug::GrantLocksRightAfterARestore, &[store_worlds(80)]),
     row(Bug::FoundAGroupAgain, &[catalog_worlds(40)]),
-    row(Bug::JoinAnyGeneration, &[catalog_worlds(100)]),
+    row(
+        Bug::JoinAnyGeneration,
+        &[core(
+            "replica::tests::formation",
+            "a_replica_that_waits_to_be_added_does_not_join_an_earlier_generation",
+        )],
+    ),
     row(Bug::EvictWhileReplaying, &[catalog_worlds(100)]),
     row(Bug::EvictBeforeTheRemoval, &[catalog_worlds(40)]),
 ];
