@@ -185,9 +185,9 @@ impl Machine {
         Machine { handler: Box::new(handler), pool: ThreadPool::Common }
     }
 
-    /// Has its callbacks run on threads that only such state machines share, so that slow or blocked
-    /// callbacks of other groups cannot delay them. Stores and the catalog use those threads, so
-    /// its callbacks must be short.
+    /// Has its callbacks run on threads that only such state machines share, so that slow or
+    /// blocked callbacks of other groups cannot delay them. Stores and the catalog use those
+    /// threads, so its callbacks must be short.
     pub fn on_reserved_threads(self) -> Machine {
         Machine { pool: ThreadPool::Reserved, ..self }
     }

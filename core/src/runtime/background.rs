@@ -74,7 +74,7 @@ impl Background {
             backup_timer: Jobs::new(system, "libraft-timer", 1),
             backup_schedule: Jobs::new(system, "libraft-archive", SCHEDULED_JOBS_MAX),
             scheduled_backups: Jobs::new(system, "libraft-backup", SCHEDULED_JOBS_MAX),
-            identify: Jobs::new(system, "libraft-peer-id", 2),
+            identify: Jobs::new(system, "libraft-peer-id", 16),
             control: Jobs::new(system, "libraft-control", request_slots::THREADS_MAX),
             control_of_peers: Jobs::new(
                 system,

@@ -5,7 +5,7 @@
 //! the dynamic threshold of Choudhury and Hahne, with which switches share their buffers.
 //!
 //! A group that exceeds half of a pool with one large call counts as half, so that it never takes
-//! all room from the others.
+//! all room from the others. And each group has room for a few small calls, whatever the others do.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -14,14 +14,20 @@ use crate::replica::Memory;
 /// An entry cache only spares reads of the log, so the caches get the least.
 const CACHE_PARTS: u64 = 1;
 const PENDING_PARTS: u64 = 8;
-const BACKLOG_PARTS: u64 = 23;
-const PARTS: u64 = CACHE_PARTS + PENDING_PARTS + BACKLOG_PARTS;
+const BACKLOG_PARTS: u64 = 19;
+const BATCH_PARTS: u64 = 4;
+const PARTS: u64 = CACHE_PARTS + PENDING_PARTS + BACKLOG_PARTS + BATCH_PARTS;
+
+/// What a group may always hold of each kind but the cache, also beside a large call: enough to
+/// renew a store's leases. It is about the fixed cost of a group.
+pub(crate) const GROUP_BYTES_MIN: u64 = 16 << 10;
 
 /// The pools of a node. Callers' threads count what is pending, and the event loop the rest.
 pub(crate) struct Budget {
     pub(crate) pending: Pool,
     cache: Pool,
     backlog: Pool,
+    batches: Pool,
 }
 
 pub(crate) struct Pool {
@@ -36,6 +42,7 @@ impl Budget {
             pending: pool(PENDING_PARTS),
             cache: pool(CACHE_PARTS),
             backlog: pool(BACKLOG_PARTS),
+            batches: pool(BATCH_PARTS),
         }
     }
 
@@ -43,6 +50,7 @@ impl Budget {
     pub(super) fn count(&self, counted: &mut Memory, used: Memory) {
         self.cache.replace(counted.cache_bytes, used.cache_bytes);
         self.backlog.replace(counted.backlog_bytes, used.backlog_bytes);
+        self.batches.replace(counted.batch_bytes, used.batch_bytes);
         *counted = used;
     }
 
@@ -51,7 +59,8 @@ impl Budget {
         Memory {
             cache_bytes: self.cache.share(own.cache_bytes),
             pending_bytes: self.pending.call_limit(own.pending_bytes, own.pending_bytes == 0),
-            backlog_bytes: self.backlog.share(own.backlog_bytes),
+            backlog_bytes: self.backlog.share(own.backlog_bytes).max(GROUP_BYTES_MIN),
+            batch_bytes: self.batches.share(own.batch_bytes).max(GROUP_BYTES_MIN),
         }
     }
 }
@@ -75,7 +84,7 @@ impl Pool {
     fn call_limit(&self, own_bytes: u64, is_only_call: bool) -> u64 {
         match is_only_call && self.of_others(own_bytes) < self.bytes_max / 2 {
             true => u64::MAX,
-            false => self.share(own_bytes),
+            false => self.share(own_bytes).max(GROUP_BYTES_MIN),
         }
     }
 

@@ -1,13 +1,15 @@
 //! Tests of many groups on one node. Each has its own data, but they share one log.
 
+use std::net::TcpListener;
 use std::sync::mpsc;
 use std::time::Duration;
 
 use crate::support::{
-    callback, eventually, group_options, keeping_nothing, members_of, node_options, propose, read,
-    recorder, reopen, same_texts, status, take_snapshot, Behaviour, Folder, Hook, Probe, TIMEOUT,
+    callback, eventually, form_alone, group_options, keeping_nothing, members_of, node_options,
+    propose, read, recorder, reopen, same_texts, status, take_snapshot, Behaviour, Folder, Hook,
+    Probe, TIMEOUT,
 };
-use libraft::{Code, Group, GroupOptions, InitialMember, Node, NodeOptions};
+use libraft::{Change, Code, Group, GroupOptions, InitialMember, Node, NodeOptions};
 
 const GROUPS: u64 = 50;
 
@@ -15,6 +17,14 @@ fn start(node: &Node, members: &[InitialMember], group_id: u64) -> (Group, Probe
     let (machine, probe) = recorder(Behaviour::default());
     let options = GroupOptions { group_id, ..keeping_nothing(group_options(members)) };
     (node.start_group(options, machine).unwrap(), probe)
+}
+
+/// Starts a group whose only member is this node, and which may grow.
+fn start_to_grow(node: &Node, group_id: u64) -> Group {
+    form_alone(node, GroupOptions { group_id, ..group_options(&[]) });
+    let (group, _) = start(node, &[], group_id);
+    group.wait_ready(TIMEOUT).wait().unwrap();
+    group
 }
 
 fn start_all(node: &Node, members: &[InitialMember]) -> Vec<(Group, Probe)> {
@@ -325,4 +335,53 @@ fn groups_whose_members_are_down_do_not_keep_later_ones_from_starting() {
     let _stuck: Vec<_> = (1..=300).map(|group_id| start(&node, &members, group_id)).collect();
     let (last, _) = start(&node, &members[..1], 301);
     eventually("its start", || status(&last).leader);
+}
+
+#[test]
+fn a_node_that_hangs_does_not_delay_the_addition_of_another() {
+    let folder = Folder::new();
+    let [node, healthy] = [1, 2].map(|id| Node::open(node_options(&folder, id)).unwrap());
+    let groups: Vec<Group> = (1..=GROUPS).map(|id| start_to_grow(&node, id)).collect();
+    let hanging = TcpListener::bind("127.0.0.1:0").unwrap();
+    let add = Change::add_learner(3, hanging.local_addr().unwrap().to_string());
+    for group in &groups[1..] {
+        group.change_membership([add.clone()]).on_complete_quick(drop).unwrap();
+    }
+    let _waiting = start(&healthy, &[], 1);
+    let add = Change::add_learner(2, healthy.status().unwrap().address);
+    groups[0].change_membership([add]).wait().unwrap();
+}
+
+#[test]
+fn a_proposal_on_a_new_member_is_not_lost_in_its_first_snapshot() {
+    let folder = Folder::new();
+    let [node, new] = [1, 2].map(|id| Node::open(node_options(&folder, id)).unwrap());
+    let group = start_to_grow(&node, 1);
+    propose(&group, "old").unwrap();
+    take_snapshot(&group).unwrap();
+    let (joining, probe) = start(&new, &[], 1);
+    let early = joining.propose(b"early").submit().unwrap();
+    let add = Change::add_learner(2, new.status().unwrap().address);
+    group.change_membership([add]).wait().unwrap();
+    early.wait().unwrap();
+    assert_eq!(probe.texts(), ["old", "early"]);
+}
+
+#[test]
+fn a_log_is_replayed_in_batches_that_fit_the_memory_of_the_node() {
+    let folder = Folder::new();
+    let node = Node::open(NodeOptions { memory_bytes_max: 1 << 20, ..node_options(&folder, 1) });
+    let node = node.unwrap();
+    let members = members_of(std::slice::from_ref(&node));
+    let (group, _) = start(&node, &members, 1);
+    group.propose_batch(vec![[1; 1024]; 1024]).wait().unwrap();
+    group.stop().wait().unwrap();
+
+    let (called, batches) = mpsc::channel();
+    let count: Hook = Box::new(move || called.send(()).or(Ok(())));
+    let (machine, _) = recorder(Behaviour { before_apply: Some(count), ..Behaviour::default() });
+    let group = node.start_group(group_options(&members), machine).unwrap();
+    group.wait_ready(TIMEOUT).wait().unwrap();
+    // A group's share for batches is a sixteenth of the node's memory.
+    assert!(batches.try_iter().count() >= 16);
 }

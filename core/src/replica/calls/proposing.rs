@@ -59,8 +59,10 @@ impl<C> CallHandler<'_, C> {
         self.cx.outbox.space().admission == Admission::Full
     }
 
+    /// A new member waits for its first snapshot, which would hide what became of its proposals.
     fn may_forward(&self) -> bool {
         self.cx.now() >= self.calls.forwarding.paused_until
+            && self.consensus.last_index() > 0
             && self.members.route(self.consensus.leader()).is_some()
     }
 

@@ -172,6 +172,7 @@ impl<C> Replica<C> {
             cache_bytes: self.phase.consensus().map_or(0, |raft| raft.log().cached_bytes()),
             pending_bytes: self.calls.pending().1,
             backlog_bytes: self.calls.forwarded_bytes() + unapplied_bytes,
+            batch_bytes: self.machine.batch_bytes(),
         }
     }
 
@@ -500,8 +501,11 @@ impl<C> Replica<C> {
 
     fn on_removed(&mut self, removal: Removal) {
         if removal::remove(&mut self.cx, &mut self.phase, &self.members, removal) {
-            let error = Removal::error();
-            tracing::warn!(group = self.cx.group_id(), "{error}");
+            let error = Removal::error(&self.cx);
+            match self.cx.options.charter {
+                Some(_) => tracing::info!(group = self.cx.group_id(), "{error}"),
+                None => tracing::warn!(group = self.cx.group_id(), "{error}"),
+            }
             self.fail_calls(&error);
             self.cx.outbox.emit(GroupEvent::Failed);
         }

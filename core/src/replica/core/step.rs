@@ -82,7 +82,7 @@ impl<C> Replica<C> {
             Event::Drain { is_drained } => self.health_handler().on_drain(is_drained),
             Event::Balance { to } => self.health_handler().on_balance(to),
             Event::Stop { error } => {
-                let failure = self.phase.is_removed().then(Removal::error);
+                let failure = self.phase.is_removed().then(|| Removal::error(&self.cx));
                 self.take_leave();
                 self.stop(&error, failure.unwrap_or(error.clone()));
             }
@@ -272,7 +272,7 @@ impl<C> Replica<C> {
             reports => {
                 let leader = reports.as_ref().and_then(|reports| reports.leader());
                 let message = match (&leader, reports) {
-                    _ if self.phase.is_removed() => Removal::error().message,
+                    _ if self.phase.is_removed() => Removal::error(&self.cx).message,
                     (Some(_), _) => Error::ONLY_THE_LEADER.to_string(),
                     (None, Some(reports)) => diagnosis.describe_missing_leader(&reports),
                     (None, None) => "this node knows of no leader".to_string(),

@@ -9,9 +9,15 @@ pub struct Memory {
     /// On the leader: the proposals of followers that wait, and the committed entries that are not
     /// applied yet.
     pub backlog_bytes: u64,
+    /// The entries that the state machine has been given, or that are being read for it.
+    pub batch_bytes: u64,
 }
 
 impl Memory {
-    pub const UNLIMITED: Memory =
-        Memory { cache_bytes: u64::MAX, pending_bytes: u64::MAX, backlog_bytes: u64::MAX };
+    pub const UNLIMITED: Memory = Memory {
+        cache_bytes: u64::MAX,
+        pending_bytes: u64::MAX,
+        backlog_bytes: u64::MAX,
+        batch_bytes: u64::MAX,
+    };
 }

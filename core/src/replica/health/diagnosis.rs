@@ -55,7 +55,7 @@ impl<'a, C> Diagnosis<'a, C> {
     pub fn failure(&self) -> Option<Error> {
         match self.phase {
             Phase::Stopped(error) => Some(error.clone()),
-            Phase::Removed(..) => Some(Removal::error()),
+            Phase::Removed(..) => Some(Removal::error(self.cx)),
             _ => self.machine.failure().cloned(),
         }
     }

@@ -214,6 +214,11 @@ impl Machine {
         self.queue.wanted().filter(|_| self.has_state() && outbox.is_durable(self.gated_by))
     }
 
+    /// See [`Memory::batch_bytes`](crate::replica::Memory::batch_bytes).
+    pub fn batch_bytes(&self) -> u64 {
+        self.queue.held_bytes()
+    }
+
     /// The next batch for [`Machine::submit`], if there is one in memory. Otherwise it is read.
     pub fn next_batch<C>(
         &mut self,
@@ -222,10 +227,13 @@ impl Machine {
     ) -> Option<Vec<Entry>> {
         let (low, high) = self.wanted(&cx.outbox)?;
         let entries_max = if low <= cx.meta.failed_through { 1 } else { BATCH_ENTRIES_MAX };
-        let cached = consensus.log().cached(low, high.min(low + entries_max), BATCH_BYTES_MAX);
+        // A state machine without work gets at least one entry, however large.
+        let room_bytes = cx.shares.batch_bytes.checked_sub(self.batch_bytes())?;
+        let bytes_max = BATCH_BYTES_MAX.min(room_bytes);
+        let cached = consensus.log().cached(low, high.min(low + entries_max), bytes_max);
         if let Err(high) = cached {
-            self.queue.on_read_begun(low);
-            cx.outbox.read(low, high, BATCH_BYTES_MAX);
+            self.queue.on_read_begun(low, bytes_max);
+            cx.outbox.read(low, high, bytes_max);
         }
         cached.ok()
     }

@@ -27,13 +27,16 @@ pub struct SubmittedEntry {
 
 /// Entries that were submitted together. `entries` is empty if the state machine sees none of them:
 /// it never sees configuration changes or the empty entries of new leaders.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Batch {
     pub entries: Vec<SubmittedEntry>,
     /// Everything up to here is applied once the batch is.
     pub through: Index,
     pub through_term: Term,
+    /// What it has of `unapplied_bytes`.
     pub bytes: u64,
+    /// The size of all its entries.
+    held_bytes: u64,
 }
 
 #[derive(Debug, Default)]
@@ -51,8 +54,9 @@ pub struct ApplyQueue {
     /// `counted_from` do not count.
     unapplied_bytes: u64,
     counted_from: Index,
-    /// The first index of the disk read that the state machine is waiting for, if any.
-    reading: Option<Index>,
+    /// The first index of the disk read that the state machine is waiting for, if any, and its
+    /// limit in bytes.
+    reading: Option<(Index, u64)>,
 }
 
 impl ApplyQueue {
@@ -95,6 +99,12 @@ impl ApplyQueue {
         self.unapplied_bytes
     }
 
+    /// The memory of the outstanding batches, and of the one that is being read.
+    pub fn held_bytes(&self) -> u64 {
+        let reading = self.reading.map_or(0, |(_, bytes_max)| bytes_max);
+        self.outstanding.iter().map(|batch| batch.held_bytes).sum::<u64>() + reading
+    }
+
     /// Records committed entries that raft-rs has handed out.
     pub fn accept_committed(&mut self, entries: &[Entry]) {
         if let Some(last) = entries.last() {
@@ -111,13 +121,13 @@ impl ApplyQueue {
     }
 
     /// The entries from `low` on are being read from the disk.
-    pub fn on_read_begun(&mut self, low: Index) {
-        self.reading = Some(low);
+    pub fn on_read_begun(&mut self, low: Index, bytes_max: u64) {
+        self.reading = Some((low, bytes_max));
     }
 
     /// A disk read has completed. Returns whether it was for the state machine.
     pub fn on_read_ended(&mut self, low: Index) -> bool {
-        let own = self.reading == Some(low);
+        let own = self.reading.is_some_and(|(first, _)| first == low);
         if own {
             self.reading = None;
         }
@@ -141,11 +151,11 @@ impl ApplyQueue {
             "the state machine must not miss an entry"
         );
         let (mut visible, mut skipped) = (Vec::with_capacity(entries.len()), Vec::new());
-        let mut batch = Batch { entries: Vec::new(), through: 0, through_term: 0, bytes: 0 };
-        batch.entries.reserve(entries.len());
+        let mut batch = Batch { entries: Vec::with_capacity(entries.len()), ..Batch::default() };
         for entry in entries {
             batch.through = entry.index;
             batch.through_term = entry.term;
+            batch.held_bytes += entry_bytes(entry);
             if entry.index > self.counted_from {
                 batch.bytes += entry_bytes(entry);
             }

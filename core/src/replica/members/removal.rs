@@ -43,9 +43,14 @@ impl Default for Removal {
 
 impl Removal {
     /// The error with which a removed replica answers calls.
-    pub fn error() -> Error {
-        let message = "this replica was removed from the group; it takes part again when its node \
-                       is added again, after `raftctl forget-group` if the group was recovered since";
+    pub fn error<C>(cx: &Context<C>) -> Error {
+        let message = match cx.options.charter {
+            Some(_) => "this replica has moved to another node: the catalog lists the members",
+            None => {
+                "this replica was removed from the group; it takes part again when its node is \
+                 added again, after `raftctl forget-group` if the group was recovered since"
+            }
+        };
         Error::rejected(Code::Removed, message)
     }
 

@@ -4,7 +4,7 @@ use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::Arc;
 
-use super::super::memory::Budget;
+use super::super::memory::{Budget, GROUP_BYTES_MIN};
 use super::saving_state::OldStateSave;
 use super::subscriptions::Subscriptions;
 use super::{Done, GroupKey};
@@ -38,6 +38,8 @@ pub(crate) struct GroupHandle {
     budget: Arc<Budget>,
     pending_count: AtomicUsize,
     pending_bytes: AtomicUsize,
+    /// The size of the large call that began what is pending, until less than that is pending.
+    large_bytes: AtomicUsize,
     /// The size of the last call that was refused because the limits were reached.
     refused_count: AtomicUsize,
     refused_bytes: AtomicUsize,
@@ -111,7 +113,8 @@ impl View {
             }
             (None, Some(condition)) => condition.problems.clone(),
             (None, None) => {
-                vec!["the group is still starting on this node, which reads its log".to_string()]
+                let why = "which reads its log, or starts other groups first";
+                vec![format!("the group is still starting on this node, {why}")]
             }
         };
         problems.extend(self.receiving.map(|Moved { bytes, total_bytes }| match total_bytes {
@@ -151,6 +154,7 @@ impl GroupHandle {
             out_of_service: AtomicBool::new(false),
             pending_count: AtomicUsize::new(0),
             pending_bytes: AtomicUsize::new(0),
+            large_bytes: AtomicUsize::new(0),
             refused_count: AtomicUsize::new(0),
             refused_bytes: AtomicUsize::new(0),
             room_waiters: AtomicUsize::new(0),
@@ -199,7 +203,7 @@ impl GroupHandle {
         let options = &self.options;
         let is_within_limits = counted as u64 <= options.pending_count_max
             && weighed as u64 <= options.pending_bytes_max;
-        let is_within_share = bytes == 0 || self.budget.pending.add(bytes as u64, weighed as u64);
+        let is_within_share = bytes == 0 || self.add_to_budget(bytes, weighed);
         if is_within_limits && is_within_share {
             return Ok(());
         }
@@ -234,6 +238,18 @@ impl GroupHandle {
                 options.pending_bytes_max
             ),
         ))
+    }
+
+    /// Returns whether the call fits. The group then holds `own_bytes`.
+    fn add_to_budget(&self, bytes: usize, own_bytes: usize) -> bool {
+        let small_bytes_max = GROUP_BYTES_MIN as usize;
+        if !self.budget.pending.add(bytes as u64, own_bytes as u64) {
+            return own_bytes <= self.large_bytes.load(Ordering::Relaxed) + small_bytes_max;
+        }
+        if own_bytes == bytes && bytes > small_bytes_max {
+            self.large_bytes.store(bytes, Ordering::Relaxed);
+        }
+        true
     }
 
     /// Counts the next step of a call that was accepted already, and so cannot be refused.
@@ -271,7 +287,11 @@ impl GroupHandle {
     pub(crate) fn release(&self, count: usize, bytes: usize) {
         self.pending_count.fetch_sub(count, Ordering::Relaxed);
         let held = self.pending_bytes.fetch_sub(bytes, Ordering::Relaxed) as u64;
-        self.budget.pending.replace(held, held - bytes as u64);
+        let left = held - bytes as u64;
+        self.budget.pending.replace(held, left);
+        if left < self.large_bytes.load(Ordering::Relaxed) as u64 {
+            self.large_bytes.store(0, Ordering::Relaxed);
+        }
     }
 
     pub(crate) fn status(&self) -> GroupStatus {
@@ -527,6 +547,20 @@ mod tests {
         group.reserve(1, 4).expect("a refused call takes no room");
         group.release(1, 6);
         group.reserve(1, 6).expect("a completed call gives its room back");
+    }
+
+    #[test]
+    fn a_small_call_fits_beside_a_large_one_and_when_other_groups_have_filled_the_pool() {
+        let budget = Arc::new(Budget::new(16 << 20));
+        let [busy, large, quiet] = [1, 2, 3].map(|id| {
+            GroupHandle::new(id, GroupOptions::new(id), 100).on_node(budget.clone(), None)
+        });
+        while busy.reserve(1, 1023).is_ok() {}
+        large.reserve(1, 8 << 20).unwrap();
+        for group in [large, quiet] {
+            group.reserve(1, 4096).unwrap();
+            assert_eq!(group.reserve(1, 16 << 10).unwrap_err().code, Code::Busy);
+        }
     }
 
     #[test]

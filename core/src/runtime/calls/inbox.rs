@@ -22,7 +22,7 @@ use crate::transport::{CallId, DialRequest, SuppliedSocket};
 use crate::types::change::Change;
 use crate::types::charter::Generation;
 use crate::types::error::{Code, Error, Result};
-use crate::types::ids::{GroupId, Index, RaftId, Uuid};
+use crate::types::ids::{GroupId, Index, NodeId, RaftId, Uuid};
 
 /// Anything for the event loop that is not a proposal.
 pub(crate) enum Command {
@@ -67,9 +67,8 @@ pub(crate) enum Command {
     /// The nodes that a membership change adds have been identified, or one of them could not be
     /// queried.
     Identified {
-        key: GroupKey,
-        number: u64,
-        change: Result<Vec<Change>>,
+        targets: Vec<(NodeId, String)>,
+        found: Result<Vec<Uuid>>,
     },
     /// An event for a replica.
     Event {

@@ -125,7 +125,7 @@ impl EventLoop {
             Command::ChangeMembership { key, changes, timeout_ticks, call } => {
                 self.change_membership(key, changes, timeout_ticks, call);
             }
-            Command::Identified { key, number, change } => self.identified(key, number, change),
+            Command::Identified { targets, found } => self.on_identified(targets, found),
             Command::Event { key, event } => self.step(key, event),
             Command::Answered { key, answer } => {
                 if let Some(hosted) = self.groups.get(&key) {
@@ -470,7 +470,14 @@ impl EventLoop {
     /// Stops a group on this node: its calls complete and its state machine is dropped. Its data
     /// stays on the disk.
     pub(super) fn stop_group(&mut self, key: GroupKey) {
-        let error = stopped();
+        let error = match self.groups.get(&key).and_then(|it| it.group.charter.as_ref()) {
+            Some(_) => Error::rejected(
+                Code::Stopped,
+                "the group has moved away, was deleted, or is stopped on this node: the catalog \
+                 lists its members",
+            ),
+            None => stopped(),
+        };
         let stage = self.groups.get(&key).map(|hosted| &hosted.stage);
         let is_released = matches!(stage, Some(Stage::Running(replica)) if replica.is_released());
         self.step(key, Event::Stop { error: error.clone() });

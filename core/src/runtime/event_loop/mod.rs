@@ -57,6 +57,7 @@ use disk::{Disk, Space};
 use forget::Deletions;
 use groups::{HostedGroup, StoppedGroup};
 use heap::HeapUse;
+use identify::Identifications;
 use messages::Peers;
 use missed_groups::MissedGroups;
 use shares::Shares;
@@ -103,6 +104,7 @@ pub(super) struct EventLoop {
     /// What the log holds of groups that are not running.
     stopped_groups: BTreeMap<GroupId, StoppedGroup>,
     deletions: Deletions,
+    identifications: Identifications,
     missed_groups: MissedGroups,
     sleepers: Sleepers,
     shares: Shares,
@@ -172,6 +174,7 @@ impl EventLoop {
             starts: Starts::default(),
             heap_use: HeapUse::default(),
             deletions: Deletions::default(),
+            identifications: Identifications::default(),
             missed_groups: MissedGroups::default(),
             dirty: Vec::new(),
             disk: Disk::new(data, presence, now),

@@ -5,14 +5,15 @@
 use raft::eraftpb::MessageType;
 
 use super::super::calls::completions::{Asker, Call};
-use super::super::calls::inbox::{stopped, Command};
+use super::super::calls::inbox::stopped;
 use super::super::calls::GroupKey;
 use super::groups::{HostedGroup, Stage};
-use super::identify::identify_new_members;
+use super::identify::{targets_of, with_incarnations};
 use super::EventLoop;
 use crate::replica::Event;
 use crate::types::change::{Change, ChangeKind};
 use crate::types::error::{Code, Error, Result};
+use crate::types::ids::Uuid;
 
 /// How many messages wait for a replica that is being opened. Their senders would repeat them, but
 /// only at their next tick.
@@ -30,8 +31,7 @@ pub(super) struct WaitingCalls {
 struct MembershipCall {
     number: u64,
     deadline: u64,
-    /// A human-readable list of the new nodes.
-    nodes: String,
+    changes: Vec<Change>,
     call: Call,
 }
 
@@ -121,7 +121,9 @@ impl EventLoop {
             self.refuse(key, event, Error::rejected(Code::Timeout, message));
         }
         for waiting in silent {
-            let message = format!("{} did not answer in time", waiting.nodes);
+            let describe = |(node_id, address)| format!("node {node_id} at {address}");
+            let nodes: Vec<_> = targets_of(&waiting.changes).into_iter().map(describe).collect();
+            let message = format!("{} did not answer in time", nodes.join(" or "));
             self.complete(key, waiting.call, Err(Error::rejected(Code::Timeout, message)));
         }
     }
@@ -135,8 +137,8 @@ impl EventLoop {
         timeout_ticks: u64,
         call: Call,
     ) {
-        let node = self.node.clone();
-        if !changes.iter().any(|change| change.kind.adds()) {
+        let targets = targets_of(&changes);
+        if targets.is_empty() {
             return self.propose_change(key, Ok(changes), timeout_ticks, call);
         }
         let deadline = self.ticks.count().saturating_add(timeout_ticks);
@@ -144,11 +146,7 @@ impl EventLoop {
         self.wake(key);
         match self.groups.get_mut(&key) {
             Some(hosted) if !matches!(hosted.stage, Stage::Failed) => {
-                let added = changes.iter().filter(|change| change.kind.adds());
-                let nodes =
-                    added.map(|change| format!("node {} at {}", change.node_id, change.address));
-                let nodes = nodes.collect::<Vec<String>>().join(" or ");
-                let waiting = MembershipCall { number, deadline, nodes, call };
+                let waiting = MembershipCall { number, deadline, changes, call };
                 hosted.waiting_calls.for_identities.push(waiting);
                 self.sleepers.awake.insert(key);
             }
@@ -157,21 +155,18 @@ impl EventLoop {
                 return self.complete(key, call, Err(error));
             }
         }
-        self.node.background.identify.run(move || {
-            let change = identify_new_members(&node, changes);
-            // This fails only after close, when the result is no longer needed.
-            let _ = node.command(Command::Identified { key, number, change });
-        });
+        self.identify(key, number, targets);
     }
 
     /// The nodes to be added have been identified, or one of them could not be queried.
-    pub(super) fn identified(&mut self, key: GroupKey, number: u64, change: Result<Vec<Change>>) {
+    pub(super) fn resume_change(&mut self, key: GroupKey, number: u64, asked: &Result<Vec<Uuid>>) {
         let Some(hosted) = self.groups.get_mut(&key) else { return };
         let waiting = &mut hosted.waiting_calls.for_identities;
         let found = waiting.iter().position(|waiting| waiting.number == number);
         // It may have timed out meanwhile.
         let Some(found) = found.map(|at| waiting.swap_remove(at)) else { return };
         let timeout_ticks = found.deadline.saturating_sub(self.ticks.count()).max(1);
+        let change = asked.clone().and_then(|asked| with_incarnations(found.changes, &asked));
         self.propose_change(key, change, timeout_ticks, found.call);
     }
 

@@ -26,7 +26,8 @@ pub(in crate::runtime) struct MachineThreads {
     common: Arc<Pool>,
     /// The common pool does its work until it has a thread. In a simulator it never has.
     reserved: Arc<Pool>,
-    is_reserved_wanted: AtomicBool,
+    /// A queue of the reserved pool may be waiting in the common one.
+    has_misplaced: AtomicBool,
 }
 
 /// The queues that need a thread. Each is here at most once, so the number of groups bounds them.
@@ -49,13 +50,14 @@ struct State {
 
 impl MachineThreads {
     pub(super) fn schedule(&self, queue: Arc<MachineQueue>) {
-        if queue.pool == ThreadPool::Reserved {
-            if self.reserved.is_running() {
-                return self.reserved.schedule(queue);
-            }
-            self.is_reserved_wanted.store(true, Ordering::Relaxed);
+        if queue.pool == ThreadPool::Common {
+            self.common.schedule(queue);
+        } else if self.reserved.is_running() {
+            self.reserved.schedule(queue);
+        } else {
+            self.common.schedule(queue);
+            self.has_misplaced.store(true, Ordering::Release);
         }
-        self.common.schedule(queue);
     }
 
     /// Returns the queue that has waited longest, without blocking.
@@ -70,11 +72,24 @@ impl MachineThreads {
 
     /// Called at every tick: starts the threads that are missing.
     pub(in crate::runtime) fn relieve(&self) -> Result<()> {
-        let is_wanted = self.is_reserved_wanted.load(Ordering::Relaxed);
-        if is_wanted && !self.reserved.is_running() && self.common.is_running() {
-            self.reserved.add_thread()?;
+        if self.common.is_running() && self.has_misplaced.swap(false, Ordering::Acquire) {
+            self.fill_reserved()
+                .inspect_err(|_| self.has_misplaced.store(true, Ordering::Release))?;
         }
         self.common.relieve().and(self.reserved.relieve())
+    }
+
+    fn fill_reserved(&self) -> Result<()> {
+        if !self.reserved.is_running() {
+            self.reserved.add_thread()?;
+        }
+        let mut common = self.common.state.lock();
+        let (misplaced, others): (VecDeque<_>, _) =
+            common.waiting.drain(..).partition(|queue| queue.pool == ThreadPool::Reserved);
+        common.waiting = others;
+        drop(common);
+        misplaced.into_iter().for_each(|queue| self.reserved.schedule(queue));
+        Ok(())
     }
 
     /// Lets the threads exit once no queue is waiting, and blocks until they have.

@@ -254,7 +254,7 @@ impl Member {
         end: Deadline<'_>,
     ) -> Result<Bytes> {
         // A proposal that is refused drops its callback, and must not release the permit.
-        let permit = permit.map(Arc::new);
+        let (permit, mut may_wait) = (permit.map(Arc::new), true);
         let completed = loop {
             let ((sender, completed), permit) = (oneshot::channel(), permit.clone());
             let proposed = self.group.propose(command).on_complete_quick(move |completion| {
@@ -264,8 +264,8 @@ impl Member {
             });
             match proposed {
                 // Other groups have reduced this one's share of the node's memory.
-                Err(error) if error.code == Code::Busy && !end.has_passed() => {
-                    Box::pin(self.wait_for_room(end)).await?;
+                Err(error) if error.code == Code::Busy && may_wait && !end.has_passed() => {
+                    may_wait = Box::pin(self.wait_for_room(end)).await?;
                 }
                 proposed => break proposed.map(|()| completed)?,
             }
@@ -283,8 +283,13 @@ impl Member {
         }
     }
 
-    async fn wait_for_room(&self, end: Deadline<'_>) -> Result<()> {
-        self.group.wait_for_room(end.left()).await.map(drop).map_err(without_effect)
+    /// Returns whether other writes are pending. If a write is refused although none is, it would
+    /// wait for other groups, and hold up the smaller writes behind it.
+    async fn wait_for_room(&self, end: Deadline<'_>) -> Result<bool> {
+        match self.group.wait_for_room(end.at_most(self.election_timeout / 10).left()).await {
+            Err(error) if error.code != Code::Timeout => Err(without_effect(error)),
+            _ => Ok(self.group.status()?.pending_bytes > 0),
+        }
     }
 
     async fn reach(&self, freshness: Freshness, deadline: Deadline<'_>) -> Result<()> {

@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, RwLock};
 
-use libraft::{Node, NodeOptions};
+use libraft::{Code, Node, NodeOptions, Outcome};
 
 use super::*;
 use crate::support::{recorder, Behaviour};
@@ -11,7 +11,6 @@ use crate::support::{recorder, Behaviour};
 fn a_store_serves_while_more_state_machines_block_than_the_node_has_threads() {
     let folder = Folder::new();
     let node = Node::open(node_options(&folder, 1)).unwrap();
-    let store = Store::start(&node, options(&folder, 1)).unwrap();
     let gate = Arc::new(RwLock::new(()));
     let start = |group_id| {
         let gate = gate.clone();
@@ -27,6 +26,7 @@ fn a_store_serves_while_more_state_machines_block_than_the_node_has_threads() {
         group.propose(b"entry").on_complete_quick(drop).unwrap();
         eventually("the commit", || (group.status().unwrap().commit_index > index).then_some(()));
     }
+    let store = Store::start(&node, options(&folder, 1)).unwrap();
     assert_eq!(put(&store, "key", "value"), 2);
 }
 
@@ -43,4 +43,7 @@ fn writes_wait_for_the_share_of_memory_that_a_stuck_neighbour_leaves() {
     let put = |number| store.put(format!("{number}"), vec![1; 100_000]).submit().unwrap();
     let puts: Vec<_> = (0..100).map(put).collect();
     puts.into_iter().for_each(|put| assert!(put.wait().unwrap() > 1));
+
+    let too_large = store.put("large", vec![1; 2 << 20]).wait().unwrap_err();
+    assert_eq!((too_large.code, too_large.outcome), (Code::Busy, Outcome::Rejected));
 }
