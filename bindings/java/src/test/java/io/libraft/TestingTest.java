@@ -211,7 +211,7 @@ class TestingTest {
 
     @Test
     void theSameOptionsServeEveryNodeAndEveryCluster() throws Exception {
-        GroupOptions shared = new GroupOptions(7).proposalBytesMax(1024);
+        GroupOptions shared = new GroupOptions(7).proposalBytesMax(4096);
         shared.backupTo(new MemoryStorage());
         try (Cluster<Store> cluster = Cluster.open(node -> node.startStore(shared), options())) {
             cluster.get(1).put("k", "v").await();
@@ -220,7 +220,7 @@ class TestingTest {
         try (Cluster<Group> cluster = Cluster.open(starter, options().size(1))) {
             assertEquals(7, cluster.get(1).groupId());
             OneNode.await(cluster.get(1).propose(OneNode.bytes("entry")));
-            var large = cluster.get(1).propose(new byte[2048]).handle((done, error) -> error);
+            var large = cluster.get(1).propose(new byte[8192]).handle((done, error) -> error);
             assertEquals(ErrorCode.TOO_LARGE, ((LibraftException) large.get()).code());
         }
     }
