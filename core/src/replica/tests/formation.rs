@@ -355,5 +355,8 @@ fn a_replica_that_waits_to_be_added_does_not_join_an_earlier_generation() {
         world.add(ReplicaOptions { charter, ..options(node_id, &[]) }).unwrap();
     }
     assert!(world.serves(&[1, 2]));
+    for _ in 0..5 {
+        world.settle();
+    }
     assert_eq!(world.status(3).raft_id, 0);
 }
