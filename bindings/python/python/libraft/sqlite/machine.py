@@ -177,9 +177,10 @@ class SqliteStateMachine(OnDiskStateMachine[View]):
             # The group's first command decides which schema is the right one.
             if self.__applied.last_command == 0:
                 raise RuntimeError(
-                    f"the group's first command came from a member with another `schema` than that "
-                    f"of {self.path}. Adopt that member's text, and delete this file. If that text "
-                    "is the wrong one, stop that member, and drop its commands with `raftctl skip`"
+                    "the group's first command came from a member with another `schema` than that "
+                    f"of {self.path}, which has no command yet. Adopt that member's text, and "
+                    "delete this file and its -wal file. To keep this text instead, stop that "
+                    "member and use `raftctl skip`, which loses its commands for good"
                 )
             return self.__refuse(entry, encoding.OTHER_SCHEMA)
         with _transaction(writer):
