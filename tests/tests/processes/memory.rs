@@ -9,14 +9,14 @@ use libraft_tests::counter::{alone, count_watched, node_options, Counter, TIMEOU
 use libraft_tests::isolation::in_own_process;
 use libraft_tests::{fresh_directory, process_status};
 
-/// In an optimised program, all resident memory counts: it must be less than 30 MiB. The code of an
-/// unoptimised program is several times as large, so there only allocated memory counts, and 4 MiB
+/// In an optimised program, all resident memory counts: it must be less than 20 MiB. The code of an
+/// unoptimised program is several times as large, so there only allocated memory counts, and 8 MiB
 /// are reserved for the code.
 const MEASURE: (&str, u64) =
-    if cfg!(debug_assertions) { ("RssAnon", 26 << 10) } else { ("VmRSS", 30 << 10) };
+    if cfg!(debug_assertions) { ("RssAnon", 12 << 10) } else { ("VmRSS", 20 << 10) };
 
 #[test]
-fn a_node_with_one_idle_group_has_less_than_30_mib_resident() {
+fn a_node_with_one_idle_group_has_less_than_20_mib_resident() {
     let (name, kib_max) = MEASURE;
     for members in [1, 3] {
         let directory = fresh_directory(env!("CARGO_TARGET_TMPDIR"), &format!("memory-{members}"));
