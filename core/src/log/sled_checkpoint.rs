@@ -31,6 +31,9 @@ const SEGMENT_BYTES: usize = 8 << 20;
 const CACHE_BYTES: u64 = 4 << 20;
 /// sled's threads normally release its lock almost immediately. Exceeding this timeout is an error.
 const UNLOCK_TIMEOUT: Duration = Duration::from_secs(30);
+/// Garbage is freed two epochs later, and each collection advances the epoch once.
+const COLLECTIONS_MIN: usize = 4;
+const ROWS_PER_COLLECTION: usize = 16;
 const STAT_FAILURES_MAX: usize = 4;
 const WATCHDOG_POLL: Duration = Duration::from_millis(50);
 const UNLOCK_POLL: Duration = Duration::from_millis(1);
@@ -451,11 +454,13 @@ impl SledCheckpoint {
 
     /// Like `write`, and flushes. Otherwise sled buffers unwritten data in memory without limit.
     fn write_and_flush(&self, values: Values) -> Result<()> {
+        let rows = values.len();
         self.with(|open| {
             with_watchdog(&open.database, || {
                 self.write(open, values)?;
                 guarded(&self.folder, || open.database.flush()).map(drop)
-            })
+            })?;
+            collect_garbage(&self.folder, rows)
         })
     }
 
@@ -505,6 +510,17 @@ fn with_watchdog(database: &sled::Db, work: impl FnOnce() -> Result<()>) -> Resu
         let spawned = thread.spawn_scoped(scope, watch);
         spawned.map_err(|error| Error::of_system("cannot start a thread for sled", &error))?;
         work()
+    })
+}
+
+/// sled copies a node of its tree for each row that it writes, and leaves the old one to the
+/// collector of crossbeam-epoch. That frees a few hundred objects at a time, and only while sled is
+/// in use. So an idle node would keep kilobytes for each row of its last batches.
+fn collect_garbage(folder: &Path, rows: usize) -> Result<()> {
+    guarded(folder, || {
+        (0..COLLECTIONS_MIN + rows / ROWS_PER_COLLECTION)
+            .for_each(|_| crossbeam::epoch::pin().flush());
+        Ok(())
     })
 }
 
