@@ -155,7 +155,11 @@ impl Forming {
 
     pub fn on_persisted<C>(&mut self, outbox: &Outbox<C>) {
         if let Some((_, stored)) = self.writing.take_if(|(ticket, _)| outbox.is_durable(*ticket)) {
-            (self.durable, self.next_round_at) = (stored, 0);
+            // The others wait for this member's incarnation, and then for the complete set.
+            if self.durable.is_empty() || stored.len() == self.members.len() {
+                self.next_round_at = 0;
+            }
+            self.durable = stored;
         }
     }
 
@@ -208,13 +212,15 @@ impl Forming {
         }
         // Their number is not enough: all members must have stored the same incarnations.
         let theirs: Incarnations = stored.iter().copied().collect();
-        if theirs.get(&cx.raft_id()) == Some(&cx.options.incarnation) {
+        let is_known = theirs.get(&cx.raft_id()) == Some(&cx.options.incarnation);
+        if is_known {
             self.refusals.remove(&peer.node_id);
         }
         if theirs.len() == self.members.len() && theirs == cx.meta.stored {
             self.complete.insert(from);
         }
-        if *answer_wanted && !self.durable.is_empty() {
+        let has_news = !is_known || self.durable.len() == self.members.len();
+        if *answer_wanted && has_news && !self.durable.is_empty() {
             send_incarnations(cx, (from, peer.node_id), &self.durable, false);
         }
     }
