@@ -87,7 +87,8 @@ impl GroupMetrics {
     /// Records the time at which the snapshot index changes. Cheap to call often: it usually only
     /// compares two numbers.
     pub fn note_snapshot(&self, index: u64, now_seconds: impl FnOnce() -> u64) {
-        if self.snapshot_index.swap(index, Ordering::Relaxed) != index {
+        if self.snapshot_index.load(Ordering::Relaxed) != index {
+            self.snapshot_index.store(index, Ordering::Relaxed);
             self.snapshot_at_seconds.store(now_seconds(), Ordering::Relaxed);
         }
     }

@@ -31,6 +31,8 @@ struct State {
     events: VecDeque<PastEvent>,
     last: u64,
     has_ended: bool,
+    /// Threads that wait for an event. Without any, a notification would waste a system call.
+    waiters: usize,
 }
 
 impl History {
@@ -48,8 +50,9 @@ impl History {
             state.events.pop_front();
         }
         state.events.push_back(PastEvent { number, at_seconds, group_id, event });
-        drop(state);
-        self.changed.notify_all();
+        if state.waiters > 0 {
+            self.changed.notify_all();
+        }
     }
 
     /// The retained events after `number`. If there are none, waits up to `most` for one. `None`
@@ -57,7 +60,9 @@ impl History {
     pub(crate) fn after(&self, number: u64, most: Duration) -> Option<Vec<PastEvent>> {
         let mut state = self.state.lock();
         if state.last <= number && !state.has_ended && !most.is_zero() {
+            state.waiters += 1;
             state = self.changed.wait_timeout(state, most);
+            state.waiters -= 1;
         }
         let later: Vec<PastEvent> =
             state.events.iter().filter(|past| past.number > number).cloned().collect();
