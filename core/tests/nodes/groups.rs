@@ -354,17 +354,21 @@ fn a_node_that_hangs_does_not_delay_the_addition_of_another() {
 
 #[test]
 fn a_proposal_on_a_new_member_is_not_lost_in_its_first_snapshot() {
-    let folder = Folder::new();
-    let [node, new] = [1, 2].map(|id| Node::open(node_options(&folder, id)).unwrap());
-    let group = start_to_grow(&node, 1);
-    propose(&group, "old").unwrap();
-    take_snapshot(&group).unwrap();
-    let (joining, probe) = start(&new, &[], 1);
-    let early = joining.propose(b"early").submit().unwrap();
-    let add = Change::add_learner(2, new.status().unwrap().address);
-    group.change_membership([add]).wait().unwrap();
-    early.wait().unwrap();
-    assert_eq!(probe.texts(), ["old", "early"]);
+    for has_older_snapshot in [true, false] {
+        let folder = Folder::new();
+        let [node, new] = [1, 2].map(|id| Node::open(node_options(&folder, id)).unwrap());
+        let group = start_to_grow(&node, 1);
+        propose(&group, "old").unwrap();
+        if has_older_snapshot {
+            take_snapshot(&group).unwrap();
+        }
+        let (joining, probe) = start(&new, &[], 1);
+        let early = joining.propose(b"early").submit().unwrap();
+        let add = Change::add_learner(2, new.status().unwrap().address);
+        group.change_membership([add]).wait().unwrap();
+        early.wait().unwrap();
+        assert_eq!(probe.texts(), ["old", "early"]);
+    }
 }
 
 #[test]

@@ -60,9 +60,10 @@ impl<C> CallHandler<'_, C> {
     }
 
     /// A new member waits for its first snapshot, which would hide what became of its proposals.
+    /// raft-rs counts a snapshot as its log before the replica has installed it.
     fn may_forward(&self) -> bool {
         self.cx.now() >= self.calls.forwarding.paused_until
-            && self.consensus.last_index() > 0
+            && self.consensus.log().last_log_index() > 0
             && self.members.route(self.consensus.leader()).is_some()
     }
 
