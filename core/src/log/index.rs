@@ -113,6 +113,8 @@ impl Runs {
         }
         self.truncate(first);
         if first <= last {
+            // Most of many groups have a single run.
+            self.runs.reserve_exact(usize::from(self.runs.is_empty()));
             self.runs.push_back(Run { first, last, lsn, location });
         }
         true
@@ -194,9 +196,12 @@ impl Runs {
     /// The runs of the records up to `lsn`, each as (position, first index, last index), and their
     /// size in bytes.
     pub fn runs_up_to(&self, lsn: Lsn) -> (Vec<(Lsn, Index, Index)>, u64) {
-        let held = || self.runs.iter().take_while(|run| run.lsn <= lsn);
-        let bytes = held().map(|run| run.location.bytes()).sum();
-        (held().map(|run| (run.lsn, run.first, run.last)).collect(), bytes)
+        let held = self.runs.iter().take_while(|run| run.lsn <= lsn);
+        (held.map(|run| (run.lsn, run.first, run.last)).collect(), self.bytes_up_to(lsn))
+    }
+
+    pub fn bytes_up_to(&self, lsn: Lsn) -> u64 {
+        self.runs.iter().take_while(|run| run.lsn <= lsn).map(|run| run.location.bytes()).sum()
     }
 
     /// Drops the runs of the records up to `lsn`, which are in the checkpoint now.

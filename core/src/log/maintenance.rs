@@ -6,6 +6,7 @@ use std::sync::Arc;
 use super::admission::Admission;
 use super::checkpoint::CheckpointState;
 use super::checkpointer::CheckpointPlan;
+use super::index::GroupIndex;
 use super::maintenance_job::{Checkpointed, Done, FinishedMaintenance, MaintenanceJob, Work};
 use super::reclaim::Reclaim;
 use super::segment::SegmentFile;
@@ -116,6 +117,11 @@ impl Maintenance {
         self.reclaim.resume();
     }
 
+    /// The segment that has just been closed may make the journal sparse.
+    pub fn on_new_segment(&mut self) {
+        self.is_oldest_dense = false;
+    }
+
     pub fn has_store_failed(&self) -> bool {
         self.has_store_failed
     }
@@ -174,6 +180,36 @@ impl Log {
     /// a long time, and would not notice another program filling its disk.
     pub fn measure_free_space(&mut self) {
         self.maintenance.is_measure_due = true;
+    }
+
+    /// Gives back the space that only a busy log needs. Call it at every tick once nothing has been
+    /// written for some seconds; maintenance does the work. Large segments are replaced by small
+    /// ones, unless they hold many entries, and the checkpoint is renewed if that frees much.
+    pub fn shrink(&mut self) {
+        let is_troubled = self.setback.is_some() || self.failed.is_some() || self.is_space_scarce();
+        if is_troubled || self.maintenance.is_under_way || self.pending.must_sync {
+            return;
+        }
+        let Some(writer) = self.writer.as_mut() else { return };
+        self.segment_bytes = self.first_bytes;
+        let bytes_max = self.options.first_bytes();
+        let is_large = |file: &SegmentFile| file.bytes > bytes_max;
+        if let Some(file) =
+            self.ready.iter().position(is_large).and_then(|at| self.ready.remove(at))
+        {
+            self.ready_bytes -= file.bytes;
+            self.maintenance.surplus.push(file);
+        } else if self.live.back().is_some_and(|last| is_large(&last.segment.file))
+            && self.ready_bytes > 0
+        {
+            // The last segment cannot be checkpointed.
+            (writer.active, self.room) = (None, 0);
+            self.put_seal();
+        } else if self.maintenance.excess_bytes > self.excess_bytes_min() {
+            let available = Some(self.maintenance.available_bytes);
+            let tried_at = std::mem::replace(&mut self.maintenance.renewal_tried_at, available);
+            self.maintenance.is_renewal_due |= tried_at.is_none();
+        }
     }
 
     fn due(&mut self, idle: bool) -> Option<Work> {
@@ -257,11 +293,14 @@ impl Log {
         }
     }
 
-    /// The excess must not take the room that the renewal needs. On a full disk the limit is half a
-    /// segment of sled, which fills a whole one when it is opened.
+    /// The excess must not take the room that the renewal needs.
     fn excess_bytes_max(&self) -> u64 {
-        let bytes_min = self.checkpoint.spare_bytes() / 8;
-        (self.allocatable_bytes() / 2).max(bytes_min).min(EXCESS_BYTES_MAX)
+        (self.allocatable_bytes() / 2).max(self.excess_bytes_min()).min(EXCESS_BYTES_MAX)
+    }
+
+    /// Half a segment of sled, which fills a whole one when it is opened.
+    fn excess_bytes_min(&self) -> u64 {
+        self.checkpoint.spare_bytes() / 8
     }
 
     /// Continues in the spare segment if the only other one is nearly full, and the disk has no
@@ -331,11 +370,24 @@ impl Log {
             self.headroom_bytes() < self.options.segment_bytes || is_short && !has_space;
         if is_forced || (is_short || idle) && has_space && !self.maintenance.is_oldest_dense {
             let (plan, bytes) = self.plan_checkpoint();
-            let is_dense = bytes > oldest.segment.file.bytes / SPARSE_DIVISOR;
+            let is_dense =
+                bytes > oldest.segment.file.bytes / SPARSE_DIVISOR && !self.is_journal_sparse();
             self.maintenance.is_oldest_dense = is_dense;
             self.maintenance.is_plan_outdated = false;
             self.maintenance.plan = (is_forced || !is_dense).then_some((plan, bytes));
         }
+    }
+
+    /// Whether the segments before the last one are sparse as a whole. A dense one must not keep
+    /// all later ones.
+    fn is_journal_sparse(&self) -> bool {
+        let closed = self.live.range(..self.live.len().saturating_sub(1));
+        let last_lsn = closed.clone().next_back().map_or(0, |live| live.last_lsn);
+        let bytes_max = closed.map(|live| live.segment.file.bytes).sum::<u64>() / SPARSE_DIVISOR;
+        let add = |sum: u64, group: &Arc<GroupIndex>| {
+            Some(sum + group.lock().bytes_up_to(last_lsn)).filter(|sum| *sum <= bytes_max)
+        };
+        self.groups.values().try_fold(0, add).is_some()
     }
 
     /// The planned checkpoint, once the records that it depends on are durable.

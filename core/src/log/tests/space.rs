@@ -259,3 +259,38 @@ fn a_journal_of_one_segment_and_its_spare_is_recycled_on_a_full_disk() {
     let (log, groups) = open(&disk.crash(1), 2).unwrap();
     assert_eq!((groups[0].last_index, log.read_all(&groups[0]).unwrap().len()), (99, 1));
 }
+
+#[test]
+fn an_idle_journal_shrinks_to_the_size_of_a_new_one_and_keeps_its_entries() {
+    let disk = MemoryDisk::new();
+    let options = LogOptions { segment_bytes: 32 << 20, segments_max: 4, ..small() };
+    let mut log = Log::open(Arc::new(disk.clone()), options.clone()).unwrap().0;
+    let (busy, quiet) = (log.create_group(1), log.create_group(2));
+    log.barrier().unwrap();
+    log.maintain().unwrap();
+    let new_bytes = log.status().journal_bytes;
+    // These make the first segment dense.
+    log.append(quiet, entries(1, 1, 1, 1 << 20), true);
+    for index in 1..=40 {
+        log.append(busy, entries(index, 1, 1, 1 << 20), true);
+        log.append(quiet, entries(index + 1, 1, 1, 10), true);
+        log.barrier().unwrap();
+        log.maintain().unwrap();
+    }
+    log.append(busy, Record::Compact { index: 40, term: 1 }, true);
+    let mut busy_rounds = 0;
+    for _ in 0..20 {
+        log.shrink();
+        let mut is_busy = log.wants_barrier();
+        log.barrier().unwrap();
+        while let Some(job) = log.begin_maintenance(true) {
+            log.finish_maintenance(job.run()).unwrap();
+            is_busy = true;
+        }
+        busy_rounds += u32::from(is_busy);
+    }
+    assert_eq!(log.status().journal_bytes, new_bytes);
+    assert!(busy_rounds < 10, "it comes to rest");
+    let (log, groups) = Log::open(Arc::new(disk.crash(1)), options).unwrap();
+    assert_eq!(log.read_all(&groups[1]).unwrap().len(), 41);
+}
