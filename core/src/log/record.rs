@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use raft::eraftpb::Entry;
+use serde::{Deserialize, Serialize};
 
 use crate::types::ids::{GroupId, Index, RaftId, Term, Uuid};
 
@@ -11,7 +12,7 @@ pub type LogId = u64;
 
 /// The term and the vote, which a replica must never forget (section 5.1 of the Raft paper), and
 /// the commit index as a hint.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HardState {
     pub term: Term,
     /// The replica voted for in `term`, or [`RaftId::NONE`].
@@ -66,7 +67,7 @@ pub enum Record {
 }
 
 /// A group as the log holds it after recovery.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct RecoveredGroup {
     pub log_id: LogId,
     pub group_id: GroupId,

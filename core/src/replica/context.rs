@@ -1,5 +1,7 @@
 //! The context that all parts of a replica share: options, clock, identity and outbox.
 
+use serde::Serialize;
+
 use super::data::clock::{Clock, Tick};
 use super::data::memory::Memory;
 use super::data::meta::Meta;
@@ -23,7 +25,22 @@ pub struct Context<C> {
     refusals_sent: u64,
 }
 
+/// Everything but the options: see `core/packed.rs`.
+pub type ContextState<C> = (Clock, Meta, Outbox<C>, Memory, u64, u64);
+
 impl<C> Context<C> {
+    /// Serializes as a [`ContextState`].
+    pub fn state(&self) -> impl Serialize + '_ {
+        let Context { options: _, clock, meta, outbox, shares, dropped_messages, refusals_sent } =
+            self;
+        (clock, meta, outbox, shares, dropped_messages, refusals_sent)
+    }
+
+    pub fn from_state(options: ReplicaOptions, state: ContextState<C>) -> Context<C> {
+        let (clock, meta, outbox, shares, dropped_messages, refusals_sent) = state;
+        Context { options, clock, meta, outbox, shares, dropped_messages, refusals_sent }
+    }
+
     pub fn new(options: ReplicaOptions) -> Context<C> {
         Context {
             clock: Clock::new(&options),
@@ -50,6 +67,11 @@ impl<C> Context<C> {
 
     pub fn raft_id(&self) -> RaftId {
         self.meta.raft_id
+    }
+
+    /// The option of that name, or less if the node's log is smaller.
+    pub fn snapshot_log_bytes(&self) -> u64 {
+        self.options.group.snapshot_log_bytes.min(self.options.log_bytes_max)
     }
 
     pub fn has_on_disk_machine(&self) -> bool {

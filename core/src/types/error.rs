@@ -8,10 +8,12 @@
 use std::fmt;
 use std::io;
 
+use serde::{Deserialize, Serialize};
+
 use crate::types::ids::NodeId;
 
 /// The cause of an error.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[repr(i32)]
 #[non_exhaustive]
 pub enum Code {
@@ -165,7 +167,7 @@ pub enum Code {
 }
 
 /// Whether a call had an effect.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[repr(i32)]
 pub enum Outcome {
     /// The proposal was committed and applied. An error never has this outcome.
@@ -214,7 +216,7 @@ const FAILURE_KINDS: &[ErrorKind] =
     &[ErrorKind::StateMachine, ErrorKind::Operational, ErrorKind::Internal];
 
 /// The leader of a group, as far as this node knows.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(not(feature = "internals"), non_exhaustive)]
 pub struct Leader {
     /// The leader's node id.
@@ -224,7 +226,7 @@ pub struct Leader {
 }
 
 /// Why a call failed.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 #[cfg_attr(not(feature = "internals"), non_exhaustive)]
 pub struct Error {
     /// The cause.

@@ -3,6 +3,8 @@
 use std::fmt;
 use std::str::FromStr;
 
+use serde::{Deserialize, Serialize};
+
 use crate::types::error::{Code, Error, Result};
 
 /// Identifies a node within its cluster. The user chooses it; it is never 0, and stays the same
@@ -50,7 +52,9 @@ pub const ADDRESS_BYTES_MAX: usize = 263;
 ///
 /// In a new group the raft ids often equal the node ids, so tests rarely notice a mix-up. This type
 /// lets the compiler notice it. It has no `Display`, because operators know members by node id.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord)]
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize,
+)]
 pub struct RaftId(u64);
 
 impl RaftId {
@@ -77,7 +81,7 @@ impl RaftId {
 
 /// Sixteen bytes that permanently identify one thing: an incarnation of a data directory, a
 /// formation of a group, or a snapshot.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Default)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Default, Serialize, Deserialize)]
 pub struct Uuid(pub [u8; 16]);
 
 impl Uuid {

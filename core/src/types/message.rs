@@ -4,12 +4,13 @@
 
 use bytes::Bytes;
 use raft::eraftpb::{Message, MessageType};
+use serde::{Deserialize, Serialize};
 
 use crate::types::error::Code;
 use crate::types::ids::{GroupId, Index, NodeId, RaftId, Term, Uuid};
 
 /// The node at the other end of a connection, as identified by the handshake.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct PeerIdentity {
     pub node_id: NodeId,
     /// Identifies the node's data directory. A directory that was emptied gets a new incarnation.

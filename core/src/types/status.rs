@@ -4,6 +4,8 @@
 //! Node.js and Java from it. Add new fields at the end of their struct. Numbers may be added but
 //! never changed: C programs are compiled with them.
 
+use serde::{Deserialize, Serialize};
+
 use crate::types::error::{Error, Leader};
 use crate::types::ids::{GroupId, Index, NodeId, RawRaftId, Term, Uuid};
 
@@ -81,7 +83,7 @@ pub struct NodeStatus {
 
 /// The status of a group's replica on this node. The term and the indexes are 0 until the group has
 /// read its log, shortly after its start.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[cfg_attr(not(feature = "internals"), non_exhaustive)]
 pub struct GroupStatus {
     /// The group's id.
@@ -160,7 +162,7 @@ pub struct GroupStatus {
 }
 
 /// The role of a replica in its group.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Default, Serialize, Deserialize)]
 #[repr(i32)]
 #[cfg_attr(not(feature = "internals"), non_exhaustive)]
 pub enum Role {
@@ -182,7 +184,7 @@ pub enum Role {
 }
 
 /// A member of a group.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(not(feature = "internals"), non_exhaustive)]
 pub struct Member {
     /// The replica's number within the group, which is never reused.
@@ -228,7 +230,7 @@ pub struct Member {
 }
 
 /// Whether a member votes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[repr(i32)]
 #[cfg_attr(not(feature = "internals"), non_exhaustive)]
 pub enum MemberRole {

@@ -1,5 +1,7 @@
 //! Tests of groups that sleep. The simulator has their faults.
 
+use std::time::Duration;
+
 use crate::support::{
     cluster, cluster_with, eventually, freeze, group_options, leader, propose, read, reopen,
     same_texts, status, Behaviour, Folder, Member,
@@ -75,4 +77,20 @@ fn a_sleeping_group_takes_its_snapshot_on_time() {
     for member in &members {
         eventually("a snapshot", || (status(&member.group).snapshot_index >= index).then_some(()));
     }
+}
+
+#[test]
+fn the_nodes_of_a_sleeping_group_stop_writing_to_their_disks() {
+    let folder = Folder::new();
+    let members = cluster(&folder, 3, |_| Behaviour::default());
+    let syncs = |member: &Member| {
+        let metrics = member.node.metrics().unwrap();
+        let count = metrics.lines().find(|it| it.starts_with("libraft_disk_sync_seconds_count"));
+        count.unwrap().to_string()
+    };
+    eventually("two seconds without a sync", || {
+        let before: Vec<String> = members.iter().map(syncs).collect();
+        std::thread::sleep(Duration::from_secs(2));
+        members.iter().map(syncs).eq(before).then_some(())
+    });
 }

@@ -3,13 +3,16 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use bytes::Bytes;
+use serde::{Deserialize, Serialize};
 
 use crate::deliberate::{is_on, Bug};
 use crate::replica::data::entry::ProposalId;
 use crate::types::ids::{RaftId, Term};
+use crate::types::packed::vacant;
 
-#[derive(Default)]
+#[derive(Default, Serialize, Deserialize)]
 pub struct Forwarded {
+    #[serde(with = "vacant")]
     queue: VecDeque<(ProposalId, Bytes)>,
     bytes: u64,
     /// The boot counter and sequence number of each follower's last proposal in `term`. A follower
@@ -21,10 +24,6 @@ pub struct Forwarded {
 impl Forwarded {
     pub fn is_empty(&self) -> bool {
         self.queue.is_empty()
-    }
-
-    pub fn shrink(&mut self) {
-        self.queue.shrink_to_fit();
     }
 
     pub fn bytes(&self) -> u64 {

@@ -8,6 +8,7 @@ mod reads;
 mod room;
 
 use bytes::Bytes;
+use serde::{Deserialize, Serialize};
 
 use self::forwarded::Forwarded;
 use self::pending::Proposals;
@@ -27,6 +28,8 @@ use crate::types::error::{Code, Error, Outcome};
 use crate::types::ids::{Index, Term};
 use crate::types::message::{Completion, Envelope, PeerMessage};
 
+#[derive(Serialize, Deserialize)]
+#[serde(bound = "")]
 pub struct Calls<C> {
     /// The boot counter in the ids of this replica's proposals.
     boot: u64,
@@ -38,7 +41,7 @@ pub struct Calls<C> {
 }
 
 /// A follower's retry state for forwarding proposals to its leader.
-#[derive(Default)]
+#[derive(Default, Serialize, Deserialize)]
 struct Forwarding {
     /// Some proposals could not be sent, and must be requeued.
     has_unsent: bool,
@@ -96,13 +99,6 @@ impl<C> Calls<C> {
         self.proposals.count() + self.reads.count() == 0
             && self.forwarded.is_empty()
             && self.room.is_empty()
-    }
-
-    /// Frees the memory that an idle replica does not need.
-    pub fn shrink(&mut self) {
-        self.proposals.shrink();
-        self.forwarded.shrink();
-        self.reads.shrink();
     }
 
     /// The bytes of the proposals that are yet to be appended to a log.
@@ -225,6 +221,11 @@ impl<C> Calls<C> {
 
     pub fn are_waiters_late(&self, now: Tick) -> bool {
         self.room.is_late(now)
+    }
+
+    /// Whether a waiter would have no room even if all of this group's calls completed.
+    pub fn waits_for_other_groups(&self, cx: &Context<C>) -> bool {
+        self.proposals.bytes() == 0 && self.room.wanted_bytes_max() > cx.shares.pending_bytes
     }
 
     /// Like `expire`, for the calls that wait for room.

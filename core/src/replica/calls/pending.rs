@@ -13,6 +13,7 @@
 use std::collections::VecDeque;
 
 use bytes::{Bytes, BytesMut};
+use serde::{Deserialize, Serialize};
 
 use crate::deliberate::{is_on, Bug};
 use crate::replica::data::entry::{Payload, ProposalId, BLOCK_BYTES, PROPOSAL_ID_BYTES_MAX};
@@ -20,6 +21,7 @@ use crate::replica::outbox::Done;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{RaftId, Term};
 use crate::types::message::Completion;
+use crate::types::packed::vacant;
 
 /// A proposal counts as long-waiting after this many sampling intervals.
 pub const WAIT_SAMPLES: usize = 3;
@@ -57,10 +59,14 @@ struct Slot<C> {
     may_have_arrived: bool,
 }
 
+#[derive(Serialize, Deserialize)]
+#[serde(bound = "")]
 pub struct Proposals<C> {
+    #[serde(with = "vacant")]
     queue: VecDeque<Queued<C>>,
     queue_bytes: u64,
     queue_deadline_min: u64,
+    #[serde(with = "vacant")]
     runs: VecDeque<Run<C>>,
     /// The run of the last completed proposal. The next one is usually in the same run, since
     /// entries are applied in dispatch order.
@@ -88,11 +94,6 @@ impl<C> Proposals<C> {
             made: 0,
             made_before: Default::default(),
         }
-    }
-
-    pub fn shrink(&mut self) {
-        self.queue.shrink_to_fit();
-        self.runs.shrink_to_fit();
     }
 
     /// Must be called at a fixed interval.

@@ -5,12 +5,15 @@
 
 use std::collections::VecDeque;
 
+use serde::{Deserialize, Serialize};
+
 use crate::deliberate::{is_on, Bug};
 use crate::replica::data::options::ReplicaOptions;
 use crate::replica::outbox::Done;
 use crate::types::error::{Code, Error};
 use crate::types::ids::{Index, RaftId};
 use crate::types::message::Completion;
+use crate::types::packed::vacant;
 
 /// How many batches may wait for a read index at the same time. Later reads share the next batch.
 const ASKED_MAX: usize = 4;
@@ -38,11 +41,15 @@ enum State {
     Known { index: Index },
 }
 
+#[derive(Serialize, Deserialize)]
+#[serde(bound = "")]
 pub struct Reads<C> {
     /// The boot counter in the ids of this replica's reads.
     boot: u64,
     /// Reads that are not part of a batch yet.
+    #[serde(with = "vacant")]
     fresh: Vec<Read<C>>,
+    #[serde(with = "vacant")]
     batches: VecDeque<Batch<C>>,
     next_sequence: u64,
     /// How many contexts this replica has given to raft-rs.
@@ -66,10 +73,6 @@ impl<C> Reads<C> {
 
     pub fn boot(&self) -> u64 {
         self.boot
-    }
-
-    pub fn shrink(&mut self) {
-        self.batches.shrink_to_fit();
     }
 
     pub fn count(&self) -> u64 {

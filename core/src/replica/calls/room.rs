@@ -1,11 +1,14 @@
 //! Backpressure: calls that wait until there is room for more proposals.
 
+use serde::{Deserialize, Serialize};
+
 use crate::replica::data::clock::{Clock, Tick};
 use crate::replica::data::event::Wanted;
 use crate::replica::outbox::Done;
 use crate::types::error::{Code, Error};
 use crate::types::ids::Index;
 use crate::types::message::Completion;
+use crate::types::packed::vacant;
 
 struct Waiter<C> {
     call: C,
@@ -13,7 +16,10 @@ struct Waiter<C> {
     wanted: Wanted,
 }
 
+#[derive(Serialize, Deserialize)]
+#[serde(bound = "")]
 pub struct RoomWaiters<C> {
+    #[serde(with = "vacant")]
     waiting: Vec<Waiter<C>>,
     /// A follower does not know when its leader has room again, so it pauses after each refusal.
     paused_until: Tick,
@@ -59,6 +65,10 @@ impl<C> RoomWaiters<C> {
             let result = || Ok(Completion { index, ..Completion::default() });
             done.extend(self.take(|waiter| has_room(waiter.wanted)).map(|call| (call, result())));
         }
+    }
+
+    pub fn wanted_bytes_max(&self) -> u64 {
+        self.waiting.iter().map(|waiter| waiter.wanted.bytes).max().unwrap_or(0)
     }
 
     pub fn is_late(&self, now: Tick) -> bool {

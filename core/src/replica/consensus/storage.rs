@@ -5,7 +5,7 @@
 //! lagging follower are read asynchronously: raft-rs gets an error that makes it ask again later.
 //! The entries for which raft-rs cannot wait stay in the cache. Only an opening blocks.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::sync::Arc;
 
 use raft::eraftpb::{ConfState, Entry, EntryType, HardState, Snapshot};
@@ -39,7 +39,8 @@ pub struct ReplicaStorage {
     terms: Vec<(Term, Index)>,
     /// Entries up to here are durable.
     persisted_index: Index,
-    initial: RaftState,
+    /// Until raft-rs has taken it.
+    initial: Cell<Option<Box<RaftState>>>,
     snapshot: Option<Snapshot>,
     requests: RefCell<Requests>,
 }
@@ -57,7 +58,7 @@ struct Requests {
     unnamed: Option<(RaftId, Index)>,
     /// Why the last read from the disk failed. raft-rs panics then, and this is the cause
     /// that the replica reports.
-    read_error: Option<Error>,
+    read_error: Option<Box<Error>>,
 }
 
 struct DiskRead {
@@ -91,7 +92,7 @@ impl ReplicaStorage {
             last_index: 0,
             terms: Vec::new(),
             persisted_index: 0,
-            initial: RaftState::default(),
+            initial: Cell::new(None),
             snapshot: None,
             requests: RefCell::default(),
         }
@@ -116,7 +117,7 @@ impl ReplicaStorage {
 
     /// Sets the initial state for raft-rs.
     pub(super) fn set_initial(&mut self, hard_state: HardState, conf_state: ConfState) {
-        self.initial = RaftState::new(hard_state, conf_state);
+        self.initial.set(Some(Box::new(RaftState::new(hard_state, conf_state))));
     }
 
     pub fn compacted_index(&self) -> Index {
@@ -240,7 +241,7 @@ impl ReplicaStorage {
     }
 
     pub fn take_read_error(&mut self) -> Option<Error> {
-        self.requests.get_mut().read_error.take()
+        self.requests.get_mut().read_error.take().map(|error| *error)
     }
 
     /// Takes the reads that are not issued yet, as `(low, high, bytes_max)`.
@@ -361,7 +362,7 @@ impl ReplicaStorage {
 
 impl Storage for ReplicaStorage {
     fn initial_state(&self) -> raft::Result<RaftState> {
-        Ok(self.initial.clone())
+        self.initial.take().map(|state| *state).ok_or(raft::Error::Store(StorageError::Unavailable))
     }
 
     fn entries(
@@ -380,7 +381,7 @@ impl Storage for ReplicaStorage {
         }
         if !context.can_async() {
             return self.read_now(low, high, bytes_max).map_err(|error| {
-                self.requests.borrow_mut().read_error = Some(error);
+                self.requests.borrow_mut().read_error = Some(Box::new(error));
                 raft::Error::Store(StorageError::Unavailable)
             });
         }

@@ -4,6 +4,7 @@
 //! the order in which the parts then run.
 
 mod drain;
+mod packed;
 mod step;
 
 use std::panic::{catch_unwind, AssertUnwindSafe};
@@ -117,7 +118,12 @@ impl<C> Replica<C> {
     }
 
     pub fn condition(&self) -> Condition {
-        self.diagnosis().condition()
+        self.condition_of(self.condition_key())
+    }
+
+    /// Cheaper than [`Replica::condition`], if the current key is known.
+    pub(crate) fn condition_of(&self, key: ConditionKey) -> Condition {
+        self.diagnosis().condition(key)
     }
 
     pub fn condition_key(&self) -> ConditionKey {
@@ -305,13 +311,9 @@ impl<C> Replica<C> {
         sleep
     }
 
-    /// Frees the memory that a sleeping replica does not need. Call it after a drain.
+    /// Frees the buffers and the cache of consensus, which packing may keep. Call it after a drain.
     pub fn shrink(&mut self) {
         self.phase.consensus_mut().into_iter().for_each(|it| it.shrink(self.machine.applying()));
-        self.cx.outbox.shrink();
-        self.members.shrink();
-        self.calls.shrink();
-        self.machine.shrink();
     }
 
     /// Whether a message to a sleeping replica may be dropped, because it has no news.

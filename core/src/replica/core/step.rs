@@ -23,6 +23,9 @@ use crate::types::message::{Completion, Envelope, PeerIdentity, PeerMessage};
 /// How much of the text in a peer's refusal is kept.
 const REFUSAL_CHARS_MAX: usize = 512;
 
+const OTHER_GROUPS: &str = "the pending calls of this node's other groups leave too little of \
+    `memory_bytes_max` for the call that was refused";
+
 impl<C> Replica<C> {
     /// An error puts the replica out of service.
     pub(super) fn handle(&mut self, event: Event<C>) -> Result<()> {
@@ -96,7 +99,7 @@ impl<C> Replica<C> {
                     self.with_snapshots(|snapshots| snapshots.compact_again());
                 }
             }
-            Event::LogLimit { bytes } => self.cx.options.group.snapshot_log_bytes = bytes,
+            Event::LogLimit { bytes } => self.cx.options.log_bytes_max = bytes,
             Event::Shortage { is_short } => self.health.on_shortage(is_short, self.cx.now()),
             Event::ReadHangs { does_hang } => self.health.on_read_hangs(does_hang),
             Event::AuditFails { does_fail } => self.health.on_audit_fails(does_fail),
@@ -216,7 +219,11 @@ impl<C> Replica<C> {
         }
         if self.calls.are_waiters_late(self.cx.now()) {
             let overload = overload(&self.cx, &self.machine).filter(|_| self.phase.leads());
-            let why = overload.map_or_else(|| self.diagnosis().describe_delay(), |it| it.message);
+            let why = match overload {
+                Some(overload) => overload.message,
+                None if self.calls.waits_for_other_groups(&self.cx) => OTHER_GROUPS.to_string(),
+                None => self.diagnosis().describe_delay(),
+            };
             self.calls.expire_waiters(&mut self.cx, &why);
         }
         if !self.changes.is_empty() {

@@ -216,7 +216,7 @@ pub enum Event<C> {
         /// The disk has no room for more log than the options ask for.
         is_scarce: bool,
     },
-    /// The value of `snapshot_log_bytes` that fits the disk now.
+    /// The most `snapshot_log_bytes` that fits the disk now.
     LogLimit {
         bytes: u64,
     },

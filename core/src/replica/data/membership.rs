@@ -9,6 +9,7 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 use prost::Message as _;
 use raft::eraftpb::ConfState;
+use serde::{Deserialize, Serialize};
 
 use crate::diagnostics::printable::printable;
 use crate::types::error::{Code, Error, Result};
@@ -21,7 +22,7 @@ use crate::types::status::MemberRole;
 /// Limit on the members of a group. Each costs a connection and a copy of the log.
 pub const MEMBERS_MAX: usize = 64;
 
-#[derive(Clone, PartialEq, prost::Message)]
+#[derive(Clone, PartialEq, prost::Message, Serialize, Deserialize)]
 pub struct Membership {
     #[prost(uint64, tag = "1")]
     next_raft_id: u64,
@@ -54,7 +55,7 @@ pub struct Membership {
 }
 
 /// The entries after `since` have this version.
-#[derive(Clone, Copy, PartialEq, prost::Message)]
+#[derive(Clone, Copy, PartialEq, prost::Message, Serialize, Deserialize)]
 pub struct MachineVersion {
     #[prost(uint64, tag = "1")]
     pub since: Index,
@@ -62,7 +63,7 @@ pub struct MachineVersion {
     pub version: u64,
 }
 
-#[derive(Clone, PartialEq, prost::Message)]
+#[derive(Clone, PartialEq, prost::Message, Serialize, Deserialize)]
 pub struct Member {
     #[prost(uint64, tag = "1")]
     raft_id: u64,

@@ -1,7 +1,9 @@
 //! What a replica holds of its node's memory, or may hold.
 
+use serde::{Deserialize, Serialize};
+
 /// In bytes, by kind.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Memory {
     pub cache_bytes: u64,
     /// This node's proposals, until they complete.

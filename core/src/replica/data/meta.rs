@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use prost::Message as _;
+use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
 use super::distrust::{DistrustedStates, IndexRange};
@@ -69,10 +70,12 @@ struct MetaRecord {
     allows_last_resort: bool,
     #[prost(uint64, tag = "24")]
     generation: u64,
+    #[prost(bool, tag = "25")]
+    was_removed: bool,
 }
 
 /// A committed entry, and a running total of the bytes of log up to it.
-#[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
+#[derive(Clone, Copy, PartialEq, Eq, prost::Message, Serialize, Deserialize)]
 pub struct LogMark {
     #[prost(uint64, tag = "1")]
     pub index: Index,
@@ -99,7 +102,7 @@ struct StoredIncarnation {
 }
 
 /// A replica's persistent metadata.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Meta {
     /// [`RaftId::NONE`] while the replica waits to be added.
     pub raft_id: RaftId,
@@ -108,6 +111,9 @@ pub struct Meta {
     pub formation: Uuid,
     /// A tombstone keeps it: see `members/founding.rs`.
     pub generation: Generation,
+    /// The replica has learned of its removal, perhaps only from another member. It has no effect
+    /// on consensus: after a restart, the replica takes part until it is told again.
+    pub was_removed: bool,
     pub initial_nodes: Vec<NodeId>,
     /// The incarnations of the initial members that are known so far.
     pub stored: BTreeMap<RaftId, Uuid>,
@@ -200,6 +206,7 @@ impl Meta {
             incarnation: uuid(&self.incarnation),
             formation: or_empty(&self.formation),
             generation: self.generation,
+            was_removed: self.was_removed,
             initial_nodes: self.initial_nodes.clone(),
             stored: stored.collect(),
             members: or_empty(&self.members),
@@ -258,6 +265,7 @@ impl Meta {
             incarnation: uuid(&record.incarnation)?,
             formation: or_nil(&record.formation)?,
             generation: record.generation,
+            was_removed: record.was_removed,
             initial_nodes: record.initial_nodes,
             stored,
             versions,
@@ -393,6 +401,7 @@ mod tests {
             incarnation: Uuid([7; 16]),
             formation: Uuid::NIL,
             generation: 12,
+            was_removed: true,
             initial_nodes: vec![10, 20],
             stored: BTreeMap::from([
                 (RaftId::new(1), Uuid([8; 16])),

@@ -11,7 +11,10 @@ use crate::types::ids::Uuid;
 /// The options of a replica.
 #[derive(Clone, Debug)]
 pub struct ReplicaOptions {
-    pub group: GroupOptions,
+    pub group: Arc<GroupOptions>,
+    /// The most `snapshot_log_bytes` that suits the node's log: see
+    /// [`Event::LogLimit`](crate::replica::Event::LogLimit).
+    pub log_bytes_max: u64,
     /// `None` unless a catalog has started the group.
     pub charter: Option<Arc<Charter>>,
     /// `advertised_address` is the one that other nodes dial, even if the program left it empty.

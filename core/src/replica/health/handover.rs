@@ -26,6 +26,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use raft::eraftpb::Message;
+use serde::{Deserialize, Serialize};
 
 use super::diagnosis::Diagnosis;
 use super::turns::{Successor, Turns};
@@ -38,6 +39,7 @@ use crate::replica::members::Roster;
 use crate::types::error::{Code, Error, Outcome, Result};
 use crate::types::ids::{Index, NodeId, RaftId, Term};
 use crate::types::message::Completion;
+use crate::types::packed::vacant;
 
 /// The longest pause between two offers to a member, in election timeouts: for a leader that cannot
 /// serve, and for one that can.
@@ -50,12 +52,15 @@ const RELAPSE_PAUSE_ELECTIONS_MAX: u64 = 64;
 const DRAINED: i64 = i64::MIN;
 const CHOSEN: i64 = i64::MAX;
 
+#[derive(Serialize, Deserialize)]
+#[serde(bound = "")]
 pub struct Handover<C> {
     /// The group is about to stop on this node.
     is_stopping: bool,
     is_drained: bool,
     /// The term in which this replica leads because a caller has asked for that.
     chosen_in: Option<Term>,
+    #[serde(with = "vacant")]
     requested: Option<Requested<C>>,
     /// The members to which leadership was offered, and which were not seen to lead since.
     offers: BTreeMap<RaftId, Offers>,
@@ -81,7 +86,7 @@ struct Requested<C> {
     waits_for: Option<RaftId>,
 }
 
-#[derive(Clone, Copy, Default)]
+#[derive(Clone, Copy, Default, Serialize, Deserialize)]
 struct Offers {
     count: u32,
     last_at: Tick,
@@ -89,7 +94,7 @@ struct Offers {
 
 /// How often a member has become unable to supply snapshots or entries, counted once for each term
 /// in which this replica led.
-#[derive(Clone, Copy, Default)]
+#[derive(Clone, Copy, Default, Serialize, Deserialize)]
 struct Relapses {
     count: u32,
     last_term: Term,

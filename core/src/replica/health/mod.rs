@@ -15,6 +15,8 @@ mod sleep;
 mod status;
 mod turns;
 
+use serde::{Deserialize, Serialize};
+
 pub use self::diagnosis::Diagnosis;
 use self::failover::Contest;
 use self::handover::Handover;
@@ -34,6 +36,8 @@ use crate::types::event::GroupEvent;
 use crate::types::ids::{Index, NodeId, RaftId, Term};
 use crate::types::status::Role;
 
+#[derive(Serialize, Deserialize)]
+#[serde(bound = "")]
 pub struct Health<C> {
     symptoms: Symptoms,
     announced: Announced,
@@ -47,7 +51,7 @@ pub struct Health<C> {
 }
 
 /// What was observed at the last tick.
-#[derive(Default)]
+#[derive(Default, Serialize, Deserialize)]
 struct Symptoms {
     applied: Index,
     /// Since when the state machine has had work, and has applied nothing.
@@ -68,7 +72,7 @@ struct Symptoms {
 }
 
 /// What was last reported to the listener and the log.
-#[derive(Default)]
+#[derive(Default, Serialize, Deserialize)]
 struct Announced {
     leadership: Leadership,
     warning: Option<Code>,

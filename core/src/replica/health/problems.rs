@@ -1,6 +1,8 @@
 //! What is wrong with a replica. The status, the metrics, `health` in every language and the errors
 //! of calls that time out all come from here.
 
+use serde::{Deserialize, Serialize};
+
 use super::diagnosis::Diagnosis;
 use super::links;
 use crate::log::Admission;
@@ -82,8 +84,14 @@ const NOT_READY: [Problem; 13] = [
     Problem::ProposalsWait,
 ];
 
+impl Problem {
+    fn all() -> impl Iterator<Item = Problem> {
+        [Problem::OutOfService].into_iter().chain(WARNINGS).chain(NOT_READY)
+    }
+}
+
 /// The health of a replica, and that of its group as far as the replica knows it.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Condition {
     /// Human-readable descriptions; empty if the replica is healthy.
     pub problems: Vec<String>,
@@ -92,6 +100,8 @@ pub struct Condition {
     pub pending_change: String,
     /// The state machine waits for the state of another member, which is of use in any term.
     pub has_lost_state: bool,
+    /// It has learned of its removal, now or before a restart, and was not added again.
+    pub was_removed: bool,
 }
 
 /// Changes when the [`Condition`] does, ignoring the numbers in its descriptions. Computing it does
@@ -116,9 +126,11 @@ impl ConditionKey {
 }
 
 impl<C> Diagnosis<'_, C> {
-    pub fn condition(&self) -> Condition {
+    /// `key` is the current one.
+    pub fn condition(&self, key: ConditionKey) -> Condition {
+        let problems = Problem::all().filter(|problem| key.has(*problem));
         Condition {
-            problems: self.problems().map(|problem| self.describe(problem).message).collect(),
+            problems: problems.map(|problem| self.describe(problem).message).collect(),
             can_stop: self.can_stop(),
             failures_tolerated: self.quorum().map_or(0, |quorum| quorum.failures_tolerated()),
             pending_change: self
@@ -126,6 +138,7 @@ impl<C> Diagnosis<'_, C> {
                 .map(|all| self.changes.describe(&all))
                 .unwrap_or_default(),
             has_lost_state: self.machine.loss().is_some(),
+            was_removed: self.cx.meta.was_removed,
         }
     }
 
@@ -196,8 +209,7 @@ impl<C> Diagnosis<'_, C> {
     }
 
     fn problems(&self) -> impl Iterator<Item = Problem> + '_ {
-        let all = [Problem::OutOfService].into_iter().chain(WARNINGS).chain(NOT_READY);
-        all.filter(|problem| self.has(*problem))
+        Problem::all().filter(|problem| self.has(*problem))
     }
 
     fn has(&self, problem: Problem) -> bool {
@@ -372,14 +384,20 @@ impl<C> Diagnosis<'_, C> {
     }
 
     fn describe_waiting(&self) -> String {
-        let why = if self.cx.meta.is_tombstone() {
+        let why = if self.cx.options.charter.is_some() {
+            ". If `raftctl health` on its other members shows no leader, or it has none, the group \
+             has lost its majority: recover it, or delete it (docs/operations.md)"
+        } else if self.cx.meta.is_tombstone() && self.cx.meta.generation != 0 {
+            ": a catalog has deleted its replica here. Use the catalog, or another id"
+        } else if self.cx.meta.is_tombstone() {
             ": the group was forgotten here (`raftctl forget-group`), so `initial_members` and \
              `restore_from` are ignored. If no member has the group any more, only new data \
              directories can restore it: back up the other groups first"
         } else if self.cx.options.group.initial_members.is_empty() {
             ""
         } else {
-            ": `initial_members` does not name it"
+            ": `initial_members` does not name it. If it was a member before it was emptied, run \
+             `raftctl replace` on another node"
         };
         let is_manual = self.cx.meta.is_tombstone() && self.cx.options.group.refuse_emptied_nodes;
         let how = match is_manual {

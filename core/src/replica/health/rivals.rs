@@ -13,6 +13,7 @@
 //! which formation counts. While both have a leader, all their members have a warning.
 
 use raft::eraftpb::MessageType;
+use serde::{Deserialize, Serialize};
 
 use super::HealthHandler;
 use crate::deliberate::{is_on, Bug};
@@ -32,7 +33,7 @@ const ADVICE: &str = "This replica has stopped, and keeps its data. If the other
     is to be kept: stop all nodes of the other side for good, and only then run `raftctl recover` \
     here";
 
-#[derive(Default)]
+#[derive(Default, Serialize, Deserialize)]
 pub struct Rivals {
     /// The last tick at which this replica led, or had recently heard from its leader.
     leader_seen_at: Option<Tick>,

@@ -13,6 +13,8 @@
 
 use std::collections::BTreeMap;
 
+use serde::{Deserialize, Serialize};
+
 use super::diagnosis::Diagnosis;
 use super::HealthHandler;
 use crate::deliberate::{is_on, Bug};
@@ -32,7 +34,7 @@ const SAVING_ELECTIONS_MAX: u64 = 600;
 /// A good successor is at most this far on the way to its next snapshot.
 const RECENT_PERCENT_MAX: u8 = 50;
 
-#[derive(Default)]
+#[derive(Default, Serialize, Deserialize)]
 pub struct Turns {
     waiting: Option<Waiting>,
     /// On a leader, the voters that save or may begin to, and since when.
@@ -42,7 +44,7 @@ pub struct Turns {
 }
 
 /// The snapshot of this replica that is due, and has not begun.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Serialize, Deserialize)]
 struct Waiting {
     need: Need,
     /// When that need arose, and the last entry that the state machine had been given then.

@@ -7,6 +7,8 @@
 
 use std::collections::BTreeMap;
 
+use serde::{Deserialize, Serialize};
+
 use crate::replica::context::Context;
 use crate::replica::data::effect::MachineWork;
 use crate::replica::data::event::StateHash;
@@ -22,7 +24,7 @@ const KEPT_MAX: usize = 4;
 /// hash therefore back off exponentially, up to this many intervals.
 const RETRY_INTERVALS_MAX: u64 = 64;
 
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub struct Comparisons {
     /// The leader begins no comparison before this tick.
     not_before: u64,
@@ -46,13 +48,13 @@ pub struct Comparisons {
     equal_index: Index,
 }
 
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 struct Verdict {
     index: Index,
     standing: Standing,
 }
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 enum Standing {
     #[default]
     Agrees,

@@ -14,6 +14,7 @@ mod state;
 
 use bytes::Bytes;
 use raft::eraftpb::Entry;
+use serde::{Deserialize, Serialize};
 
 pub use self::comparison::Comparisons;
 use self::queue::ApplyQueue;
@@ -29,14 +30,16 @@ use super::data::membership::Membership;
 use super::outbox::{Outbox, Ticket};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{Index, Uuid};
+use crate::types::packed::vacant;
 
 /// A batch for the state machine ends before it exceeds this or [`BATCH_ENTRIES_MAX`], but has at
 /// least one entry.
 const BATCH_BYTES_MAX: u64 = 1 << 20;
 
-#[derive(Default)]
+#[derive(Default, Serialize, Deserialize)]
 pub struct Machine {
     status: Status,
+    #[serde(with = "vacant")]
     restore: Restore,
     /// Why the snapshot being restored is temporarily unreadable.
     restore_delay: Option<Error>,
@@ -51,6 +54,7 @@ pub struct Machine {
     comparisons: Comparisons,
 }
 
+#[derive(Serialize, Deserialize)]
 enum Status {
     /// It has not reported its applied index yet. On disk, that cannot be above `index_max`.
     Opening {
@@ -163,11 +167,6 @@ impl Machine {
 
     pub fn comparisons_mut(&mut self) -> &mut Comparisons {
         &mut self.comparisons
-    }
-
-    /// Frees the memory that an idle replica does not need.
-    pub fn shrink(&mut self) {
-        self.queue.shrink();
     }
 
     pub fn on_synced(&mut self, index: Index) {

@@ -7,11 +7,13 @@
 use std::collections::VecDeque;
 
 use raft::eraftpb::{Entry, EntryType};
+use serde::{Deserialize, Serialize};
 
 use crate::replica::data::entry::{asks_for_comparison, entry_bytes, ProposalId};
 use crate::replica::data::membership::Membership;
 use crate::types::ids::{Index, RaftId, Term};
 use crate::types::message::AppliedEntry;
+use crate::types::packed::vacant;
 
 /// Limit on batches outstanding at the state machine.
 const OUTSTANDING_MAX: usize = 4;
@@ -39,7 +41,7 @@ pub struct Batch {
     held_bytes: u64,
 }
 
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub struct ApplyQueue {
     /// The state machine has applied everything up to here.
     applied: Index,
@@ -49,6 +51,7 @@ pub struct ApplyQueue {
     last_user_index: Index,
     /// raft-rs has handed out all committed entries up to here.
     applying: Index,
+    #[serde(with = "vacant")]
     outstanding: VecDeque<Batch>,
     /// Bytes that raft-rs has handed out and the state machine has not applied. Entries up to
     /// `counted_from` do not count.
@@ -73,10 +76,6 @@ impl ApplyQueue {
             self.counted_from = self.applying.max(applied);
             self.unapplied_bytes = 0;
         }
-    }
-
-    pub fn shrink(&mut self) {
-        self.outstanding.shrink_to_fit();
     }
 
     pub fn applied(&self) -> Index {

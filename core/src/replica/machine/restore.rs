@@ -11,6 +11,7 @@ use crate::replica::data::snapshot::SnapshotMeta;
 use crate::replica::outbox::Ticket;
 use crate::types::error::Error;
 use crate::types::ids::{Index, Uuid};
+use crate::types::packed::Vacant;
 
 /// `loss` says why the state machine has no state, if it had none before the snapshot arrived.
 #[derive(Default)]
@@ -63,5 +64,11 @@ impl Restore {
             }
             _ => None,
         }
+    }
+}
+
+impl Vacant for Restore {
+    fn is_vacant(&self) -> bool {
+        matches!(self, Restore::Idle)
     }
 }

@@ -22,6 +22,7 @@ pub mod tombstone;
 use std::collections::VecDeque;
 
 use bytes::Bytes;
+use serde::{Deserialize, Serialize};
 
 pub use self::changes::{ChangeHandler, Changes};
 pub use self::peers::Peers;
@@ -48,7 +49,7 @@ const REFRESH_ENTRIES: u64 = 65_536;
 /// Limit on remembered senders that are not in the membership yet.
 const CONTACTS_MAX: usize = 16;
 
-#[derive(Default)]
+#[derive(Default, Serialize, Deserialize)]
 pub struct Members {
     membership: Membership,
     /// Each membership since the last entry that was handed to the state machine, with the index
@@ -195,10 +196,6 @@ impl Members {
     /// The encoded membership at `index`. After a start, it is known only from the recorded one on.
     pub fn membership_at(&self, index: Index) -> Option<Bytes> {
         self.history.iter().rfind(|(since, _)| *since <= index).map(|(_, bytes)| bytes.clone())
-    }
-
-    pub fn shrink(&mut self) {
-        self.history.shrink_to_fit();
     }
 
     /// No snapshot will be taken before `index` any more.

@@ -4,6 +4,7 @@
 //! The other members learn the group's health from its heartbeats.
 
 use raft::eraftpb::{Message, MessageType};
+use serde::{Deserialize, Serialize};
 
 use crate::replica::consensus::Consensus;
 use crate::replica::data::clock::{Clock, Tick};
@@ -15,7 +16,7 @@ use crate::types::ids::{Index, NodeId, RaftId, Term};
 pub(super) const UNPROMPTED: &[u8] = b"?";
 
 /// What is known of another member.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 pub struct Peer {
     /// When its last message arrived.
     pub heard_at: Tick,
@@ -34,7 +35,7 @@ pub struct Peer {
 }
 
 /// The last heartbeat of a leader.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 struct Heartbeat {
     term: Term,
     heard_at: Tick,
@@ -42,7 +43,7 @@ struct Heartbeat {
 }
 
 /// A recent commit index, which a healthy member has reached however fast the log grows.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 struct PastCommit {
     /// Up to two election timeouts old.
     index: Index,
@@ -52,7 +53,7 @@ struct PastCommit {
     heard_at: Option<Tick>,
 }
 
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub struct Peers {
     /// Not a `BTreeMap`, whose first node would have room for eleven.
     peers: Vec<(RaftId, Peer)>,

@@ -137,6 +137,7 @@ pub fn recover_alone(
     meta.stored.clear();
     meta.members = Uuid::NIL;
     meta.stop_reason.clear();
+    meta.was_removed = false;
     let membership =
         Record::Membership { index: group.last_index, membership: membership.to_bytes() };
     let term = group.hard_state.term.max(group.last_term()) + RECOVERY_TERMS;

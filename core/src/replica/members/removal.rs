@@ -94,6 +94,9 @@ pub fn remove<C>(
         cx.outbox.set_peers(Vec::new());
     }
     phase.set_removal(Some(removal));
+    if !std::mem::replace(&mut cx.meta.was_removed, true) {
+        cx.record_meta();
+    }
     was_running
 }
 
@@ -108,7 +111,7 @@ pub fn rejoin<C>(
 ) -> Result<()> {
     phase.set_removal(None);
     let Some(consensus) = phase.consensus_mut() else { return Ok(()) };
-    cx.meta.raft_id = raft_id;
+    (cx.meta.raft_id, cx.meta.was_removed) = (raft_id, false);
     cx.sync_meta();
     tracing::info!(group = cx.group_id(), raft_id = raft_id.raw(), "added to the group again");
     members.connect(cx);
@@ -117,14 +120,20 @@ pub fn rejoin<C>(
 }
 
 /// Whether it is time to [`ask`] all other members. A learner without a leader asks too: it never
-/// campaigns, so it would not hear of its removal, or of a recovery, otherwise.
+/// campaigns, so it would not hear of its removal, or of a recovery, otherwise. So does a replica
+/// that has just started, because its leader may sleep.
 pub fn is_query_due(roster: &Roster<'_>, removal: Option<&Removal>, has_calls: bool) -> bool {
     let clock = roster.clock;
     match removal {
         Some(Removal::Confirmed) => false,
         Some(Removal::Unconfirmed(_)) if has_calls => clock.now() % clock.heartbeat_ticks() == 0,
         Some(Removal::Unconfirmed(_)) => clock.is_election_tick(),
-        None => clock.is_election_tick() && !roster.consensus.is_voter() && !roster.hears_leader(),
+        None if roster.hears_leader() => false,
+        // The question has the term, which must be durable.
+        None if clock.now() == 1 && roster.consensus.is_fully_persisted() => {
+            !roster.consensus.is_campaigning()
+        }
+        None => clock.is_election_tick() && !roster.consensus.is_voter(),
     }
 }
 

@@ -151,7 +151,7 @@ impl<C> ChangeHandler<'_, C> {
     /// once per election timeout.
     pub fn introduce_self(&mut self) {
         let (own, leader) = (self.cx.raft_id(), self.consensus.leader());
-        let GroupOptions { member_text, machine_version, .. } = &self.cx.options.group;
+        let GroupOptions { member_text, machine_version, .. } = &*self.cx.options.group;
         let reports = self.reports();
         let is_understood = reports.understands(leader, FEATURE_LEVEL_SKIPS_AND_VERSIONS);
         if !needs_introduction(self.cx, &reports) || !is_understood {

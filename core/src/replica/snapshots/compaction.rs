@@ -1,5 +1,7 @@
 //! How much of the log is retained before the newest snapshot.
 
+use serde::{Deserialize, Serialize};
+
 use super::log_size::LogSize;
 use super::transfers::Transfers;
 use super::RETRY_ELECTIONS;
@@ -15,7 +17,7 @@ use crate::types::ids::{Index, RaftId};
 /// size.
 const PINNED_BYTES_MAX: u64 = 1 << 30;
 
-#[derive(Default)]
+#[derive(Default, Serialize, Deserialize)]
 pub struct Compaction {
     pins: Vec<Pin>,
     /// A compaction is due, but could not be carried out yet.
@@ -23,6 +25,7 @@ pub struct Compaction {
 }
 
 /// Keeps the log that a member needs after its snapshot, until it has caught up.
+#[derive(Serialize, Deserialize)]
 struct Pin {
     member: RaftId,
     index: Index,
@@ -70,8 +73,8 @@ impl Compaction {
         let retained = if cx.outbox.space().is_full() { 0 } else { group.retained_entries };
         let mut index = snapshot_index.saturating_sub(retained);
         // A number of entries does not bound their size.
-        if group.snapshot_log_bytes > 0 {
-            index = index.max(size.last_followed_by(group.snapshot_log_bytes).min(snapshot_index));
+        if cx.snapshot_log_bytes() > 0 {
+            index = index.max(size.last_followed_by(cx.snapshot_log_bytes()).min(snapshot_index));
         }
         if cx.has_on_disk_machine() {
             index = index.min(machine.synced_index());
@@ -113,7 +116,7 @@ impl Compaction {
 }
 
 fn pinned_bytes_max<C>(cx: &Context<C>) -> u64 {
-    match cx.options.group.snapshot_log_bytes {
+    match cx.snapshot_log_bytes() {
         0 => PINNED_BYTES_MAX,
         bytes => bytes.saturating_mul(4),
     }

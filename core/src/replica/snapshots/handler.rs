@@ -203,8 +203,8 @@ impl<C> SnapshotHandler<'_, C> {
         let (size, snapshot_index) = (&self.snapshots.log_size, self.snapshots.last_index());
         let bytes = size.bytes_between(snapshot_index, self.machine.applying());
         let is_long = is_twice(group.snapshot_entries, entries)
-            || is_twice(group.snapshot_log_bytes, bytes)
-            || group.snapshot_entries == 0 && group.snapshot_log_bytes == 0;
+            || is_twice(self.cx.snapshot_log_bytes(), bytes)
+            || group.snapshot_entries == 0 && self.cx.snapshot_log_bytes() == 0;
         // Unless a majority has passed the entry, a skip is the only repair.
         let report = Roster::new(self.cx, self.consensus, self.members).leader_report();
         let is_left_behind = report.is_some_and(|report| report.is_left_behind);

@@ -5,6 +5,7 @@
 //! entries after the last recorded one.
 
 use raft::eraftpb::Entry;
+use serde::{Deserialize, Serialize};
 
 use crate::deliberate::{is_on, Bug};
 use crate::replica::consensus::ReplicaStorage;
@@ -21,7 +22,7 @@ const MARKS_MAX: usize = 128;
 /// Limit on the bytes of log that a start must read to measure them.
 const UNRECORDED_BYTES_MAX: u64 = 1 << 20;
 
-#[derive(Default)]
+#[derive(Default, Serialize, Deserialize)]
 pub struct LogSize {
     /// Ascending. The first one is at or before the start of the log.
     marks: Vec<LogMark>,
@@ -126,7 +127,7 @@ impl LogSize {
 
 /// A log without a limit is measured too, since the next start may set one.
 fn limit_bytes<C>(cx: &Context<C>) -> u64 {
-    match cx.options.group.snapshot_log_bytes {
+    match cx.snapshot_log_bytes() {
         0 => MARKS_PER_LIMIT * UNRECORDED_BYTES_MAX,
         bytes => bytes,
     }

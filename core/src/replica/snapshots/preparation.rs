@@ -6,14 +6,15 @@
 //! one that hangs, so a leader whose transfer has not succeeded bears twice as long as its last one
 //! took.
 
+use serde::{Deserialize, Serialize};
+
 use crate::replica::data::clock::{Clock, Tick};
 use crate::replica::data::event::SAVE_WAIT_ELECTIONS_MAX;
 
 /// The last preparation is forgotten after this many times the patience that it has earned.
 const MEMORY: u64 = 16;
 
-#[derive(Default)]
-
+#[derive(Default, Serialize, Deserialize)]
 pub struct Preparation {
     since: Option<Tick>,
     /// When the last one ended, and how long it took.

@@ -4,6 +4,8 @@
 
 use std::ops::Range;
 
+use serde::{Deserialize, Serialize};
+
 use super::log_size::LogSize;
 use super::save_progress::SaveProgress;
 use super::{RETRY_ELECTIONS, SNAPSHOT_LOST};
@@ -19,15 +21,20 @@ use crate::types::error::{Code, Error, Result};
 use crate::types::event::GroupEvent;
 use crate::types::ids::{Index, Uuid};
 use crate::types::message::Completion;
+use crate::types::packed::vacant;
 
 /// The least log for which a snapshot is taken at once because a large entry was refused.
 const WORTHWHILE_BYTES: u64 = 1 << 20;
 
+#[derive(Serialize, Deserialize)]
+#[serde(bound = "")]
 pub struct Schedule<C> {
     /// The number of the next snapshot. Its id also contains the raft id and the boot counter.
     next_sequence: u64,
+    #[serde(with = "vacant")]
     taking: Option<Box<Taking<C>>>,
     /// Calls for the next snapshot, and for how many ticks that could not begin.
+    #[serde(with = "vacant")]
     calls: Vec<C>,
     waited_ticks: u64,
     /// The index of the last snapshot, and when that is `snapshot_interval_ms` old.
@@ -55,7 +62,7 @@ pub struct Schedule<C> {
 }
 
 /// How long a snapshot can be put off.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Need {
     /// It may wait for other members.
     Routine,
@@ -255,7 +262,7 @@ impl<C> Schedule<C> {
     /// For a member that takes turns. Those that rested until the need is pressing would all save
     /// at once, and again each time.
     pub fn end_rest_at_limit(&mut self, cx: &Context<C>, size: &LogSize, index: Index) {
-        let limit = cx.options.group.snapshot_log_bytes;
+        let limit = cx.snapshot_log_bytes();
         if limit > 0 && size.bytes_between(self.last_index, index) >= limit {
             self.rest.end = self.rest.end.min(cx.now());
         }
@@ -279,7 +286,7 @@ impl<C> Schedule<C> {
         }
         let (group, bytes) = (&cx.options.group, size.bytes_between(self.last_index, index));
         let reaches = |limit: u64, value: u64| limit > 0 && value >= limit;
-        let limits = [group.snapshot_entries, group.snapshot_log_bytes, group.snapshot_interval_ms];
+        let limits = [group.snapshot_entries, cx.snapshot_log_bytes(), group.snapshot_interval_ms];
         let is_automatic = limits.iter().any(|limit| *limit > 0);
         // If the disk is full, a snapshot may be the only way to make room. But while small entries
         // are admitted, one after each of them would free nothing.
@@ -289,7 +296,7 @@ impl<C> Schedule<C> {
                 .ended_at
                 .is_none_or(|at| cx.clock.since(at) >= cx.clock.elections(RETRY_ELECTIONS));
         if is_automatic && cx.outbox.space().is_full() && is_worthwhile
-            || reaches(group.snapshot_log_bytes, bytes / 2)
+            || reaches(cx.snapshot_log_bytes(), bytes / 2)
         {
             return Some(Need::Pressing);
         }
@@ -300,7 +307,7 @@ impl<C> Schedule<C> {
         if reaches(group.snapshot_entries, entries / 2) && entries / 2 >= self.rested_entries {
             return Some(Need::Pressing);
         }
-        let is_due = reaches(group.snapshot_log_bytes, bytes)
+        let is_due = reaches(cx.snapshot_log_bytes(), bytes)
             || reaches(group.snapshot_entries, entries)
             || group.snapshot_interval_ms > 0 && cx.now() >= self.expires_at;
         is_due.then_some(Need::Routine).or(repeat)
@@ -328,7 +335,7 @@ impl<C> Schedule<C> {
         let interval_ticks = cx.clock.ticks(group.snapshot_interval_ms);
         let of_limits = [
             percent(index.saturating_sub(self.last_index), group.snapshot_entries),
-            percent(size.bytes_between(self.last_index, index), group.snapshot_log_bytes),
+            percent(size.bytes_between(self.last_index, index), cx.snapshot_log_bytes()),
             percent((now + interval_ticks).saturating_sub(self.expires_at), interval_ticks),
         ];
         let of_rest = percent(now - self.rest.start, self.rest.end - self.rest.start);

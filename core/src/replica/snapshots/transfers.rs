@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use serde::{Deserialize, Serialize};
+
 use super::RETRY_ELECTIONS;
 use crate::replica::context::Context;
 use crate::replica::data::clock::{Clock, Tick};
@@ -18,7 +20,7 @@ const STREAM_FAILURES_MIN: u32 = 3;
 /// finishes, and any that hangs is given up.
 const WAIT_BACKOFF: u32 = 4;
 
-#[derive(Default)]
+#[derive(Default, Serialize, Deserialize)]
 pub struct Transfers {
     sending: BTreeSet<RaftId>,
     /// Without pauses, a member whose disk is full would be offered a snapshot at every heartbeat.
@@ -29,6 +31,7 @@ pub struct Transfers {
 }
 
 /// The last report that the transfer to a member waits for this node.
+#[derive(Serialize, Deserialize)]
 struct Wait {
     error: Error,
     at: Tick,
@@ -37,14 +40,14 @@ struct Wait {
 
 /// How often a waiting transfer has held up the group at one commit index, counted once for each
 /// term in which this replica led.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Serialize, Deserialize)]
 struct Stall {
     commit_index: Index,
     last_term: Term,
     count: u32,
 }
 
-#[derive(Default)]
+#[derive(Default, Serialize, Deserialize)]
 struct Pause {
     until: Tick,
     /// Its length, if it follows a failure; else 0.
@@ -54,6 +57,7 @@ struct Pause {
 }
 
 /// The transfers that have failed on this node's side since it last sent its state.
+#[derive(Serialize, Deserialize)]
 struct StreamFailures {
     count: u32,
     first_at: Tick,
@@ -62,7 +66,7 @@ struct StreamFailures {
     warning: Option<Error>,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Failure {
     Error,
     /// The transfer waits for this node, and may still succeed.

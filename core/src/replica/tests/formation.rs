@@ -208,9 +208,9 @@ fn existing_data_wins_over_lists_of_initial_members() {
     for list in [&[1, 2][..], &[2, 3], &[]] {
         let mut world = World::formed(3);
         world.crash(1);
-        let mut initial_members = options(1, &[1, 2, 3]).group.initial_members;
+        let mut initial_members = options(1, &[1, 2, 3]).group.initial_members.clone();
         initial_members.retain(|member| list.contains(&member.node_id));
-        world.node_mut(1).options.group.initial_members = initial_members;
+        world.node_mut(1).options.group_mut().initial_members = initial_members;
         world.restart(1).unwrap();
         // The former leader volunteers.
         assert_eq!(world.status(1).role, Role::PreCandidate, "with the list {list:?}");
@@ -232,7 +232,8 @@ fn a_wrong_list_is_put_right_by_a_restart_as_long_as_no_member_can_have_formed_t
         assert!(message.contains(part), "{message}");
     }
     world.crash(1);
-    world.node_mut(1).options.group.initial_members = options(1, &[1, 2]).group.initial_members;
+    world.node_mut(1).options.group_mut().initial_members =
+        options(1, &[1, 2]).group.initial_members.clone();
     world.restart(1).unwrap();
     world.settle();
     world.elect(1);
@@ -255,7 +256,8 @@ fn a_list_stays_once_another_member_may_have_formed_the_group_with_it() {
     }
     assert!(world.sync(1));
     world.crash(1);
-    world.node_mut(1).options.group.initial_members = options(1, &[1, 3]).group.initial_members;
+    world.node_mut(1).options.group_mut().initial_members =
+        options(1, &[1, 3]).group.initial_members.clone();
     assert_eq!(world.restart(1).unwrap_err().code, Code::InitialMembersConflict);
 }
 
@@ -313,7 +315,7 @@ fn members_agree_on_the_first_version_whenever_one_restarts_with_a_newer_program
             }
         }
         world.crash(2);
-        world.node_mut(2).options.group.machine_version = 5;
+        world.node_mut(2).options.group_mut().machine_version = 5;
         world.restart(2).unwrap();
         world.await_leader();
         world.propose(2, "x");
@@ -331,7 +333,7 @@ fn a_program_that_was_replaced_by_an_older_one_while_the_group_formed_is_refused
     let mut world = with_versions([5, 5, 5]);
     world.sync(2);
     world.crash(2);
-    world.node_mut(2).options.group.machine_version = 4;
+    world.node_mut(2).options.group_mut().machine_version = 4;
     world.restart(2).unwrap();
     world.propose(1, "x");
     world.settle();

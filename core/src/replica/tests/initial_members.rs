@@ -7,8 +7,8 @@ use crate::types::ids::NodeId;
 
 fn restart_with(world: &mut World, node_id: NodeId, list: &[NodeId]) -> Result<()> {
     world.crash(node_id);
-    world.node_mut(node_id).options.group.initial_members =
-        options(node_id, list).group.initial_members;
+    world.node_mut(node_id).options.group_mut().initial_members =
+        options(node_id, list).group.initial_members.clone();
     world.restart(node_id)
 }
 

@@ -645,7 +645,7 @@ fn a_group_uses_what_is_new_once_all_members_understand_it_and_refuses_older_one
     };
     let mut world = World::formed(3);
     with_level(&mut world, 2, 1).unwrap();
-    world.node_mut(3).options.group.member_text = "needs level 2".to_string();
+    world.node_mut(3).options.group_mut().member_text = "needs level 2".to_string();
     with_level(&mut world, 3, 2).unwrap();
     (0..40).for_each(|_| world.settle());
     assert_eq!(level_of(&world, 1), 1, "node 2 does not understand more");

@@ -94,7 +94,7 @@ impl Replacing {
         world.crash(node_id);
         let mut options = world.node(node_id).options.clone();
         options.incarnation = self.incarnation();
-        options.group.initial_members.clear();
+        options.group_mut().initial_members.clear();
         world.add(options).expect("an empty directory can be opened");
     }
 
@@ -242,7 +242,7 @@ fn disturb(world: &mut World, chance: &mut Chance, replacing: &mut Replacing, no
 fn run(seed: u64, steps: u64) {
     let mut chance = Chance::new(seed);
     let nodes = 3 + chance.below(3);
-    let mut world = World { jitter: seed, ..World::default() };
+    let mut world = World { jitter: seed, packs: seed % 2 == 0, ..World::default() };
     let initial: Vec<NodeId> = (1..=nodes).collect();
     for node_id in 1..=nodes {
         // A small cache, so that entries must be read from the disk.

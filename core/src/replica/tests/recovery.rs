@@ -60,7 +60,7 @@ fn entries_keep_their_version_although_the_survivor_did_not_know_of_its_commit()
     let before = world.node(2).durable.clone();
     for node_id in 1..=3 {
         world.crash(node_id);
-        world.node_mut(node_id).options.group.machine_version = 5;
+        world.node_mut(node_id).options.group_mut().machine_version = 5;
         world.restart(node_id).unwrap();
     }
     (0..80).for_each(|_| world.settle());

@@ -200,7 +200,7 @@ fn every_member_can_read_what_the_others_say_about_themselves() {
     );
     // It changes with the next start.
     world.crash(2);
-    world.node_mut(2).options.group.member_text = "elsewhere".to_string();
+    world.node_mut(2).options.group_mut().member_text = "elsewhere".to_string();
     world.restart(2).unwrap();
     for _ in 0..40 {
         world.settle();
@@ -211,7 +211,7 @@ fn every_member_can_read_what_the_others_say_about_themselves() {
 /// Restarts node `node_id` with a program that supports this state machine version.
 fn upgrade(world: &mut World, node_id: NodeId, machine_version: u64) -> crate::Result<()> {
     world.crash(node_id);
-    world.node_mut(node_id).options.group.machine_version = machine_version;
+    world.node_mut(node_id).options.group_mut().machine_version = machine_version;
     world.restart(node_id)?;
     for _ in 0..40 {
         world.settle();
@@ -394,7 +394,7 @@ fn a_version_does_not_rise_beyond_that_of_a_program_that_was_rolled_back() {
         [2, 1].into_iter().for_each(|node_id| upgrade(&mut world, node_id, 5).unwrap());
         for (node_id, machine_version) in [(3, 5), (1, 0), (2, 0)] {
             world.crash(node_id);
-            world.node_mut(node_id).options.group.machine_version = machine_version;
+            world.node_mut(node_id).options.group_mut().machine_version = machine_version;
             world.restart(node_id).unwrap();
             world.run(&[&[3]], ticks * u64::from(node_id == 3));
         }

@@ -45,7 +45,7 @@ fn a_stopped_second_formation_is_forgotten_and_its_node_returns_to_the_first() {
     world.run(&[&[1, 2, 3]], 2);
     world.crash(1);
     world.forget(1);
-    world.node_mut(1).options.group.initial_members.clear();
+    world.node_mut(1).options.group_mut().initial_members.clear();
     world.restart(1).unwrap();
     let leader = world.status(2).leader.unwrap().node_id;
     let peer = PeerIdentity { node_id: 1, incarnation };

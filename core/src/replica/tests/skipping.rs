@@ -235,7 +235,7 @@ fn a_replaced_snapshot_with_a_skipped_entry_does_not_serve_when_its_successor_is
 /// Only node 3 applies the entry, and saves that state. It retains its log.
 fn with_saved_poison_and_whole_log() -> (World, Index) {
     let mut world = World::formed(3);
-    world.node_mut(3).options.group.retained_entries = 1000;
+    world.node_mut(3).options.group_mut().retained_entries = 1000;
     restart_third(&mut world);
     let index = apply_and_save_poison(&mut world, 3);
     (world, index)

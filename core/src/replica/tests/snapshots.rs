@@ -566,7 +566,7 @@ fn a_state_is_not_streamed_again_before_the_member_has_heard_of_its_arrival() {
 #[test]
 fn a_preferred_member_interrupts_a_transfer_only_if_its_recipient_is_silent() {
     let mut world = sending();
-    world.node_mut(2).replica.as_mut().unwrap().context_mut().options.group.priority = 5;
+    world.node_mut(2).replica.as_mut().unwrap().context_mut().options.group_mut().priority = 5;
     for _ in 0..30 {
         world.tick(1);
         while let Some(packet) = world.network.pop_front() {
@@ -585,8 +585,15 @@ fn a_preferred_member_interrupts_a_transfer_only_if_its_recipient_is_silent() {
 fn a_long_transfer_keeps_any_amount_of_log_until_space_is_scarce() {
     let mut world = sending();
     world.node_mut(1).sends.clear();
-    world.node_mut(1).replica.as_mut().unwrap().context_mut().options.group.snapshot_log_bytes =
-        1_000;
+    world
+        .node_mut(1)
+        .replica
+        .as_mut()
+        .unwrap()
+        .context_mut()
+        .options
+        .group_mut()
+        .snapshot_log_bytes = 1_000;
     let write = |world: &mut World| {
         for _ in 0..30 {
             world.propose(1, &"x".repeat(1_000));

@@ -107,7 +107,7 @@ fn after_a_recovery_a_forgotten_member_joins_the_new_formation_and_not_the_old_o
 #[test]
 fn a_member_that_has_forgotten_the_group_does_not_return_with_a_list_of_one() {
     let mut world = World::formed(3);
-    world.node_mut(3).options.group.initial_members.drain(..2);
+    world.node_mut(3).options.group_mut().initial_members.drain(..2);
     forget_and_restart(&mut world, 3);
     world.run(&[&[1, 2, 3]], 40);
     let failure = world.status(3).failure.expect("it is refused");

@@ -47,7 +47,7 @@ impl Cluster {
         let (mut cluster, initial) = (Cluster::default(), Vec::from_iter(1..=voters));
         for node_id in 1..=voters {
             let mut options = options_with(node_id, &initial, |it| it.snapshot_entries = ENTRIES);
-            options.group.retained_entries = ENTRIES;
+            options.group_mut().retained_entries = ENTRIES;
             change(&mut options);
             cluster.world.add(options).unwrap();
             cluster.save_ticks.insert(node_id, save_ticks);
@@ -183,7 +183,7 @@ fn a_state_machine_of_another_kind_takes_turns_once_it_has_paused_for_long() {
 
 #[test]
 fn quick_snapshots_cause_neither_a_transfer_nor_a_delay() {
-    let mut cluster = Cluster::new(3, 0, |options| options.group.snapshot_entries = 10);
+    let mut cluster = Cluster::new(3, 0, |options| options.group_mut().snapshot_entries = 10);
     let term = cluster.term();
     cluster.write(25);
     cluster.seen = Seen::default();
@@ -250,8 +250,11 @@ fn a_member_that_saves_for_ever_never_leads_and_the_others_keep_taking_turns() {
 #[test]
 fn no_member_waits_until_its_log_is_more_than_twice_its_limit() {
     let limits: [fn(&mut ReplicaOptions); 2] = [
-        |options| options.group.snapshot_entries = 50,
-        |options| (options.group.snapshot_entries, options.group.snapshot_log_bytes) = (0, 1_800),
+        |options| options.group_mut().snapshot_entries = 50,
+        |options| {
+            (options.group_mut().snapshot_entries, options.group_mut().snapshot_log_bytes) =
+                (0, 1_800)
+        },
     ];
     for limit in limits {
         let mut cluster = Cluster::new(3, 1, limit);
@@ -265,7 +268,7 @@ fn no_member_waits_until_its_log_is_more_than_twice_its_limit() {
 #[test]
 fn a_preferred_leader_hands_over_and_returns_only_after_its_snapshot() {
     let mut cluster = Cluster::new(3, LONG_TICKS, |options| {
-        options.group.priority = i64::from(options.node.node_id == 1);
+        options.group_mut().priority = i64::from(options.node.node_id == 1);
     });
     let term = cluster.term();
     cluster.write(3 * ENTRIES);
@@ -410,8 +413,8 @@ fn a_journal_that_is_behind_for_two_ticks_does_not_stop_the_group() {
 fn members_that_have_saved_together_once_take_turns_afterwards() {
     // The log reaches its limit in 120 ticks, and three voters need 90 to save one after the other.
     let mut cluster = Cluster::new(3, 0, |options| {
-        options.group.snapshot_entries = 0;
-        options.group.snapshot_log_bytes = 38 * 120;
+        options.group_mut().snapshot_entries = 0;
+        options.group_mut().snapshot_log_bytes = 38 * 120;
     });
     cluster.write(360);
     cluster.save_ticks.values_mut().for_each(|ticks| *ticks = LONG_TICKS);

@@ -15,6 +15,7 @@ use crate::types::change::Change;
 use crate::types::error::{Code, Error, Result};
 use crate::types::event::GroupEvent;
 use crate::types::ids::{Index, NodeId, RaftId, Term, Uuid, FEATURE_LEVEL};
+use crate::types::packed::Pack;
 use crate::types::status::Role;
 
 /// Its first candidate is the first of up to seven initial members.
@@ -181,6 +182,8 @@ pub struct World {
     /// Every effect as a line of text, if `traces` is set.
     pub trace: Vec<String>,
     pub traces: bool,
+    /// Each replica is packed and unpacked after each drain, which must change nothing.
+    pub packs: bool,
 }
 
 pub fn options(node_id: NodeId, initial: &[NodeId]) -> ReplicaOptions {
@@ -204,7 +207,8 @@ pub fn options(node_id: NodeId, initial: &[NodeId]) -> ReplicaOptions {
         ..NodeOptions::default()
     };
     ReplicaOptions {
-        group,
+        group: group.into(),
+        log_bytes_max: u64::MAX,
         charter: None,
         node: node.into(),
         incarnation: Uuid([node_id as u8; 16]),
@@ -219,6 +223,12 @@ pub fn options(node_id: NodeId, initial: &[NodeId]) -> ReplicaOptions {
     }
 }
 
+impl ReplicaOptions {
+    pub fn group_mut(&mut self) -> &mut GroupOptions {
+        Arc::make_mut(&mut self.group)
+    }
+}
+
 /// Like `options`, with some group options changed.
 pub fn options_with(
     node_id: NodeId,
@@ -226,7 +236,7 @@ pub fn options_with(
     change: impl FnOnce(&mut GroupOptions),
 ) -> ReplicaOptions {
     let mut options = options(node_id, initial);
-    change(&mut options.group);
+    change(options.group_mut());
     options
 }
 
@@ -257,7 +267,7 @@ impl World {
 
     /// Like `of`, with tracing enabled from the start.
     pub fn of_traced(count: u64) -> World {
-        let mut world = World { traces: true, ..World::default() };
+        let mut world = World { traces: true, packs: true, ..World::default() };
         let initial: Vec<NodeId> = (1..=count).collect();
         for node_id in 1..=count {
             world.add(options(node_id, &initial)).unwrap();
@@ -337,6 +347,12 @@ impl World {
         let Some(replica) = node.replica.as_mut() else { return };
         let mut effects = Effects::new();
         replica.drain(&mut effects);
+        if self.packs {
+            node.replica = node.replica.take().map(|replica| match Box::new(replica).pack() {
+                Ok(packed) => *Replica::unpack(packed),
+                Err(replica) => *replica,
+            });
+        }
         let (lines, traces) = (&mut self.trace, self.traces);
         if traces {
             super::transcript::describe(node_id, &effects, lines);
@@ -679,8 +695,8 @@ impl World {
     pub fn change(&mut self, node_id: NodeId, change: Vec<Change>) -> u64 {
         let node = self.node_mut(node_id);
         if let (Some(replica), [_]) = (&mut node.replica, &node.options.group.initial_members[..]) {
-            replica.context_mut().options.group.initial_members.clear();
-            node.options.group.initial_members.clear();
+            replica.context_mut().options.group_mut().initial_members.clear();
+            node.options.group_mut().initial_members.clear();
         }
         self.change_as_started(node_id, change)
     }

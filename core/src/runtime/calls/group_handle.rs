@@ -4,6 +4,8 @@ use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::Arc;
 
+use serde::{Deserialize, Serialize};
+
 use super::super::memory::{Budget, GROUP_BYTES_MIN};
 use super::saving_state::OldStateSave;
 use super::subscriptions::Subscriptions;
@@ -17,6 +19,7 @@ use crate::types::charter::Charter;
 use crate::types::error::{Code, Error, Outcome, Result};
 use crate::types::event::GroupEvent;
 use crate::types::ids::{Index, NodeId, Term};
+use crate::types::packed::{self, Pack, Packable};
 use crate::types::status::{GroupStatus, Member, Role};
 
 /// How many events may wait for a group's listener.
@@ -29,7 +32,7 @@ type Listener = Box<dyn FnMut(GroupEvent) + Send>;
 
 pub(crate) struct GroupHandle {
     pub(crate) key: GroupKey,
-    pub(crate) options: GroupOptions,
+    pub(crate) options: Arc<GroupOptions>,
     /// `None` unless a catalog has started the group.
     pub(crate) charter: Option<Arc<Charter>>,
     pub(crate) proposal_timeout_ticks: u64,
@@ -44,7 +47,7 @@ pub(crate) struct GroupHandle {
     refused_count: AtomicUsize,
     refused_bytes: AtomicUsize,
     room_waiters: AtomicUsize,
-    view: Mutex<View>,
+    view: Mutex<Packable<View>>,
     listener: Mutex<ListenerPlace>,
     pub(crate) subscriptions: Subscriptions,
     /// How many events are queued for the listener.
@@ -72,7 +75,7 @@ struct ListenerPlace {
 }
 
 /// The replica's state as last published by the event loop.
-#[derive(Default)]
+#[derive(Default, Serialize, Deserialize)]
 struct View {
     status: GroupStatus,
     members: Vec<Member>,
@@ -86,7 +89,7 @@ struct View {
 }
 
 /// The state of a group's backup schedule.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct BackupReport {
     /// The term in which this replica leads the group, and so runs the schedule.
     pub(crate) term: Term,
@@ -95,6 +98,18 @@ pub(crate) struct BackupReport {
     pub(crate) failure: Option<Error>,
     /// Whether that failure is a problem for the group's health.
     pub(crate) is_lasting: bool,
+}
+
+impl Pack for View {
+    type Packed = Box<[u8]>;
+
+    fn pack(self: Box<View>) -> std::result::Result<Box<[u8]>, Box<View>> {
+        packed::to_bytes(&self).ok_or(self)
+    }
+
+    fn unpack(bytes: Box<[u8]>) -> Box<View> {
+        packed::from_bytes(&bytes)
+    }
 }
 
 impl View {
@@ -135,7 +150,7 @@ impl View {
 }
 
 /// The progress of a snapshot transfer.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Moved {
     pub(crate) bytes: u64,
     /// 0 if it is not known.
@@ -145,10 +160,13 @@ pub(crate) struct Moved {
 impl GroupHandle {
     pub(crate) fn new(key: GroupKey, options: GroupOptions, tick_ms: u64) -> GroupHandle {
         let status = GroupStatus { group_id: options.group_id, ..GroupStatus::default() };
+        // It may wait long for its turn to start.
+        let mut view = Packable::new(Box::new(View { status, ..View::default() }));
+        view.pack();
         GroupHandle {
             key,
             proposal_timeout_ticks: ticks(options.proposal_timeout_ms, tick_ms),
-            options,
+            options: Arc::new(options),
             charter: None,
             budget: Arc::new(Budget::new(u64::MAX)),
             out_of_service: AtomicBool::new(false),
@@ -158,7 +176,7 @@ impl GroupHandle {
             refused_count: AtomicUsize::new(0),
             refused_bytes: AtomicUsize::new(0),
             room_waiters: AtomicUsize::new(0),
-            view: Mutex::new(View { status, ..View::default() }),
+            view: Mutex::new(view),
             listener: Mutex::default(),
             subscriptions: Subscriptions::default(),
             group_events: AtomicUsize::new(0),
@@ -258,7 +276,8 @@ impl GroupHandle {
     }
 
     /// Counts a call that waits for room. It has a limit of its own, because it must not use the
-    /// room that it waits for. Returns the size of the last call that was refused.
+    /// room that it waits for. Takes the size of the last call that was refused: its caller may
+    /// never repeat it, so it delays only one waiter.
     pub(crate) fn reserve_waiter(&self) -> Result<Wanted> {
         let waiters_max = self.options.pending_count_max.max(ROOM_WAITERS_MIN);
         if self.room_waiters.fetch_add(1, Ordering::Relaxed) as u64 >= waiters_max {
@@ -270,8 +289,8 @@ impl GroupHandle {
             return Err(Error::rejected(Code::Busy, message));
         }
         Ok(Wanted {
-            count: self.refused_count.load(Ordering::Relaxed) as u64,
-            bytes: self.refused_bytes.load(Ordering::Relaxed) as u64,
+            count: self.refused_count.swap(0, Ordering::Relaxed) as u64,
+            bytes: self.refused_bytes.swap(0, Ordering::Relaxed) as u64,
         })
     }
 
@@ -332,6 +351,10 @@ impl GroupHandle {
     pub(crate) fn is_starting(&self) -> bool {
         let view = self.view();
         view.condition.is_none() && view.status.failure.is_none()
+    }
+
+    pub(crate) fn was_removed(&self) -> bool {
+        self.view().condition.as_ref().is_some_and(|condition| condition.was_removed)
     }
 
     pub(crate) fn has_lost_state(&self) -> bool {
@@ -499,7 +522,12 @@ impl GroupHandle {
         }
     }
 
-    fn view(&self) -> MutexGuard<'_, View> {
+    /// The group sleeps. The next use of its status unpacks that.
+    pub(crate) fn pack(&self) {
+        self.view().pack();
+    }
+
+    fn view(&self) -> MutexGuard<'_, Packable<View>> {
         self.view.lock()
     }
 }

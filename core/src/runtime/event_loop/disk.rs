@@ -22,6 +22,9 @@ const REFUSAL_ELECTIONS: u64 = 10;
 /// The journal is sealed once the node has written nothing for this long.
 const IDLE: Duration = Duration::from_secs(1);
 
+/// After this long, the log gives back the space that it needed while it was busy.
+const LONG_IDLE: Duration = Duration::from_secs(3);
+
 /// How often, at least, the directories and the files of the log are checked for having been
 /// replaced.
 const PRESENCE_INTERVAL: Duration = Duration::from_secs(1);
@@ -167,14 +170,10 @@ impl EventLoop {
         self.update_space();
         let bytes = self.log.compact_after_bytes();
         if std::mem::replace(&mut self.space.compact_after_bytes, bytes) != bytes {
-            self.keys_of_running_groups().into_iter().for_each(|key| self.tell_log_limit(key));
+            for key in self.keys_of_running_groups() {
+                self.step(key, Event::LogLimit { bytes });
+            }
         }
-    }
-
-    pub(super) fn tell_log_limit(&mut self, key: GroupKey) {
-        let Some(hosted) = self.groups.get(&key) else { return };
-        let bytes = hosted.group.options.snapshot_log_bytes.min(self.log.compact_after_bytes());
-        self.step(key, Event::LogLimit { bytes });
     }
 
     /// Whether `bytes` more of proposals may be queued. They wait there while the log is behind.
@@ -305,7 +304,9 @@ impl EventLoop {
         }
         // Every acknowledgement changes a peer's position. Recording them only once per tick keeps
         // that off the proposal path.
-        if self.disk.remembered_at != Some(self.ticks.count()) {
+        // Nothing may follow a seal: each node's seal would change its position, and so unseal the
+        // others.
+        if self.disk.remembered_at != Some(self.ticks.count()) && !self.log.is_sealed() {
             self.remember_peers();
         }
         let now = self.now();
@@ -452,8 +453,19 @@ impl EventLoop {
             // Request the cheapest job, just to run the presence check.
             self.log.measure_free_space();
         }
-        let idle = now.saturating_duration_since(self.disk.last_busy) >= IDLE;
-        let Some(job) = self.log.begin_maintenance(idle) else { return };
+        let idle_length = now.saturating_duration_since(self.disk.last_busy);
+        if idle_length >= IDLE && !self.log.is_sealed() {
+            self.remember_peers();
+        }
+        if idle_length >= LONG_IDLE {
+            self.log.shrink();
+        }
+        let Some(job) = self.log.begin_maintenance(idle_length >= IDLE) else {
+            if idle_length >= LONG_IDLE && !self.log.wants_barrier() {
+                self.on_log_at_rest();
+            }
+            return;
+        };
         self.disk.maintenance_runs = true;
         let open_files = is_check_due.then(|| self.log.open_files());
         if is_check_due {

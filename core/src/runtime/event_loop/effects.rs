@@ -69,6 +69,7 @@ impl EventLoop {
             replica.drain(&mut effects);
             if hosted.asleep.is_some() {
                 replica.shrink();
+                self.heap_use.pack_soon(key, self.ticks.count());
             }
             self.node.budget.count(&mut hosted.memory, replica.memory());
             self.execute(key, &mut effects);
@@ -94,8 +95,7 @@ impl EventLoop {
         }
         if let Some(peers) = effects.peers.take() {
             if let Some(hosted) = self.groups.get_mut(&key) {
-                self.peers.replace_listings(&hosted.peers, &peers);
-                hosted.peers = peers;
+                self.peers.replace_listing(&mut hosted.peers, &peers);
                 if let Stage::Running(replica) = &hosted.stage {
                     let mut members = replica.members();
                     replica.fill_in_progress(&mut members);
@@ -250,7 +250,7 @@ impl EventLoop {
         let now = (self.ticks.count(), condition_key);
         if hosted.published.replace(now) != Some(now) {
             hosted.group.publish_progress(|members| replica.fill_in_progress(members));
-            hosted.group.publish_condition(replica.condition());
+            hosted.group.publish_condition(replica.condition_of(condition_key));
         }
         hosted.group.publish(status);
     }

@@ -5,6 +5,7 @@ use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use raft::eraftpb::Entry;
+use serde::{Deserialize, Serialize};
 
 use super::super::background::catch_panic;
 use super::super::calls::completions::{Call, Delivered};
@@ -15,7 +16,7 @@ use super::super::machine::queue::{describe, MachineQueue, Work};
 use super::super::node::NodeHandle;
 use super::super::snapshots::fetch::fetch_backup;
 use super::super::snapshots::restore::Restore;
-use super::messages::CommitUpdates;
+use super::messages::{CommitUpdates, Listing};
 use super::sleep::Asleep;
 use super::waiting_calls::WaitingCalls;
 use super::EventLoop;
@@ -28,7 +29,7 @@ use crate::snapshot::SnapshotPoint;
 use crate::types::error::{Code, Error, Result};
 use crate::types::event::GroupEvent;
 use crate::types::ids::{GroupId, Index, NodeId, Uuid, FEATURE_LEVEL};
-use crate::types::message::PeerIdentity;
+use crate::types::packed::Packable;
 use crate::types::storage::Storage;
 
 /// A group that runs on this node, from its start until its state machine is dropped.
@@ -54,11 +55,9 @@ pub(super) struct HostedGroup {
     /// What the node's budget counts for the replica.
     pub(super) memory: Memory,
     pub(super) waiting_calls: WaitingCalls,
-    /// What has arrived while the replica was being opened.
-    pub(super) early_messages: Vec<Event<Call>>,
     pub(super) commit_updates: CommitUpdates,
     /// The other members, as last reported by the replica.
-    pub(super) peers: Vec<(PeerIdentity, String)>,
+    pub(super) peers: Listing,
     /// The deadline by which the running `restore_snapshot` must finish or read more data.
     restore_deadline: Option<Instant>,
     /// How many bytes it had read when the deadline was set.
@@ -68,6 +67,7 @@ pub(super) struct HostedGroup {
 }
 
 /// A group that is in the log but not running.
+#[derive(Serialize, Deserialize)]
 pub(super) struct StoppedGroup {
     pub(super) held: RecoveredGroup,
     must_be_durable: Lsn,
@@ -86,7 +86,7 @@ pub(super) enum Stage {
     WaitingForDisk,
     /// A background job opens the replica. Calls wait.
     Opening,
-    Running(Box<Replica<Call>>),
+    Running(Packable<Replica<Call>>),
     /// The group could not start, or is stopping. Every call fails with the reason.
     Failed,
 }
@@ -178,9 +178,8 @@ impl EventLoop {
             queued_bytes: 0,
             memory: Memory::default(),
             waiting_calls: WaitingCalls::default(),
-            early_messages: Vec::new(),
             commit_updates: CommitUpdates::default(),
-            peers: Vec::new(),
+            peers: Listing::default(),
             restore_deadline: None,
             restored_bytes: 0,
             offered_snapshot: None,
@@ -320,10 +319,9 @@ impl EventLoop {
         if position > self.log.status().durable_lsn {
             return self.disk.await_start(position, key);
         }
-        let mut options =
-            replica_options(&self.node, hosted, self.next_sequence, self.random.next());
-        let snapshot_log_bytes = &mut options.group.snapshot_log_bytes;
-        *snapshot_log_bytes = (*snapshot_log_bytes).min(self.log.compact_after_bytes());
+        let (log_bytes_max, jitter) = (self.log.compact_after_bytes(), self.random.next());
+        let options =
+            replica_options(&self.node, hosted, log_bytes_max, self.next_sequence, jitter);
         let Some(StoppedGroup { held, is_being_read, .. }) = stopped else {
             let log_id = self.log.create_group(group_id);
             return match Replica::open(options, None, self.log.reader(log_id)) {
@@ -398,7 +396,7 @@ impl EventLoop {
     fn run_replica(&mut self, key: GroupKey, replica: Box<Replica<Call>>, held: RecoveredGroup) {
         let Some(hosted) = self.groups.get_mut(&key) else { return };
         let awaits_backup = replica.awaits_backup();
-        (hosted.held, hosted.stage) = (Some(held), Stage::Running(replica));
+        (hosted.held, hosted.stage) = (Some(held), Stage::Running(Packable::new(replica)));
         hosted.queue.push(Work::Open);
         hosted.mark_dirty(&mut self.dirty);
         // Send the current admission state; later changes reach every running replica.
@@ -406,7 +404,7 @@ impl EventLoop {
         if self.shares.is_drained() {
             self.step(key, Event::Drain { is_drained: true });
         }
-        self.tell_log_limit(key);
+        self.step(key, Event::LogLimit { bytes: self.log.compact_after_bytes() });
         self.tell_of_shortages(key);
         self.tell_of_dial_failures(key);
         self.resume_waiting(key);
@@ -484,11 +482,11 @@ impl EventLoop {
         self.execute_effects();
         self.send_commit_updates();
         self.withdraw(key, error);
-        let Some(hosted) = self.groups.remove(&key) else { return };
+        let Some(mut hosted) = self.groups.remove(&key) else { return };
         let group_id = hosted.queue.group_id;
         self.keys.remove(&group_id);
         self.sleepers.awake.remove(&key);
-        self.peers.replace_listings(&hosted.peers, &[]);
+        self.peers.replace_listing(&mut hosted.peers, &[]);
         // Update the node's status first, so that it no longer counts the group when `stop`
         // returns.
         self.publish_node();
@@ -593,18 +591,20 @@ impl HostedGroup {
 fn replica_options(
     node: &NodeHandle,
     hosted: &HostedGroup,
+    log_bytes_max: u64,
     first_sequence: u64,
     jitter: u64,
 ) -> ReplicaOptions {
     let mut group = hosted.group.options.clone();
-    if let [alone] = &mut group.initial_members[..] {
+    if group.initial_members.len() == 1 {
         // No other node has a list that must agree with this one, and a listen address with port 0
         // would be useless to nodes that join later.
-        alone.address = node.advertised_address.clone();
+        Arc::make_mut(&mut group).initial_members[0].address = node.advertised_address.clone();
     }
     let newest = node.snapshots.newest(group.group_id).ok().flatten();
     ReplicaOptions {
         group,
+        log_bytes_max,
         charter: hosted.group.charter.clone(),
         node: node.options_of_replicas.clone(),
         incarnation: node.identity.incarnation,

@@ -7,6 +7,7 @@
 //! this saves half of all messages and their replies.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::sync::Arc;
 
 use raft::eraftpb::MessageType;
 
@@ -24,13 +25,16 @@ use crate::types::message::{Envelope, PeerIdentity, PeerMessage};
 use crate::types::order::Order;
 use crate::wire::handshake::wrong_incarnation;
 
+/// The other members of a group, with their addresses.
+pub(super) type Listing = Arc<[(PeerIdentity, String)]>;
+
 /// What the event loop knows of the connections to peers.
 #[derive(Default)]
 pub(super) struct Peers {
     /// The members of some group have changed since the network was last told whom to connect to.
     pub(super) changed: bool,
     /// How many groups have each list of other members. Thousands of groups share a few lists.
-    listings: BTreeMap<Vec<(PeerIdentity, String)>, usize>,
+    listings: BTreeMap<Listing, usize>,
     /// Peers whose lost connection has been logged, so that each is logged once.
     lost: BTreeSet<NodeId>,
     /// Connected nodes that are not members. Their connection is logged when they become members.
@@ -42,27 +46,29 @@ pub(super) struct Peers {
 }
 
 impl Peers {
-    /// A group has changed its list of other members.
-    pub(super) fn replace_listings(
+    /// A group has changed its list of other members. It gets the copy that all groups share.
+    pub(super) fn replace_listing(
         &mut self,
-        old: &[(PeerIdentity, String)],
+        listing: &mut Listing,
         new: &[(PeerIdentity, String)],
     ) {
-        match self.listings.get_mut(new) {
-            _ if new.is_empty() => {}
-            Some(groups) => *groups += 1,
-            None => self.changed |= self.listings.insert(new.to_vec(), 1).is_none(),
+        let known = self.listings.get_key_value(new).map(|(shared, _)| shared.clone());
+        let old = std::mem::replace(listing, known.unwrap_or_else(|| new.into()));
+        if !new.is_empty() {
+            let groups = self.listings.entry(listing.clone()).or_default();
+            self.changed |= *groups == 0;
+            *groups += 1;
         }
-        match self.listings.get_mut(old) {
+        match self.listings.get_mut(&old) {
             None => {}
-            Some(1) => self.changed |= self.listings.remove(old).is_some(),
+            Some(1) => self.changed |= self.listings.remove(&old).is_some(),
             Some(groups) => *groups -= 1,
         }
     }
 
     /// The other members of all groups, some of them several times.
     fn listed(&self) -> impl Iterator<Item = &(PeerIdentity, String)> {
-        self.listings.keys().flatten()
+        self.listings.keys().flat_map(|listing| listing.iter())
     }
 }
 
@@ -91,6 +97,10 @@ pub(super) struct CommitUpdates {
 }
 
 impl CommitUpdates {
+    pub(super) fn shrink(&mut self) {
+        self.waiting.shrink_to_fit();
+    }
+
     /// Defers a commit update, and adds any other message to `leaving`. A deferred update for the
     /// same replica is sent first, because a replica that is asked to campaign drops messages of
     /// the old term. An append with entries replaces the update, since its commit index is at least
@@ -265,7 +275,8 @@ impl EventLoop {
         let has_candidate = self.peers.listed().any(|(listed, _)| {
             self.network.last_seen(listed.node_id).is_some_and(|it| it.0 != listed.incarnation)
         });
-        for (key, hosted) in self.groups.iter().take_while(|_| has_candidate) {
+        let groups = self.groups.iter().take_while(|_| has_candidate);
+        for (key, hosted) in groups.filter(|(_, hosted)| hosted.leads) {
             let Stage::Running(replica) = &hosted.stage else { continue };
             for member in replica.silent_members() {
                 let PeerIdentity { node_id, incarnation: listed } = member;

@@ -273,7 +273,7 @@ impl EventLoop {
 
     /// The addresses that a group lists for a peer.
     fn addresses_of(&self, key: GroupKey, peer: PeerIdentity) -> Vec<String> {
-        let listed = self.groups.get(&key).into_iter().flat_map(|hosted| &hosted.peers);
+        let listed = self.groups.get(&key).into_iter().flat_map(|hosted| hosted.peers.iter());
         listed.filter(|(it, _)| *it == peer).map(|(_, address)| address.clone()).collect()
     }
 

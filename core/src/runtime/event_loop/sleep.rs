@@ -5,8 +5,11 @@
 //!
 //! A lost connection wakes only the groups that the other node leads, so that thousands of others
 //! do not delay their elections. The others are told when they next wake, before any other event.
+//!
+//! Groups that do not rely on a node wake for it a limited number at a time. Otherwise all of them
+//! would send heartbeats for as long as a restarted node needs to open the last one.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use super::super::calls::completions::{Call, Delivered};
 use super::super::calls::{Done, GroupKey};
@@ -14,9 +17,12 @@ use super::groups::Stage;
 use super::liveness::Nodes;
 use super::EventLoop;
 use crate::options::NodeOptions;
-use crate::replica::{Event, Sleep};
+use crate::replica::{Event, Liveness, Sleep};
 use crate::types::ids::{NodeId, FEATURE_LEVEL_NODE_HEARTBEATS};
 use crate::types::message::{Envelope, NodeHeartbeat, PeerIdentity};
+
+/// How many groups of the queue wake at each tick.
+const WAKES_PER_TICK: usize = 256;
 
 pub(super) struct Sleepers {
     /// The groups that get ticks: all that neither sleep nor wait for their turn to start.
@@ -29,6 +35,9 @@ pub(super) struct Sleepers {
     /// The nodes whose lost connection some groups have slept through, each with the tick at which
     /// those wake.
     losses: BTreeMap<NodeId, u64>,
+    /// The groups that wait for their turn to wake. Some may have woken since.
+    queue: VecDeque<GroupKey>,
+    pub(super) wakes_per_tick: usize,
     refreshes: Vec<Refresh>,
     /// The last tick at which a group woke.
     woken_at: Option<u64>,
@@ -39,8 +48,10 @@ pub(super) struct Asleep {
     terms: Sleep,
     /// The first tick that it has missed.
     since: u64,
-    /// The nodes whose connection was lost meanwhile.
-    lost_nodes: Vec<NodeId>,
+    /// The nodes whose connection was lost meanwhile, each with the tick of that.
+    lost_nodes: Vec<(NodeId, u64)>,
+    /// Whether it is in `Sleepers::queue`.
+    is_queued: bool,
 }
 
 /// A call that has woken all groups, and waits until what they know of their members is fresh.
@@ -60,6 +71,8 @@ impl Sleepers {
             nodes: Nodes::new(options.election_ticks, options.heartbeat_ticks),
             alarms: BTreeSet::new(),
             losses: BTreeMap::new(),
+            queue: VecDeque::new(),
+            wakes_per_tick: WAKES_PER_TICK,
             refreshes: Vec::new(),
             woken_at: None,
         }
@@ -67,6 +80,20 @@ impl Sleepers {
 }
 
 impl Asleep {
+    fn lost_at(&self, node_id: NodeId) -> Option<u64> {
+        self.lost_nodes.iter().find(|(lost, _)| *lost == node_id).map(|(_, at)| *at)
+    }
+
+    /// Whether the heartbeats of a node stand in for those of a member.
+    fn relies_on(&self, node_id: NodeId) -> bool {
+        self.terms.partners.contains(&node_id) && self.lost_at(node_id).is_none()
+    }
+
+    /// Whether it has slept through a change of a connection.
+    fn is_outdated(&self) -> bool {
+        self.is_queued || !self.lost_nodes.is_empty()
+    }
+
     fn alarm(&self) -> Option<u64> {
         // It wakes at the end of a tick, and must not miss the one at which its timer is due.
         self.terms.alarm_ticks.map(|ticks| self.since + ticks.saturating_sub(2))
@@ -77,7 +104,8 @@ impl EventLoop {
     /// Records that a replica has fallen asleep in place of the current tick.
     pub(super) fn fall_asleep(&mut self, key: GroupKey, terms: Sleep) {
         let Some(hosted) = self.groups.get_mut(&key) else { return };
-        let asleep = Asleep { terms, since: self.ticks.count(), lost_nodes: Vec::new() };
+        let asleep =
+            Asleep { terms, since: self.ticks.count(), lost_nodes: Vec::new(), is_queued: false };
         self.sleepers.awake.remove(&key);
         self.sleepers.count += 1;
         self.sleepers.nodes.add_sleeper(&asleep.terms);
@@ -100,15 +128,21 @@ impl EventLoop {
             alarms.remove(&(at, key));
         }
         if let Stage::Running(replica) = &mut hosted.stage {
-            let slept_ticks = self.ticks.count() + 1 - asleep.since;
-            replica.wake(&asleep.terms, slept_ticks, &|node_id| nodes.liveness(node_id));
+            let now = self.ticks.count();
+            // The heartbeats of a node that has returned say nothing of its replica.
+            let liveness = |node_id| {
+                let Liveness { state, silent_ticks } = nodes.liveness(node_id);
+                let lost_ticks = asleep.lost_at(node_id).map_or(0, |at| now - at);
+                Liveness { state, silent_ticks: silent_ticks.max(lost_ticks) }
+            };
+            replica.wake(&asleep.terms, now + 1 - asleep.since, &liveness);
         }
         nodes.remove_sleeper(&asleep.terms);
         hosted.mark_dirty(&mut self.dirty);
-        for &node_id in &asleep.lost_nodes {
+        for &(node_id, _) in &asleep.lost_nodes {
             self.step(key, Event::ConnectionLost { node_id });
         }
-        if !asleep.lost_nodes.is_empty() {
+        if asleep.is_outdated() {
             self.tell_of_dial_failures(key);
         }
     }
@@ -126,7 +160,7 @@ impl EventLoop {
                 return false
             }
             // It is told of them when it wakes.
-            Event::DialFailures { .. } if !asleep.lost_nodes.is_empty() => return false,
+            Event::DialFailures { .. } if asleep.is_outdated() => return false,
             // `wake_for_dial_failure` wakes the groups for which more than a text has changed.
             Event::Persisted { .. } | Event::DialFailures { .. }
                 if asleep.lost_nodes.is_empty() => {}
@@ -145,9 +179,9 @@ impl EventLoop {
             let has_other_leader =
                 |it: &&mut Asleep| hosted.leads || !it.terms.partners.contains(&node_id);
             match hosted.asleep.as_mut().filter(|it| !hosted.dirty && has_other_leader(it)) {
-                Some(asleep) if asleep.lost_nodes.contains(&node_id) => {}
+                Some(asleep) if asleep.lost_at(node_id).is_some() => {}
                 Some(asleep) => {
-                    asleep.lost_nodes.push(node_id);
+                    asleep.lost_nodes.push((node_id, self.ticks.count()));
                     self.sleepers.losses.entry(node_id).or_insert(due);
                     // The group may need this node now. It finds out when it wakes.
                     hosted.group.withdraw_can_stop();
@@ -167,20 +201,42 @@ impl EventLoop {
 
     fn wake_groups_with(&mut self, node_id: NodeId) {
         self.sleepers.losses.remove(&node_id);
-        self.wake_where(|_, peers| peers.iter().any(|(peer, _)| peer.node_id == node_id));
+        let mut relying = Vec::new();
+        for (key, hosted) in &mut self.groups {
+            let has_member = hosted.peers.iter().any(|(peer, _)| peer.node_id == node_id);
+            match hosted.asleep.as_mut().filter(|_| has_member) {
+                Some(asleep) if asleep.relies_on(node_id) => relying.push(*key),
+                Some(asleep) if !asleep.is_queued => {
+                    asleep.is_queued = true;
+                    self.sleepers.queue.push_back(*key);
+                }
+                _ => {}
+            }
+        }
+        relying.into_iter().for_each(|key| self.wake(key));
     }
 
-    /// Returns the groups that it has woken.
-    fn wake_where(
-        &mut self,
-        is_meant: impl Fn(&Sleep, &[(PeerIdentity, String)]) -> bool,
-    ) -> Vec<GroupKey> {
-        let meant = self.groups.iter().filter(|(_, hosted)| {
-            hosted.asleep.as_ref().is_some_and(|asleep| is_meant(&asleep.terms, &hosted.peers))
-        });
+    fn wake_queued(&mut self) {
+        let mut count = 0;
+        while count < self.sleepers.wakes_per_tick {
+            let Some(key) = self.sleepers.queue.pop_front() else {
+                return self.sleepers.queue.shrink_to_fit();
+            };
+            let asleep = self.groups.get(&key).and_then(|hosted| hosted.asleep.as_ref());
+            if asleep.is_some_and(|asleep| asleep.is_queued) {
+                self.wake(key);
+                count += 1;
+            }
+        }
+    }
+
+    /// Returns how many groups it has woken.
+    fn wake_where(&mut self, is_meant: impl Fn(&Sleep) -> bool) -> usize {
+        let meant = (self.groups.iter())
+            .filter(|(_, hosted)| hosted.asleep.as_ref().is_some_and(|it| is_meant(&it.terms)));
         let keys: Vec<GroupKey> = meant.map(|(key, _)| *key).collect();
         keys.iter().for_each(|key| self.wake(*key));
-        keys
+        keys.len()
     }
 
     /// Messages can be sent to a node again.
@@ -204,7 +260,7 @@ impl EventLoop {
         let wrong = self.sleepers.nodes.on_heartbeat(peer, heartbeat);
         if !wrong.is_empty() {
             let is_meant = |it: &Sleep| it.partners.contains(&peer.node_id) && wrong.contains(it);
-            let groups = self.wake_where(|sleep, _| is_meant(sleep)).len();
+            let groups = self.wake_where(is_meant);
             tracing::debug!(
                 peer = peer.node_id,
                 groups,
@@ -227,11 +283,14 @@ impl EventLoop {
         while let Some((_, key)) = self.sleepers.alarms.first().filter(|(at, _)| *at <= now) {
             self.wake(*key);
         }
+        self.wake_queued();
         if now % self.node.options.heartbeat_ticks == 0 {
             for (peer, _) in connected.iter().filter(|it| it.1 >= FEATURE_LEVEL_NODE_HEARTBEATS) {
                 let boot_counter = self.node.identity.boot_counter;
                 let heartbeat = self.sleepers.nodes.heartbeat_for(peer.node_id, boot_counter);
-                let heartbeat = NodeHeartbeat { led_groups: self.shares.offered(), ..heartbeat };
+                // Transfers would only delay the groups that are yet to start.
+                let led_groups = self.shares.offered().filter(|_| !self.starts.has_queue());
+                let heartbeat = NodeHeartbeat { led_groups, ..heartbeat };
                 self.network.send(peer.node_id, &Envelope::to_node(*peer, heartbeat));
             }
         }
@@ -246,7 +305,7 @@ impl EventLoop {
     /// Wakes all groups, and calls `done` when their statuses rest only on answers from after that.
     pub(super) fn refresh_groups(&mut self, done: Done) {
         let NodeOptions { election_ticks, heartbeat_ticks, .. } = self.node.options;
-        self.wake_where(|_, _| true);
+        self.wake_where(|_| true);
         // A group that has just woken for another reason has no fresh answers either.
         let deadline =
             self.sleepers.woken_at.map_or(0, |at| at + election_ticks + 2 * heartbeat_ticks + 2);

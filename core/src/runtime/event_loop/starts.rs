@@ -47,8 +47,12 @@ impl Starts {
         self.leaderless.remove(&key);
     }
 
+    pub(super) fn has_queue(&self) -> bool {
+        !self.queued.is_empty()
+    }
+
     pub(super) fn is_due(&self) -> bool {
-        !self.queued.is_empty() && self.leaderless.len() < LEADERLESS_MAX
+        self.has_queue() && self.leaderless.len() < LEADERLESS_MAX
     }
 }
 
@@ -58,7 +62,7 @@ impl EventLoop {
         let (now, election_ticks) = (self.ticks.count(), self.node.options.election_ticks);
         let is_down = |node_id| self.sleepers.nodes.liveness(node_id).state == NodeState::Absent;
         let lacks_node = |key: &GroupKey| {
-            let peers = self.groups.get(key).map_or(&[][..], |hosted| &hosted.peers);
+            let peers = self.groups.get(key).map_or(&[][..], |hosted| &hosted.peers[..]);
             peers.is_empty() || peers.iter().any(|(peer, _)| is_down(peer.node_id))
         };
         self.starts.leaderless.retain(|key, opened_at| match (now - *opened_at) / election_ticks {

@@ -93,7 +93,9 @@ impl SteppedNode {
         transport.advertised_address = address.clone();
         let network = Transport::new(sockets, transport);
         let connected = Connected { address, network, waker, system, security: None };
-        let event_loop = make_event_loop(options, identity, storage, connected, random);
+        let mut event_loop = make_event_loop(options, identity, storage, connected, random);
+        // So that a few groups wait for their turns as thousands do.
+        event_loop.sleepers.wakes_per_tick = 1;
         let (timers, _remains) = (event_loop.node.timers.clone(), Remains(event_loop.node.clone()));
         timers.leave_to_simulator(event_loop.node.inbox.clone());
         Ok(SteppedNode { event_loop, machines: None, timers, _remains })

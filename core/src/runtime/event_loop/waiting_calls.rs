@@ -25,6 +25,8 @@ pub(super) struct WaitingCalls {
     /// Each with the tick at which it times out.
     for_replica: Vec<(u64, Event<Call>)>,
     for_identities: Vec<MembershipCall>,
+    /// What has arrived while the replica was being opened.
+    early_messages: Vec<Event<Call>>,
 }
 
 /// A membership change whose new nodes are being identified.
@@ -51,7 +53,7 @@ impl EventLoop {
     pub(super) fn keep_waiting(&mut self, key: GroupKey, mut event: Event<Call>) {
         let Some(hosted) = self.groups.get_mut(&key) else { return };
         if !carries_call(&event) {
-            let messages = &mut hosted.early_messages;
+            let messages = &mut hosted.waiting_calls.early_messages;
             if matches!(hosted.stage, Stage::Opening) && messages.len() < EARLY_MESSAGES_MAX {
                 messages.extend(is_small_message(&event).then_some(event));
             }
@@ -72,7 +74,7 @@ impl EventLoop {
     pub(super) fn resume_waiting(&mut self, key: GroupKey) {
         let Some(hosted) = self.groups.get_mut(&key) else { return };
         let calls = std::mem::take(&mut hosted.waiting_calls.for_replica);
-        for message in std::mem::take(&mut hosted.early_messages) {
+        for message in std::mem::take(&mut hosted.waiting_calls.early_messages) {
             self.step(key, message);
         }
         for (deadline, mut event) in calls {
@@ -92,7 +94,7 @@ impl EventLoop {
     /// Fails every waiting call with `error`, since the group will no longer have a replica.
     pub(super) fn refuse_waiting(&mut self, key: GroupKey, error: &Error) {
         let Some(hosted) = self.groups.get_mut(&key) else { return };
-        let WaitingCalls { for_replica, for_identities } =
+        let WaitingCalls { for_replica, for_identities, .. } =
             std::mem::take(&mut hosted.waiting_calls);
         for (_, event) in for_replica {
             self.refuse(key, event, error.clone());
@@ -107,13 +109,13 @@ impl EventLoop {
         let now = self.ticks.count();
         let Some(hosted) = self.groups.get_mut(&key) else { return };
         let group_id = hosted.queue.group_id;
-        let WaitingCalls { for_replica, for_identities } =
+        let WaitingCalls { for_replica, for_identities, early_messages } =
             std::mem::take(&mut hosted.waiting_calls);
         let (late, for_replica): (Vec<_>, Vec<_>) =
             for_replica.into_iter().partition(|(deadline, _)| *deadline <= now);
         let (silent, for_identities): (Vec<_>, Vec<_>) =
             for_identities.into_iter().partition(|waiting| waiting.deadline <= now);
-        hosted.waiting_calls = WaitingCalls { for_replica, for_identities };
+        hosted.waiting_calls = WaitingCalls { for_replica, for_identities, early_messages };
         for (_, event) in late {
             let message = format!(
                 "group {group_id} did not open in time on this node, whose health says why"
