@@ -138,7 +138,8 @@ impl Group {
 
     /// Waits before a retry. Completes when the group has formed, there is room for the proposal
     /// that was refused last with `Busy` or `NoSpace`, and at least half of the limits on pending
-    /// calls is free. Nothing is reserved, so other threads may propose first.
+    /// calls is free. Only the first wait after a refusal is for that proposal. Nothing is
+    /// reserved, so other threads may propose first.
     ///
     /// A follower does not know when a leader that refused its proposals accepts them again. So it
     /// waits longer after each refusal, up to an election timeout.
@@ -343,6 +344,11 @@ impl Group {
     /// The generation with which a catalog has started the group; 0 if the program has.
     pub(crate) fn generation(&self) -> Generation {
         self.handle.charter.as_ref().map_or(0, |charter| charter.generation)
+    }
+
+    /// Whether the replica has learned of its removal, also before a restart.
+    pub(crate) fn was_removed(&self) -> bool {
+        self.handle.was_removed()
     }
 
     fn stop_with(&self, command: Command) -> Pending<'_, ()> {

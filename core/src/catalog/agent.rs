@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::pin::pin;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -32,6 +33,8 @@ pub struct Agent {
     pub caught_up: Latch,
     /// In addition, each of this node's groups has been started, or has failed to start.
     pub ready: Latch,
+    /// See [`Agent::is_outside`].
+    pub has_left: AtomicBool,
     pub work: Mutex<Work>,
 }
 
@@ -40,6 +43,8 @@ pub struct Agent {
 pub struct Work {
     /// The groups that are being started or deleted here, and since when.
     pub busy: BTreeMap<GroupId, Instant>,
+    /// Further groups wait for a place among those.
+    pub has_due: bool,
     /// Why a group could not be started or deleted here.
     pub failures: BTreeMap<GroupId, Error>,
     /// The groups that have a task in `placement.rs`.
@@ -143,6 +148,12 @@ impl Agent {
             problems
                 .push("the catalog has not caught up and started this node's groups yet".into());
         }
+        if self.ready.is_set() && work.busy.is_empty() && !work.has_due && !self.is_outside() {
+            let stopped = self.stopped_groups().into_iter();
+            problems.extend(stopped.filter(|id| !work.failures.contains_key(id)).map(|id| {
+                format!("group {id}: it is stopped on this node, until the catalog starts again")
+            }));
+        }
         problems
             .extend(work.failures.iter().map(|(id, why)| format!("group {id}: {}", why.message)));
         for (group_id, since) in &work.busy {
@@ -156,6 +167,21 @@ impl Agent {
             }));
         }
         problems
+    }
+
+    /// The settled groups of this node that do not run, and are not about to start.
+    fn stopped_groups(&self) -> Vec<GroupId> {
+        let state = self.applied.state();
+        let own = state.records().filter(|(_, it)| it.is_settled() && it.is_on(self.node_id()));
+        let is_stopped = |id: &GroupId| self.node.group(*id).is_none() && !self.applied.is_due(*id);
+        own.map(|(id, _)| id).filter(is_stopped).collect()
+    }
+
+    /// Whether this node was removed from the catalog, and has not caught up after a return. It may
+    /// then run a group that was deleted.
+    pub fn is_outside(&self) -> bool {
+        let is_removed = self.group.was_removed();
+        self.has_left.fetch_or(is_removed, Ordering::SeqCst) || is_removed
     }
 
     /// `raftctl recover` changes the members of a group without the catalog.
@@ -191,7 +217,8 @@ impl Agent {
             if let Some((group_id, _)) = hosted {
                 let message = format!(
                     "node {node_id} has replicas of the catalog's groups, such as group {group_id}: \
-                     move them first, as `raftctl replace` does"
+                     move them first, as `raftctl replace` does. If it was only emptied, replace it \
+                     by itself, without `--group`"
                 );
                 return Err(Error::rejected(Code::MembershipInvalid, message));
             }

@@ -73,12 +73,8 @@ impl Agent {
             return Err(exists("runs on this node, outside the catalog: choose another id"));
         }
         self.read().await?;
-        let existing = self.applied.state().record(group_id).cloned();
-        if let Some(record) = existing {
-            // The call may be a repetition, whose caller then relies on the group.
-            if record.is_forming() {
-                self.wait_settled(group_id, record.charter.generation, "exists already").await?;
-            }
+        if self.applied.state().record(group_id).is_some() {
+            self.wait_created(group_id).await?;
             return Err(exists("exists already"));
         }
         let founders = self.founders(checked(members)?).await?;
@@ -86,8 +82,24 @@ impl Agent {
         let generation = self.scheduler.unix_time().as_millis().try_into().unwrap_or(0);
         let charter = Charter { generation, founders, machine_version };
         let created = self.propose(Command::Create { group_id, charter, data }).await?;
-        let generation = created.ok_or_else(|| exists("exists already"))?;
+        let Some(generation) = created else {
+            self.wait_created(group_id).await?;
+            return Err(exists("exists already"));
+        };
         self.wait_settled(group_id, generation, "was created").await
+    }
+
+    /// Waits for another call's creation. This call may be its repetition, whose caller then relies
+    /// on the group.
+    async fn wait_created(&self, group_id: GroupId) -> Result<()> {
+        let record = self.applied.state().record(group_id).cloned();
+        let is_starting =
+            self.applied.is_due(group_id) || self.work.lock().busy.contains_key(&group_id);
+        if let Some(record) = record.filter(|it| it.is_forming() || it.is_settled() && is_starting)
+        {
+            self.wait_settled(group_id, record.charter.generation, "exists already").await?;
+        }
+        Ok(())
     }
 
     pub async fn replace(&self, id: GroupId, from: NodeId, to: NodeId) -> Result<CatalogGroup> {
@@ -162,8 +174,8 @@ impl Agent {
         };
         let generation = record.charter.generation;
         let deleted = self.propose(Command::Delete { group_id, generation }).await?;
-        deleted.ok_or_else(|| not_found(group_id))?;
-        self.wait_evicted(group_id, record.nodes().collect(), generation).await
+        self.wait_evicted(group_id, record.nodes().collect(), generation).await?;
+        deleted.map(drop).ok_or_else(|| not_found(group_id))
     }
 
     /// Waits until no node that can be reached has a replica of a generation up to `last`.
@@ -260,7 +272,10 @@ impl Agent {
             }
             () => None,
         };
-        let advice = format!("the health of the nodes {nodes:?} says more");
+        let advice = format!(
+            "it may wait for other moves to the same nodes, or have no leader: the health of the \
+             nodes {nodes:?} says which"
+        );
         nodes.iter().filter_map(describe).chain([advice]).collect::<Vec<String>>().join("; ")
     }
 

@@ -18,6 +18,9 @@ use crate::{
     Registration, Result,
 };
 
+/// The life of a group takes six entries, which must not outlast it by much.
+const SNAPSHOT_ENTRIES_MAX: u64 = 10_000;
+
 /// The catalog of a cluster, on one node. All clones refer to the same one. It runs until its
 /// [`group`](Catalog::group) is stopped or the node is closed.
 ///
@@ -35,8 +38,9 @@ impl Catalog {
     /// at once. A node has at most one catalog.
     ///
     /// `options` are those of the catalog's own group, the same on all nodes: `initial_members`
-    /// lists its voters, and its `machine_version` is ignored. Any other node waits until it is
-    /// added to that group, usually as a learner.
+    /// lists its voters, and its `machine_version` is ignored. `snapshot_entries` is at most
+    /// 10,000, and `retained_entries` 1,000. Any other node waits until it is added to that group,
+    /// usually as a learner.
     ///
     /// **Errors**: those of [`Node::start_group`]; `GroupExists` if the node has a catalog.
     pub fn start(
@@ -49,12 +53,26 @@ impl Catalog {
         let handlers = add_handlers(node, options.group_id, &started)?;
         let applied = Arc::new(Applied::new(handle.identity.node_id));
         let timeout = Duration::from_millis(options.proposal_timeout_ms);
-        let options = GroupOptions { machine_version: 0, ..options };
+        let options = GroupOptions {
+            machine_version: 0,
+            snapshot_entries: options.snapshot_entries.min(SNAPSHOT_ENTRIES_MAX),
+            retained_entries: options.retained_entries.min(SNAPSHOT_ENTRIES_MAX / 10),
+            ..options
+        };
         let machine = Machine::in_memory(CatalogMachine(applied.clone())).on_reserved_threads();
         let group = node.start_group(options, machine)?;
-        let (node, (caught_up, ready, work)) = (handle.clone(), Default::default());
-        let agent =
-            Arc::new(Agent { node, group, scheduler, applied, timeout, caught_up, ready, work });
+        let (node, (caught_up, ready, has_left, work)) = (handle.clone(), Default::default());
+        let agent = Arc::new(Agent {
+            node,
+            group,
+            scheduler,
+            applied,
+            timeout,
+            caught_up,
+            ready,
+            has_left,
+            work,
+        });
         started.get_or_init(|| Arc::downgrade(&agent));
         let replicas = Replicas { agent: agent.clone(), factory: Arc::new(factory) };
         detach(&agent.scheduler, async move {

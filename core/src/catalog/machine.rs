@@ -76,6 +76,10 @@ impl Applied {
         (std::mem::take(&mut changes.due), changes.any_due.clone())
     }
 
+    pub fn is_due(&self, group_id: GroupId) -> bool {
+        self.changes.lock().due.contains(&group_id)
+    }
+
     /// Makes groups due, and wakes the task that takes them even if there are none.
     pub fn make_due(&self, groups: impl IntoIterator<Item = GroupId>) {
         let mut changes = self.changes.lock();

@@ -93,7 +93,7 @@ impl Attempt<'_> {
         group.read_index().await?;
         let steps = plan(&group.members()?, &wanted);
         if !steps.is_empty() {
-            return self.change(steps).await;
+            return self.change(steps, turn.flatten()).await;
         }
         let asker = Asker::Catalog(term);
         group.change_membership_for(Vec::new(), asker, Cancellation::default()).await?;
@@ -131,13 +131,13 @@ impl Attempt<'_> {
     }
 
     /// Changes the members, and tells the callers of the move how that goes.
-    async fn change(&self, steps: Vec<Change>) -> Result<bool> {
+    async fn change(&self, steps: Vec<Change>, turn: Option<Turn<'_>>) -> Result<bool> {
         let Attempt { agent, group, term, revision } = *self;
         let (group_id, cancellation) = (group.group_id(), Cancellation::default());
         let added = added_by(&steps);
         let change = group.change_membership_for(steps, Asker::Catalog(term), cancellation.clone());
         let mut change = change.submit()?;
-        let result = match unless(&mut change, self.report_until_superseded()).await {
+        let result = match unless(&mut change, self.report_until_superseded(turn)).await {
             Err(result) => result,
             Ok(()) => {
                 group.cancel_change(&cancellation);
@@ -159,9 +159,15 @@ impl Attempt<'_> {
         Ok(false)
     }
 
-    async fn report_until_superseded(&self) {
+    async fn report_until_superseded(&self, mut turn: Option<Turn<'_>>) {
         let Attempt { agent, revision, .. } = *self;
         let group_id = self.group.group_id();
+        // A target that does not run this group may well run the next.
+        let end = Deadline::after(&agent.scheduler, agent.node.options.election_timeout());
+        let Ok(None) = agent.wait_for(group_id, end, |it| self.is_superseded(it)).await else {
+            return;
+        };
+        drop(turn.take_if(|Turn(_, added)| !added.iter().all(|id| self.has_answered(*id))));
         loop {
             let end = Deadline::after(&agent.scheduler, agent.timeout / 3);
             match agent.wait_for(group_id, end, |it| self.is_superseded(it)).await {
@@ -172,6 +178,12 @@ impl Attempt<'_> {
             let _ =
                 agent.propose(Command::Report { group_id, revision, problem: String::new() }).await;
         }
+    }
+
+    /// Only a member's reports have its feature level.
+    fn has_answered(&self, node_id: NodeId) -> bool {
+        let members = self.group.members().unwrap_or_default();
+        members.iter().any(|member| member.node_id == node_id && member.feature_level > 0)
     }
 
     fn is_superseded(&self, state: &State) -> Option<()> {

@@ -6,20 +6,22 @@
 //!
 //! The catalog may turn out not to know such a replica, and to have no eviction for it: it was
 //! recovered, or the node ran on another directory meanwhile. The replica is then stopped and
-//! reported, and its data is kept.
+//! reported, and its data is kept. A node that is removed from the catalog stops all of its
+//! replicas in the same way: it would never learn that their groups were deleted.
 
 use std::collections::BTreeSet;
 use std::panic::{catch_unwind, AssertUnwindSafe};
+use std::sync::atomic::Ordering;
 use std::sync::Arc;
 
-use super::agent::Agent;
+use super::agent::{Agent, Work};
 use super::group::{CatalogGroup, GroupFactory};
 use super::placement;
 use super::state::{Command, Eviction, Record};
 use crate::deliberate::{is_on, Bug};
 use crate::machine::{MachineError, MachineResult};
 use crate::store::waiting::detach;
-use crate::{Code, Error, GroupId, GroupOptions, Index, Pending, Result};
+use crate::{Code, Error, Events, GroupId, GroupOptions, Index, Pending, Result};
 
 /// How many groups are started or deleted at a time.
 const BUSY_MAX: usize = 32;
@@ -38,6 +40,8 @@ enum Step {
     Rejoin,
     /// This node holds a replica that the catalog has not given it.
     Disown,
+    /// This node was removed from the catalog.
+    Leave,
 }
 
 impl Replicas {
@@ -45,6 +49,7 @@ impl Replicas {
     pub async fn run(self) {
         let (agent, mut due, mut is_caught_up) = (&self.agent, BTreeSet::new(), false);
         detach(&agent.scheduler, catch_up(agent.clone()));
+        detach(&agent.scheduler, watch_removal(agent.clone()));
         loop {
             if !is_caught_up && agent.caught_up.is_set() {
                 is_caught_up = true;
@@ -60,7 +65,7 @@ impl Replicas {
             if is_idle && agent.applied.ended.is_set() {
                 return;
             }
-            if is_idle && is_caught_up {
+            if is_idle && is_caught_up && !agent.is_outside() {
                 agent.ready.set();
             }
             for group_id in begun {
@@ -74,13 +79,14 @@ impl Replicas {
 
     /// Takes the groups for which there is room. Also returns whether no work is left.
     fn admit(&self, due: &mut BTreeSet<GroupId>) -> (Vec<GroupId>, bool) {
-        let busy = &mut self.agent.work.lock().busy;
+        let Work { busy, has_due, .. } = &mut *self.agent.work.lock();
         let free = due.iter().copied().filter(|group_id| !busy.contains_key(group_id));
         let begun: Vec<GroupId> = free.take(BUSY_MAX - busy.len()).collect();
         for group_id in &begun {
             due.remove(group_id);
             busy.insert(*group_id, self.agent.scheduler.now());
         }
+        *has_due = !due.is_empty();
         (begun, busy.is_empty())
     }
 
@@ -91,6 +97,7 @@ impl Replicas {
             Some(Step::Start(record)) => self.start(group_id, record).await,
             Some(Step::Evict(index, eviction)) => self.evict(group_id, index, eviction).await,
             Some(Step::Disown) => self.disown(group_id).await,
+            Some(Step::Leave) => self.leave(group_id).await,
             Some(Step::Rejoin) => agent.propose(Command::Rejoin(agent.own_site())).await.map(drop),
         };
         {
@@ -117,6 +124,9 @@ impl Replicas {
 
     fn next_step(&self, group_id: GroupId) -> Option<Step> {
         let (agent, own) = (&self.agent, self.agent.own_site());
+        if agent.is_outside() {
+            return Some(Step::Leave);
+        }
         let (is_caught_up, state) = (agent.caught_up.is_set(), agent.applied.state());
         if let Some((index, eviction)) = state.eviction(own.node_id, group_id) {
             let may_evict = is_caught_up || is_on(Bug::EvictWhileReplaying);
@@ -155,6 +165,14 @@ impl Replicas {
                 .map(drop)
         };
         self.agent.scheduler.spawn_blocking(start).await
+    }
+
+    async fn leave(&self, group_id: GroupId) -> Result<()> {
+        let Some(replica) = self.agent.replica(group_id, |_| true) else { return Ok(()) };
+        let message =
+            "this node was removed from the catalog: the replica stops, and its data is kept";
+        tracing::warn!(group = group_id, "{message}");
+        replica.abandon().await
     }
 
     /// Fails, and so is repeated, until the program runs the group itself.
@@ -212,6 +230,29 @@ async fn catch_up(agent: Arc<Agent>) {
     }
     agent.caught_up.set();
     agent.applied.make_due([]);
+}
+
+/// Makes all replicas due when this node is removed from the catalog, and when it is added again.
+async fn watch_removal(agent: Arc<Agent>) {
+    let Ok(mut events) = agent.group.events().map(Events::into_stream) else { return };
+    loop {
+        if agent.is_outside() {
+            // The state is that of the removal until a read has brought it up to date.
+            let mut backoff = agent.backoff();
+            while !agent.group.was_removed() && agent.read().await.is_err() {
+                if backoff.pause().await.is_err() {
+                    return;
+                }
+            }
+            agent.has_left.store(agent.group.was_removed(), Ordering::SeqCst);
+            agent.applied.make_all_due();
+            let running = agent.node.groups().into_iter().filter(|group| group.charter.is_some());
+            agent.applied.make_due(running.map(|group| group.options.group_id));
+        }
+        if events.recv().await.is_none() {
+            return;
+        }
+    }
 }
 
 /// Calls the program.

@@ -24,6 +24,7 @@ const ROOM: GroupId = 7;
 struct Program {
     probes: Mutex<BTreeMap<GroupId, Probe>>,
     deleted: Mutex<Vec<CatalogGroup>>,
+    refuses_start: AtomicBool,
     refuses_deletion: AtomicBool,
 }
 
@@ -31,6 +32,9 @@ struct Factory(Arc<Program>);
 
 impl GroupFactory for Factory {
     fn start(&self, group: &CatalogGroup) -> MachineResult<(GroupOptions, Machine)> {
+        if self.0.refuses_start.load(Ordering::SeqCst) {
+            return Err(MachineError::new("the volume is not mounted"));
+        }
         let (machine, probe) = recorder(Behaviour::default());
         self.0.probes.lock().unwrap().insert(group.group_id, probe);
         Ok((GroupOptions { group_id: group.group_id, ..group_options(&[]) }, machine))
@@ -393,4 +397,81 @@ fn a_repeated_deletion_ends_only_when_the_state_is_deleted() {
     catalog.list_groups().wait().unwrap();
     slow.program.refuses_deletion.store(false, Ordering::SeqCst);
     assert_eq!(ended.recv().unwrap(), (Code::GroupNotFound, 1));
+}
+
+#[test]
+fn a_repeated_creation_ends_only_when_the_group_runs() {
+    let folder = Folder::new();
+    let hosts = hosts(&folder, 3);
+    let refuse = |refuses| {
+        hosts.iter().for_each(|it| it.program.refuses_start.store(refuses, Ordering::SeqCst))
+    };
+    let (catalog, spec) = (&hosts[0].catalog, GroupSpec::new(ROOM, 1..=3));
+    refuse(true);
+    let _first = catalog.create_group(spec.clone()).submit().unwrap();
+    eventually("the record", || catalog.list_groups().wait().ok()?.pop());
+    let (node, (sender, ended)) = (hosts[0].node.clone(), std::sync::mpsc::channel());
+    let repeated = catalog.create_group(spec).on_complete(move |result| {
+        sender.send((result.unwrap_err().code, node.group(ROOM).is_some())).unwrap();
+    });
+    repeated.unwrap();
+    catalog.list_groups().wait().unwrap();
+    refuse(false);
+    assert_eq!(ended.recv().unwrap(), (Code::GroupExists, true));
+}
+
+#[test]
+fn a_node_that_was_removed_before_it_learned_of_a_deletion_stops_its_replica() {
+    let folder = Folder::new();
+    let mut hosts = hosts(&folder, 4);
+    create(&hosts[3], &[4]);
+    hosts.pop().unwrap().close();
+    let catalog = &hosts[0].catalog;
+    catalog.delete_group(ROOM).wait().unwrap();
+    eventually("its removal", || change(catalog.group(), vec![Change::remove(4)]).ok());
+    let removed = Host::open(&folder, 4);
+    eventually("the news", || removed.catalog.group().status().unwrap().failure);
+    eventually("the stop of the replica", || removed.node.group(ROOM).is_none().then_some(()));
+
+    // It remembers that, also if no member can tell it again.
+    removed.close();
+    hosts.into_iter().for_each(Host::close);
+    let removed = Host::open(&folder, 4);
+    let is_replayed =
+        || removed.node.metrics().unwrap().contains("libraft_catalog_groups{catalog=\"1\"} 1");
+    eventually("the replay of the catalog", || is_replayed().then_some(()));
+    let hosts = [1, 2, 3].map(|node_id| Host::open(&folder, node_id));
+    let catalog = &hosts[0].catalog;
+    let add = vec![Change::add_learner(4, folder.address(4))];
+    eventually("its return", || change(catalog.group(), add.clone()).ok());
+    eventually("the deletion of the state", || (removed.deletions() == 1).then_some(()));
+    assert!(removed.program.probes.lock().unwrap().is_empty(), "the deleted group was started");
+}
+
+#[test]
+fn a_group_that_is_stopped_on_all_of_its_members_fails_their_health() {
+    let folder = Folder::new();
+    let hosts = hosts(&folder, 3);
+    create(&hosts[0], &[1]);
+    hosts[0].wait_healthy();
+    hosts[0].room().stop().wait().unwrap();
+    let problems = || hosts[0].node.health().unwrap().problems;
+    eventually("a problem", || problems().into_iter().find(|it| it.contains("is stopped")));
+}
+
+#[test]
+fn both_of_two_overlapping_deletions_end_only_when_the_state_is_deleted() {
+    let folder = Folder::new();
+    let hosts = hosts(&folder, 3);
+    create(&hosts[0], &[1, 2, 3]);
+    let (catalog, slow, (sender, ended)) =
+        (&hosts[0].catalog, &hosts[2], std::sync::mpsc::channel());
+    slow.program.refuses_deletion.store(true, Ordering::SeqCst);
+    for (program, sender) in vec![(slow.program.clone(), sender); 2] {
+        let count = move |_| sender.send(program.deleted.lock().unwrap().len()).unwrap();
+        catalog.delete_group(ROOM).on_complete(count).unwrap();
+    }
+    eventually("the record", || catalog.list_groups().wait().ok()?.is_empty().then_some(()));
+    slow.program.refuses_deletion.store(false, Ordering::SeqCst);
+    assert_eq!(Vec::from_iter(ended), [1, 1]);
 }
