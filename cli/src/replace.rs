@@ -25,6 +25,8 @@ use crate::text::{number, some_of, text};
 const DELETION_PATIENCE: Duration = Duration::from_secs(5);
 /// How long a change is repeated while its group elects a leader.
 const ELECTION_PATIENCE: Duration = Duration::from_secs(10);
+/// After this many groups have failed, the cause is probably a common one.
+const FAILURES_MAX: usize = 32;
 const LOOK_EVERY: Duration = Duration::from_millis(100);
 
 const NEEDS_ADDRESS: &str = "name the address of the new node, after its id";
@@ -86,7 +88,7 @@ impl<'a> Plan<'a> {
             let (groups, own) = (catalog.list()?, view(directory, *catalog_id)?);
             let known = || member(&own, new).map(|it| text(&it["address"]).to_string());
             (address, changes_catalog) = (address.or_else(known), member(&own, old).is_some());
-            has_replicas = groups.iter().any(|group| is_on(group, old));
+            has_replicas = old != new && groups.iter().any(|group| is_on(group, old));
             let has_both = |group: &&CatalogGroup| {
                 old != new && group.members.contains(&old) && group.members.contains(&new)
             };
@@ -163,6 +165,8 @@ impl<'a> Plan<'a> {
             if groups.is_empty() {
                 break;
             }
+            // Those that an earlier run could not move must not hold up the others again.
+            groups.sort_by_key(|group| !group.settled);
             self.for_each(&groups, |group| {
                 // A move that names a member only waits for the one that has begun.
                 let begun = group.members.first().filter(|_| group.leaving.contains(&old));
@@ -193,8 +197,14 @@ impl<'a> Plan<'a> {
 
     /// The successor of a learner stays a learner.
     fn replacement_in_catalog(&self, own: &Value) -> Outcome<Vec<Step>> {
-        if self.old == self.new || votes(own, self.old) {
+        if votes(own, self.old) {
             return self.replacement(own);
+        }
+        if self.old == self.new {
+            let earlier = members_of(own).iter().find(|member| member["node_id"] == self.old);
+            let incarnation = earlier.map_or("", |member| text(&member["incarnation"]));
+            let add = step("add_learner", self.new, &self.address, "", false);
+            return Ok(vec![add, step("remove", self.old, "", incarnation, false)]);
         }
         let removal = member(own, self.old).map(|_| step("remove", self.old, "", "", false));
         Ok(removal.into_iter().collect())
@@ -226,20 +236,25 @@ impl<'a> Plan<'a> {
             && (error["outcome"] == "rejected" || self.old != self.new)
     }
 
-    /// Works on some items at a time. After an error it begins no further one.
+    /// Works on some items at a time. After many errors it begins no further one.
     fn for_each<T: Sync>(
         &self,
         items: &[T],
         work: impl Fn(&T) -> Result<(), String> + Sync,
     ) -> Outcome<()> {
-        let (next, done, failure) = (AtomicUsize::new(0), AtomicUsize::new(0), OnceLock::new());
+        let (next, done, first_failure) =
+            (AtomicUsize::new(0), AtomicUsize::new(0), OnceLock::new());
+        let failures = AtomicUsize::new(0);
         let shows_progress = std::io::stderr().is_terminal() && !items.is_empty();
         let take = || items.get(next.fetch_add(1, Ordering::Relaxed));
         let worker = || {
-            while let Some(item) = take().filter(|_| failure.get().is_none()) {
+            while let Some(item) =
+                take().filter(|_| failures.load(Ordering::Relaxed) < FAILURES_MAX)
+            {
                 if let Err(error) = work(item) {
-                    failure.get_or_init(|| error);
-                    return;
+                    first_failure.get_or_init(|| error);
+                    failures.fetch_add(1, Ordering::Relaxed);
+                    continue;
                 }
                 let done = done.fetch_add(1, Ordering::Relaxed) + 1;
                 if shows_progress {
@@ -254,7 +269,10 @@ impl<'a> Plan<'a> {
         if shows_progress {
             eprintln!();
         }
-        failure.into_inner().map_or(Ok(()), |error| Err(error.into()))
+        let (done, count) = (done.into_inner(), items.len());
+        first_failure.into_inner().map_or(Ok(()), |error| {
+            Err(format!("{error}. {done} of {count} groups are done").into())
+        })
     }
 }
 

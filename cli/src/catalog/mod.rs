@@ -58,7 +58,7 @@ fn list(target: &Target, node: Option<u64>, unsettled: bool) -> Outcome<()> {
     }));
     match (groups.len(), total) {
         (0, 0) => println!("the catalog has no group"),
-        (0, _) => println!("the catalog has no such group among its {total}"),
+        (0, _) => println!("none of the catalog's {total} groups matches"),
         _ => print_table(&rows),
     }
     for group in groups.iter().filter(|group| !group.problem.is_empty()) {

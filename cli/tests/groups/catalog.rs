@@ -124,3 +124,27 @@ fn the_page_for_operators_shows_what_raftctl_prints_with_a_catalog() {
     }
     assert!(failed.is_empty(), "the page should say:\n{failed}");
 }
+
+#[test]
+fn groups_that_cannot_move_do_not_hold_up_the_replacement_of_their_node_in_others() {
+    let mut cluster = Cluster::with_catalog("stuck", 5);
+    cluster.raftctl(1, "create 7 4");
+    cluster.raftctl(1, "create 8 1 2 4");
+    cluster.lose(4);
+    let refused = cluster.refused(1, "replace 4 5 --concurrency 1");
+    assert!(refused.contains("group 7") && refused.contains("1 of 2 groups are done"), "{refused}");
+    assert_eq!(cluster.members(1, 8).0, [1, 2, 5]);
+}
+
+#[test]
+fn an_emptied_learner_of_the_catalog_takes_its_own_place() {
+    let mut cluster = Cluster::with_plain_catalog("learner", 4);
+    cluster.raftctl(1, "create 7 1 2 4");
+    cluster.write(1, 7, "hello");
+    cluster.lose(4);
+    cluster.open_with_catalog(4);
+    cluster.until(1, "replace 4 4", "has taken the place");
+    cluster.until_healthy(4);
+    assert_eq!(cluster.read(4, 7), "hello");
+    assert_eq!(cluster.members(1, CATALOG), (vec![1, 2, 3], vec![4]));
+}

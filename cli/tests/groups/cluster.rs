@@ -84,7 +84,17 @@ impl Cluster {
 
     /// The nodes 1 to 3 vote in the catalog. Any further ones are its learners.
     pub fn with_catalog(name: &str, nodes: u64) -> Cluster {
+        Cluster::start_catalog(Cluster::new(name), nodes)
+    }
+
+    /// Without a cluster key, an emptied node does not return by itself.
+    pub fn with_plain_catalog(name: &str, nodes: u64) -> Cluster {
         let mut cluster = Cluster::new(name);
+        cluster.key.clear();
+        Cluster::start_catalog(cluster, nodes)
+    }
+
+    fn start_catalog(mut cluster: Cluster, nodes: u64) -> Cluster {
         (1..=nodes).for_each(|node_id| cluster.open_with_catalog(node_id));
         (1..=3).for_each(|node_id| cluster.until_healthy(node_id));
         for node_id in 4..=nodes {
