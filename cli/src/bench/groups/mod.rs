@@ -19,6 +19,8 @@ const TIMEOUT: Duration = Duration::from_secs(600);
 const POLL_INTERVAL: Duration = Duration::from_millis(2);
 /// For how long the CPU time of idle nodes is measured.
 const IDLE_WINDOW: Duration = Duration::from_secs(3);
+/// The time that idle nodes get to give back their space.
+const SHRINK_WINDOW: Duration = Duration::from_secs(15);
 /// Busy groups have this many proposals in flight each, and one group has as many as all of them.
 const BUSY_GROUPS: u64 = 48;
 const BUSY_IN_FLIGHT: u64 = 64;
@@ -63,7 +65,7 @@ fn deleted(directory: &Path, groups: u64) -> Outcome<()> {
             nodes.processes[0].ask(&format!("{verb} {groups}"))?;
             row(&format!("{verb} {groups} groups{round}"), seconds(begun.elapsed()));
         }
-        std::thread::sleep(IDLE_WINDOW);
+        std::thread::sleep(SHRINK_WINDOW);
         let after = (nodes.memory_bytes("VmRSS:")?, nodes.disk_bytes()?);
         let (memory, disk) = ((after.0 - before.0) / MIB, (after.1 - before.1) / MIB);
         row(
@@ -82,6 +84,7 @@ fn idle(directory: &Path, groups: u64) -> Outcome<()> {
     row(&format!("{groups} groups form"), seconds(nodes.start(groups)?));
     row("all sleep after", seconds(nodes.wait_until_asleep(groups)?));
     row("CPU of an idle node", format!("{:.1}% of a core", 100.0 * nodes.idle_cpu()?));
+    std::thread::sleep(SHRINK_WINDOW);
     let bytes = nodes.memory_bytes("VmRSS:")? - empty_bytes;
     row("memory for each group", format!("{:.1} KiB", bytes / 1024.0 / groups as f64));
 
@@ -101,6 +104,8 @@ fn idle(directory: &Path, groups: u64) -> Outcome<()> {
     let begun = Instant::now();
     nodes.restart(busiest, groups)?;
     row("that node restarts", seconds(begun.elapsed()));
+    let first = Duration::from_millis(nodes.processes[busiest].ask("first")?.parse()?);
+    row("  the first call returns after", seconds(first));
 
     nodes.wait_until_asleep(groups)?;
     drop(nodes.processes);
@@ -108,6 +113,8 @@ fn idle(directory: &Path, groups: u64) -> Outcome<()> {
     let mut nodes = Nodes::open(folder.path(), &nodes.addresses)?;
     nodes.start(groups)?;
     row("all nodes restart", seconds(begun.elapsed()));
+    let first = Duration::from_millis(nodes.ask_all("first")?.into_iter().max().unwrap_or(0));
+    row("  the first call returns after", seconds(first));
     Ok(())
 }
 

@@ -2,6 +2,8 @@
 //! commands:
 //!
 //! - `start <groups> <id>=<address> ...` starts the groups, and waits until each is ready.
+//! - `first` prints the milliseconds from the start of the process until the last group was ready.
+//!   It is asked before the others.
 //! - `sleeping` and `leading` print how many of them do so, and `disk` the node's bytes.
 //! - `write` prints the median latency of a write to a sleeping group and to one that is awake.
 //! - `outlive <id>` waits until another node leads each group.
@@ -36,6 +38,7 @@ const CALLS_MAX: usize = 256;
 
 /// The process of a node. It exits at the end of its input.
 pub fn run_node(node_id: NodeId, listen_address: String, directory: &Path) -> Outcome<()> {
+    let (begun, mut first_ready) = (Instant::now(), Duration::ZERO);
     let (cluster, directory) = ("bench".to_string(), directory.to_path_buf());
     let options =
         NodeOptions { cluster, node_id, directory, listen_address, ..NodeOptions::default() };
@@ -46,8 +49,12 @@ pub fn run_node(node_id: NodeId, listen_address: String, directory: &Path) -> Ou
         match line?.split(' ').collect::<Vec<&str>>()[..] {
             ["start", count, ref members @ ..] => {
                 groups = start(&node, count.parse()?, members)?;
+                groups.last().map(|last| last.wait_ready(TIMEOUT).wait()).transpose()?;
+                first_ready = begun.elapsed();
+                for_each(groups.len() as u64, |id| groups[id as usize - 1].wait_ready(TIMEOUT))?;
                 println!("{}", groups.len());
             }
+            ["first"] => println!("{}", first_ready.as_millis()),
             ["sleeping"] => println!("{}", node.status()?.sleeping_groups),
             ["leading"] => println!("{}", led(&groups).count()),
             ["write"] => {
@@ -97,9 +104,7 @@ fn start(node: &Node, count: u64, members: &[&str]) -> Outcome<Vec<Group>> {
     let start = |group_id| {
         node.start_group(GroupOptions { group_id, ..options.clone() }, Counter::default())
     };
-    let groups = (1..=count).map(start).collect::<Result<Vec<Group>, _>>()?;
-    for_each(count, |id| groups[id as usize - 1].wait_ready(TIMEOUT))?;
-    Ok(groups)
+    Ok((1..=count).map(start).collect::<Result<_, _>>()?)
 }
 
 fn led(groups: &[Group]) -> impl Iterator<Item = &Group> {
