@@ -177,6 +177,7 @@ fn an_operator_sees_and_changes_a_cluster_from_any_of_its_nodes() {
     assert!(status.contains("    7  follower") && !status.contains('!'), "{status}");
     assert_eq!(cluster.raftctl(follower, &["health"]), "the node and its groups work\n");
     // Only the leader knows the members' progress. The follower has queried it.
+    cluster.until(follower, &["members"], "voters that may still fail: 1");
     let members = cluster.raftctl(follower, &["members"]);
     assert!(members.starts_with(&format!("group 7, led by node {leader}; ")), "{members}");
     assert_eq!(members.matches(" ms ago").count(), 2, "{members}");
