@@ -212,8 +212,9 @@ def test_members_with_equal_rows_pass_the_comparison_and_another_row_fails_it(
         index = cluster[1].machine.applied_index
         wait_for(lambda: cluster[cluster.leader()].group.status().compared_index >= index)
     cluster[1].propose(13)
-    wait_for(lambda: any(one.different_at_index for one in cluster[1].group.members()))
-    assert [one.node_id for one in cluster[1].group.members() if one.different_at_index] == [3]
+    # Until the third hash arrives, two different ones are a tie.
+    members = cluster[1].group.members
+    wait_for(lambda: [one.node_id for one in members() if one.different_at_index] == [3])
 
 
 def test_a_coroutine_proposes_and_reads_without_waiting_for_the_group_to_form(
