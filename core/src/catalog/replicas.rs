@@ -239,12 +239,15 @@ async fn watch_removal(agent: Arc<Agent>) {
         if agent.is_outside() {
             // The state is that of the removal until a read has brought it up to date.
             let mut backoff = agent.backoff();
-            while !agent.group.was_removed() && agent.read().await.is_err() {
+            while !agent.group.was_removed() {
+                if agent.read().await.is_ok() {
+                    agent.has_left.store(false, Ordering::SeqCst);
+                    break;
+                }
                 if backoff.pause().await.is_err() {
                     return;
                 }
             }
-            agent.has_left.store(agent.group.was_removed(), Ordering::SeqCst);
             agent.applied.make_all_due();
             let running = agent.node.groups().into_iter().filter(|group| group.charter.is_some());
             agent.applied.make_due(running.map(|group| group.options.group_id));
