@@ -83,14 +83,16 @@ fn a_sleeping_group_takes_its_snapshot_on_time() {
 fn the_nodes_of_a_sleeping_group_stop_writing_to_their_disks() {
     let folder = Folder::new();
     let members = cluster(&folder, 3, |_| Behaviour::default());
-    let syncs = |member: &Member| {
+    let syncs = |member: &Member| -> u64 {
         let metrics = member.node.metrics().unwrap();
-        let count = metrics.lines().find(|it| it.starts_with("libraft_disk_sync_seconds_count"));
-        count.unwrap().to_string()
+        let count =
+            |line: &str| line.strip_prefix("libraft_disk_sync_seconds_count ")?.parse().ok();
+        metrics.lines().find_map(count).unwrap()
     };
-    eventually("two seconds without a sync", || {
-        let before: Vec<String> = members.iter().map(syncs).collect();
-        std::thread::sleep(Duration::from_secs(2));
-        members.iter().map(syncs).eq(before).then_some(())
-    });
+    let all_syncs = || members.iter().map(syncs).sum::<u64>();
+    wait_until_asleep(&members);
+    let before = all_syncs();
+    std::thread::sleep(Duration::from_secs(5));
+    let count = all_syncs() - before;
+    assert!(count <= 2 * 3, "{count} syncs: each node only has to seal its log");
 }
