@@ -50,13 +50,16 @@ pub fn run(arguments: &Replacement) -> Outcome<()> {
         (_, Err(error)) => return Err(error),
     };
     let plan = Plan::make(arguments, catalog.as_ref())?;
-    let groups = plan.carry_out(catalog.as_ref()).map_err(|error| {
+    let (groups, in_catalog) = plan.carry_out(catalog.as_ref()).map_err(|error| {
         format!("{error}. Repair the cause, and repeat the command to finish the replacement")
     })?;
-    let and_catalog = if plan.changes_catalog { " and in the catalog" } else { "" };
+    let and_catalog = if in_catalog { " and in the catalog" } else { "" };
     let noun = if groups == 1 { "group" } else { "groups" };
     match target.json {
-        true => println!("{}", json!({ "groups": groups, "catalog": plan.changes_catalog })),
+        true => println!("{}", json!({ "groups": groups, "catalog": in_catalog })),
+        false if old == new && groups == 0 && !in_catalog => {
+            println!("node {new} runs with the directory that its groups know: nothing was changed")
+        }
         false => {
             println!("node {new} has taken the place of node {old} in {groups} {noun}{and_catalog}")
         }
@@ -131,22 +134,27 @@ impl<'a> Plan<'a> {
         Ok(Plan { directory, old, new, address, concurrency, plain_groups, changes_catalog })
     }
 
-    /// Returns the number of groups that it has changed, beside the catalog.
-    fn carry_out(&self, catalog: Option<&(u64, Catalog)>) -> Outcome<usize> {
+    /// Returns the number of groups that it has changed, and whether it has changed the catalog.
+    fn carry_out(&self, catalog: Option<&(u64, Catalog)>) -> Outcome<(usize, bool)> {
         // An emptied node returns to the catalog's groups by itself.
         let moved = match catalog.filter(|_| self.old != self.new) {
             Some((catalog_id, catalog)) => self.move_replicas(*catalog_id, catalog)?,
             None => 0,
         };
+        let changed = AtomicUsize::new(moved);
         self.for_each(&self.plain_groups, |group_id| {
-            self.change(*group_id, |group| self.replacement(group))
-                .map_err(|error| format!("group {group_id}: {error}"))
+            let has_changed = self.change(*group_id, |group| self.replacement(group));
+            let has_changed = has_changed.map_err(|error| format!("group {group_id}: {error}"))?;
+            changed.fetch_add(has_changed.into(), Ordering::Relaxed);
+            Ok(())
         })?;
-        if let Some((catalog_id, _)) = catalog.filter(|_| self.changes_catalog) {
-            self.change(*catalog_id, |own| self.replacement_in_catalog(own))
-                .map_err(|error| format!("the catalog: {error}"))?;
-        }
-        Ok(moved + self.plain_groups.len())
+        let in_catalog = match catalog.filter(|_| self.changes_catalog) {
+            Some((catalog_id, _)) => self
+                .change(*catalog_id, |own| self.replacement_in_catalog(own))
+                .map_err(|error| format!("the catalog: {error}"))?,
+            None => false,
+        };
+        Ok((changed.into_inner(), in_catalog))
     }
 
     fn move_replicas(&self, catalog_id: u64, catalog: &Catalog) -> Outcome<usize> {
@@ -210,30 +218,44 @@ impl<'a> Plan<'a> {
         Ok(removal.into_iter().collect())
     }
 
-    /// Makes the change that a group still needs, if any. Among many groups some always change
-    /// their leaders, which must not end the command.
-    fn change(&self, group_id: u64, plan: impl Fn(&Value) -> Outcome<Vec<Step>>) -> Outcome<()> {
-        let mut first_failed_at = None;
+    /// Makes the change that a group still needs, and returns whether it needed one. Among many
+    /// groups some always change their leaders, which must not end the command.
+    fn change(&self, group_id: u64, plan: impl Fn(&Value) -> Outcome<Vec<Step>>) -> Outcome<bool> {
+        let (mut first_failed_at, mut may_have_changed) = (None, false);
         loop {
             let steps = plan(&view(self.directory, group_id)?)?;
             if steps.is_empty() {
-                return Ok(());
+                return Ok(first_failed_at.is_some());
             }
-            let Err(error) = submit(self.directory, group_id, &steps) else { return Ok(()) };
-            let is_late =
-                first_failed_at.get_or_insert(Instant::now()).elapsed() > ELECTION_PATIENCE;
-            if is_late || !error.downcast_ref().is_some_and(|it| self.may_repeat(it)) {
+            let Err(error) = submit(self.directory, group_id, &steps) else { return Ok(true) };
+            let failed_at = *first_failed_at.get_or_insert(Instant::now());
+            let Some(NodeError(cause)) = error.downcast_ref() else { return Err(error) };
+            let codes = [Code::NoLeader, Code::NotLeader, Code::Overwritten, Code::MembershipBusy];
+            let may_repeat = if self.old == self.new && is_same_directory(cause) {
+                // The same refusal is given for a node that has forgotten the group.
+                if self.has_answered_since(group_id, failed_at)? {
+                    return Ok(may_have_changed);
+                }
+                true
+            } else {
+                codes.iter().any(|code| cause["code"] == code.to_string())
+            };
+            if !may_repeat || failed_at.elapsed() > ELECTION_PATIENCE {
                 return Err(error);
             }
+            may_have_changed |= cause["outcome"] != "rejected";
             thread::sleep(LOOK_EVERY);
         }
     }
 
-    /// The members do not show whether a node has replaced itself already.
-    fn may_repeat(&self, NodeError(error): &NodeError) -> bool {
-        let codes = [Code::NoLeader, Code::NotLeader, Code::Overwritten, Code::MembershipBusy];
-        codes.iter().any(|code| error["code"] == code.to_string())
-            && (error["outcome"] == "rejected" || self.old != self.new)
+    /// Whether the new node has one member, from which the leader has heard since `time`.
+    fn has_answered_since(&self, group_id: u64, time: Instant) -> Outcome<bool> {
+        let (age_ms, group) = (time.elapsed().as_millis(), view(self.directory, group_id)?);
+        let of_node: Vec<_> =
+            members_of(&group).iter().filter(|it| it["node_id"] == self.new).collect();
+        let [member] = of_node[..] else { return Ok(false) };
+        let is_known = number(&member["feature_level"]) > 0 && text(&member["problem"]).is_empty();
+        Ok(is_known && u128::from(number(&member["last_contact_ms"])) < age_ms)
     }
 
     /// Works on some items at a time. After many errors it begins no further one.
@@ -274,6 +296,11 @@ impl<'a> Plan<'a> {
             Err(format!("{error}. {done} of {count} groups are done").into())
         })
     }
+}
+
+/// The members do not show whether a node has replaced itself already, but this refusal does.
+fn is_same_directory(error: &Value) -> bool {
+    text(&error["message"]).contains("runs with the data directory of this member")
 }
 
 /// A node learns only as a member of the catalog that it is to delete its replicas.

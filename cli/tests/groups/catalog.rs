@@ -146,5 +146,8 @@ fn an_emptied_learner_of_the_catalog_takes_its_own_place() {
     cluster.until(1, "replace 4 4", "has taken the place");
     cluster.until_healthy(4);
     assert_eq!(cluster.read(4, 7), "hello");
+    for repeated in ["replace 4 4", "replace 2 2"] {
+        assert!(cluster.raftctl(1, repeated).contains("nothing was changed"));
+    }
     assert_eq!(cluster.members(1, CATALOG), (vec![1, 2, 3], vec![4]));
 }
