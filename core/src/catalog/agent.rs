@@ -33,8 +33,8 @@ pub struct Agent {
     pub caught_up: Latch,
     /// In addition, each of this node's groups has been started, or has failed to start.
     pub ready: Latch,
-    /// See [`Agent::is_outside`].
-    pub has_left: AtomicBool,
+    /// This node has been seen to be removed from the catalog, and no read has succeeded since.
+    has_left: AtomicBool,
     pub work: Mutex<Work>,
 }
 
@@ -49,8 +49,16 @@ pub struct Work {
     pub failures: BTreeMap<GroupId, Error>,
     /// The groups that have a task in `placement.rs`.
     pub settling: BTreeSet<GroupId>,
-    /// How many of these change the members, by the nodes that they add.
-    pub changes: BTreeMap<Vec<NodeId>, usize>,
+    /// Those of them that change the members, by the nodes that they add.
+    pub changes: BTreeMap<Vec<NodeId>, Turns>,
+}
+
+/// The changes that add the same nodes.
+#[derive(Default)]
+pub struct Turns {
+    pub taken: usize,
+    /// Rises whenever one of them is seen to advance.
+    pub advances: u64,
 }
 
 /// Pauses that grow up to half an election timeout.
@@ -68,6 +76,17 @@ impl Backoff<'_> {
 }
 
 impl Agent {
+    pub fn new(
+        node: Arc<NodeHandle>,
+        group: Group,
+        scheduler: Scheduler,
+        applied: Arc<Applied>,
+        timeout: Duration,
+    ) -> Agent {
+        let (caught_up, ready, has_left, work) = Default::default();
+        Agent { node, group, scheduler, applied, timeout, caught_up, ready, has_left, work }
+    }
+
     pub fn node_id(&self) -> NodeId {
         self.node.identity.node_id
     }
@@ -178,10 +197,16 @@ impl Agent {
     }
 
     /// Whether this node was removed from the catalog, and has not caught up after a return. It may
-    /// then run a group that was deleted.
+    /// then run a group that was deleted. A removal that this call sees is remembered until
+    /// [`Agent::try_to_return`] has succeeded.
     pub fn is_outside(&self) -> bool {
         let is_removed = self.group.was_removed();
         self.has_left.fetch_or(is_removed, Ordering::SeqCst) || is_removed
+    }
+
+    /// Ends this node's time outside, if a read brings the state up to date.
+    pub async fn try_to_return(&self) -> Result<()> {
+        self.read().await.inspect(|()| self.has_left.store(false, Ordering::SeqCst))
     }
 
     /// `raftctl recover` changes the members of a group without the catalog.

@@ -61,18 +61,7 @@ impl Catalog {
         };
         let machine = Machine::in_memory(CatalogMachine(applied.clone())).on_reserved_threads();
         let group = node.start_group(options, machine)?;
-        let (node, (caught_up, ready, has_left, work)) = (handle.clone(), Default::default());
-        let agent = Arc::new(Agent {
-            node,
-            group,
-            scheduler,
-            applied,
-            timeout,
-            caught_up,
-            ready,
-            has_left,
-            work,
-        });
+        let agent = Arc::new(Agent::new(handle.clone(), group, scheduler, applied, timeout));
         started.get_or_init(|| Arc::downgrade(&agent));
         let replicas = Replicas { agent: agent.clone(), factory: Arc::new(factory) };
         detach(&agent.scheduler, async move {

@@ -69,13 +69,42 @@ struct Attempt<'a> {
 }
 
 /// Counts as one of the changes that add these nodes, until it is dropped.
-struct Turn<'a>(&'a Agent, Vec<NodeId>);
+struct Turn<'a> {
+    agent: &'a Agent,
+    added: Vec<NodeId>,
+    /// At the last look: how far this change had come, and `Turns::advances`.
+    seen: (u64, u64),
+}
+
+impl<'a> Turn<'a> {
+    fn take(agent: &'a Agent, added: Vec<NodeId>) -> Option<Turn<'a>> {
+        let changes = &mut agent.work.lock().changes;
+        let turns = changes.entry(added.clone()).or_default();
+        (turns.taken < CHANGES_MAX).then(|| {
+            turns.taken += 1;
+            Turn { agent, added, seen: (0, turns.advances) }
+        })
+    }
+
+    /// Whether no change that adds these nodes has advanced since the last look. While one does,
+    /// the others may be waiting for its snapshot transfer.
+    fn is_stalled(&mut self, members: &[Member]) -> bool {
+        let added = members.iter().filter(|member| self.added.contains(&member.node_id));
+        let reached = added.map(|it| it.applied_index.wrapping_add(it.sent_snapshot_bytes));
+        let reached = reached.fold(0, u64::wrapping_add);
+        let changes = &mut self.agent.work.lock().changes;
+        let Some(turns) = changes.get_mut(&self.added) else { return true };
+        turns.advances += u64::from(reached != self.seen.0);
+        let (_, advances) = std::mem::replace(&mut self.seen, (reached, turns.advances));
+        advances == turns.advances
+    }
+}
 
 impl Drop for Turn<'_> {
     fn drop(&mut self) {
-        let changes = &mut self.0.work.lock().changes;
-        changes.entry(std::mem::take(&mut self.1)).and_modify(|count| *count -= 1);
-        changes.retain(|_, count| *count > 0);
+        let changes = &mut self.agent.work.lock().changes;
+        changes.entry(std::mem::take(&mut self.added)).and_modify(|turns| turns.taken -= 1);
+        changes.retain(|_, turns| turns.taken > 0);
     }
 }
 
@@ -86,7 +115,7 @@ impl Attempt<'_> {
         agent.read().await?;
         let Some(wanted) = self.wanted() else { return Ok(false) };
         let steps = plan(&group.members()?, &wanted);
-        let turn = (!steps.is_empty()).then(|| self.take_turn(added_by(&steps)));
+        let turn = (!steps.is_empty()).then(|| Turn::take(agent, added_by(&steps)));
         if matches!(turn, Some(None)) {
             return Ok(false);
         }
@@ -121,15 +150,6 @@ impl Attempt<'_> {
         Some(members)
     }
 
-    fn take_turn(&self, added: Vec<NodeId>) -> Option<Turn<'_>> {
-        let changes = &mut self.agent.work.lock().changes;
-        let count = changes.entry(added.clone()).or_default();
-        (*count < CHANGES_MAX).then(|| {
-            *count += 1;
-            Turn(self.agent, added)
-        })
-    }
-
     /// Changes the members, and tells the callers of the move how that goes.
     async fn change(&self, steps: Vec<Change>, turn: Option<Turn<'_>>) -> Result<bool> {
         let Attempt { agent, group, term, revision } = *self;
@@ -162,28 +182,23 @@ impl Attempt<'_> {
     async fn report_until_superseded(&self, mut turn: Option<Turn<'_>>) {
         let Attempt { agent, revision, .. } = *self;
         let group_id = self.group.group_id();
-        // A target that does not run this group may well run the next.
-        let end = Deadline::after(&agent.scheduler, agent.node.options.election_timeout());
-        let Ok(None) = agent.wait_for(group_id, end, |it| self.is_superseded(it)).await else {
-            return;
-        };
-        drop(turn.take_if(|Turn(_, added)| !added.iter().all(|id| self.has_answered(*id))));
+        let period = agent.node.options.election_timeout().min(agent.timeout / 3);
+        let mut reported_at = agent.scheduler.now();
         loop {
-            let end = Deadline::after(&agent.scheduler, agent.timeout / 3);
-            match agent.wait_for(group_id, end, |it| self.is_superseded(it)).await {
-                Ok(None) => {}
-                Ok(Some(())) | Err(_) => return,
+            let end = Deadline::after(&agent.scheduler, period);
+            let Ok(None) = agent.wait_for(group_id, end, |it| self.is_superseded(it)).await else {
+                return;
+            };
+            // A target that cannot start or restore this group may well run the next.
+            drop(turn.take_if(|turn| turn.is_stalled(&self.group.members().unwrap_or_default())));
+            let now = agent.scheduler.now();
+            if now + period > reported_at + agent.timeout / 3 {
+                reported_at = now;
+                // The change goes on without the catalog.
+                let report = Command::Report { group_id, revision, problem: String::new() };
+                let _ = agent.propose(report).await;
             }
-            // The change goes on without the catalog.
-            let _ =
-                agent.propose(Command::Report { group_id, revision, problem: String::new() }).await;
         }
-    }
-
-    /// Only a member's reports have its feature level.
-    fn has_answered(&self, node_id: NodeId) -> bool {
-        let members = self.group.members().unwrap_or_default();
-        members.iter().any(|member| member.node_id == node_id && member.feature_level > 0)
     }
 
     fn is_superseded(&self, state: &State) -> Option<()> {

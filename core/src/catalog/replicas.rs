@@ -11,7 +11,6 @@
 
 use std::collections::BTreeSet;
 use std::panic::{catch_unwind, AssertUnwindSafe};
-use std::sync::atomic::Ordering;
 use std::sync::Arc;
 
 use super::agent::{Agent, Work};
@@ -239,11 +238,7 @@ async fn watch_removal(agent: Arc<Agent>) {
         if agent.is_outside() {
             // The state is that of the removal until a read has brought it up to date.
             let mut backoff = agent.backoff();
-            while !agent.group.was_removed() {
-                if agent.read().await.is_ok() {
-                    agent.has_left.store(false, Ordering::SeqCst);
-                    break;
-                }
+            while !agent.group.was_removed() && agent.try_to_return().await.is_err() {
                 if backoff.pause().await.is_err() {
                     return;
                 }

@@ -26,6 +26,7 @@ struct Program {
     deleted: Mutex<Vec<CatalogGroup>>,
     refuses_start: AtomicBool,
     refuses_deletion: AtomicBool,
+    restores_only_the_room: AtomicBool,
 }
 
 struct Factory(Arc<Program>);
@@ -35,9 +36,14 @@ impl GroupFactory for Factory {
         if self.0.refuses_start.load(Ordering::SeqCst) {
             return Err(MachineError::new("the volume is not mounted"));
         }
-        let (machine, probe) = recorder(Behaviour::default());
+        let mut behaviour = Behaviour::default();
+        if self.0.restores_only_the_room.load(Ordering::SeqCst) && group.group_id != ROOM {
+            behaviour.before_restore = Some(Box::new(|| Err(MachineError::new("a bad format"))));
+        }
+        let (machine, probe) = recorder(behaviour);
         self.0.probes.lock().unwrap().insert(group.group_id, probe);
-        Ok((GroupOptions { group_id: group.group_id, ..group_options(&[]) }, machine))
+        let (group_id, proposal_timeout_ms) = (group.group_id, 10 * TIMEOUT.as_millis() as u64);
+        Ok((GroupOptions { group_id, proposal_timeout_ms, ..group_options(&[]) }, machine))
     }
 
     fn delete(&self, group: &CatalogGroup) -> MachineResult<()> {
@@ -216,6 +222,25 @@ fn a_move_to_a_node_that_is_down_goes_on_without_its_caller() {
     assert_eq!(hosts[0].deletions(), 0);
 
     assert_eq!(Host::open(&folder, 4).wait_for_texts(&hosts[0]), ["moved"]);
+}
+
+#[test]
+fn groups_that_a_node_cannot_restore_do_not_hold_up_the_move_of_another_to_it() {
+    let folder = Folder::new();
+    let hosts = hosts(&folder, 3);
+    hosts[1].program.restores_only_the_room.store(true, Ordering::SeqCst);
+    create(&hosts[0], &[1]);
+    propose(&hosts[0].room(), "moved").unwrap();
+    // More than a node moves at a time. Their changes do not time out before the test does.
+    for group_id in 100..140 {
+        hosts[0].catalog.create_group(GroupSpec::new(group_id, vec![1])).wait().unwrap();
+        hosts[0].catalog.move_replica(group_id, 1, 2).on_complete(drop).unwrap();
+    }
+    let has_failed = |group: &&Group| status(group).failure.is_some();
+    let failures = || hosts[1].node.groups().unwrap().iter().filter(has_failed).count();
+    eventually("an attempt to move each", || (failures() == 40).then_some(()));
+    hosts[0].catalog.move_replica(ROOM, 1, 2).wait().unwrap();
+    assert_eq!(hosts[1].texts(), ["moved"]);
 }
 
 impl Host {
