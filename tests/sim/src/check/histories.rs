@@ -75,7 +75,7 @@ impl Histories {
         History { group_id, number: *count - 1 }
     }
 
-    /// Called when a replica without a history writes the first record of its log.
+    /// Called when an initial member writes the first record of its log.
     pub fn form(
         &mut self,
         place: Place,

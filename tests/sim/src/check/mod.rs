@@ -109,8 +109,9 @@ impl Checks {
     fn appended(&mut self, place: Place, group_id: GroupId, lsn: Lsn, record: &Record) -> Verdict {
         match record {
             Record::Meta(meta) => self.histories.named(place, group_id, meta),
-            Record::Reset { index, term, membership, .. }
-                if self.histories.find(place, group_id).is_none() =>
+            // The founders of a catalog's group know its formation before they begin their logs.
+            Record::Reset { index, term, membership, snapshot, .. }
+                if snapshot.is_nil() || self.histories.find(place, group_id).is_none() =>
             {
                 self.form(place, group_id, Position { index: *index, term: *term }, membership)?;
             }

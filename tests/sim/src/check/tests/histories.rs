@@ -1,4 +1,4 @@
-use libraft::ids::RaftId;
+use libraft::ids::{RaftId, Uuid};
 use libraft::log::HardState;
 use libraft::Role;
 
@@ -17,6 +17,14 @@ fn a_group_forms_once_unless_the_operator_restores_it() {
     let mut trial = Trial::begun();
     trial.see(Observation::FormsAnew { group_id: GROUP, backup: None }).unwrap();
     form_again(&mut trial).unwrap();
+}
+
+#[test]
+fn a_founder_that_knows_the_formation_begins_with_the_same_members() {
+    let hard_state = HardState { term: 1, vote: RaftId::NONE, commit: 1 };
+    let membership = membership(&[3], &[]).to_bytes();
+    let record = Record::Reset { index: 1, term: 1, membership, snapshot: Uuid::NIL, hard_state };
+    breaks("one group", Trial::begun().record(3, record));
 }
 
 #[test]
