@@ -346,7 +346,8 @@ impl Group {
         self.handle.charter.as_ref().map_or(0, |charter| charter.generation)
     }
 
-    /// Whether the replica has learned of its removal, also before a restart.
+    /// Whether the replica has learned of its removal, also before a restart, and has served no
+    /// read since.
     pub(crate) fn was_removed(&self) -> bool {
         self.handle.was_removed()
     }

@@ -12,7 +12,9 @@ use crate::os::lock::Mutex;
 use crate::runtime::{GroupHandle, NodeHandle};
 use crate::store::waiting::{unless, Deadline, Latch};
 use crate::types::charter::{Generation, Site};
-use crate::{Change, ChangeKind, Code, Error, Group, GroupId, Metric, NodeId, Result, Scheduler};
+use crate::{
+    Change, ChangeKind, Code, Error, Group, GroupId, MemberRole, Metric, NodeId, Result, Scheduler,
+};
 
 /// The first pause before something is tried again. Each further one is twice as long.
 const PAUSE_MIN: Duration = Duration::from_millis(5);
@@ -204,9 +206,11 @@ impl Agent {
         self.has_left.fetch_or(is_removed, Ordering::SeqCst) || is_removed
     }
 
-    /// Ends this node's time outside, if a read brings the state up to date.
-    pub async fn try_to_return(&self) -> Result<()> {
-        self.read().await.inspect(|()| self.has_left.store(false, Ordering::SeqCst))
+    /// Returns true, and ends this node's time outside, if a read brings the state up to date.
+    pub async fn try_to_return(&self) -> bool {
+        let is_back = self.read().await.is_ok() && !self.group.was_removed();
+        self.has_left.fetch_and(!is_back, Ordering::SeqCst);
+        is_back
     }
 
     /// `raftctl recover` changes the members of a group without the catalog.
@@ -214,12 +218,14 @@ impl Agent {
         let describe = |group: &Arc<GroupHandle>| {
             let (generation, id) = (group.charter.as_ref()?.generation, group.options.group_id);
             group.status().has_predecessor.then_some(())?;
-            let (count, state) = (group.members().len(), self.applied.state());
+            let voters = group.members().iter().filter(|it| it.role != MemberRole::Learner).count();
+            let state = self.applied.state();
             let record = state.record(id).filter(|it| it.charter.generation == generation)?;
-            (record.is_settled() && count == 1 && record.members.len() > 1).then(|| {
+            (voters == 1 && record.members.len() > 1).then(|| {
                 format!(
                     "group {id}: it was recovered, and this is its only replica: run `raftctl \
-                     set-members` with this node alone, and then with all members that it should have"
+                     set-members` with this node alone, and then with all members that it should have, \
+                     unless that is under way"
                 )
             })
         };

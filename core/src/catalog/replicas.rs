@@ -25,6 +25,8 @@ use crate::{Code, Error, Events, GroupId, GroupOptions, Index, Pending, Result};
 /// How many groups are started or deleted at a time.
 const BUSY_MAX: usize = 32;
 
+const REMOVED: &str = "this node was removed from the catalog";
+
 #[derive(Clone)]
 pub struct Replicas {
     pub agent: Arc<Agent>,
@@ -39,8 +41,8 @@ enum Step {
     Rejoin,
     /// This node holds a replica that the catalog has not given it.
     Disown,
-    /// This node was removed from the catalog.
-    Leave,
+    /// The group must not serve here, for this reason, though its data is kept for now.
+    Stop(&'static str),
 }
 
 impl Replicas {
@@ -96,7 +98,7 @@ impl Replicas {
             Some(Step::Start(record)) => self.start(group_id, record).await,
             Some(Step::Evict(index, eviction)) => self.evict(group_id, index, eviction).await,
             Some(Step::Disown) => self.disown(group_id).await,
-            Some(Step::Leave) => self.leave(group_id).await,
+            Some(Step::Stop(reason)) => stop(agent, group_id, reason).await,
             Some(Step::Rejoin) => agent.propose(Command::Rejoin(agent.own_site())).await.map(drop),
         };
         {
@@ -124,12 +126,19 @@ impl Replicas {
     fn next_step(&self, group_id: GroupId) -> Option<Step> {
         let (agent, own) = (&self.agent, self.agent.own_site());
         if agent.is_outside() {
-            return Some(Step::Leave);
+            return Some(Step::Stop(REMOVED));
         }
         let (is_caught_up, state) = (agent.caught_up.is_set(), agent.applied.state());
         if let Some((index, eviction)) = state.eviction(own.node_id, group_id) {
-            let may_evict = is_caught_up || is_on(Bug::EvictWhileReplaying);
-            return may_evict.then(|| Step::Evict(index, eviction.clone()));
+            if is_caught_up || is_on(Bug::EvictWhileReplaying) {
+                return Some(Step::Evict(index, eviction.clone()));
+            }
+            // No later state undoes a deletion.
+            let is_deleted = |generation| {
+                state.is_evicted(own.node_id, group_id, generation)
+                    && state.record(group_id).is_none_or(|it| it.charter.generation != generation)
+            };
+            return agent.replica(group_id, is_deleted).map(|_| Step::Stop("the group is deleted"));
         }
         let record = state.record(group_id).filter(|record| record.is_on(own.node_id));
         let generation = record.map_or(0, |record| record.charter.generation);
@@ -164,14 +173,6 @@ impl Replicas {
                 .map(drop)
         };
         self.agent.scheduler.spawn_blocking(start).await
-    }
-
-    async fn leave(&self, group_id: GroupId) -> Result<()> {
-        let Some(replica) = self.agent.replica(group_id, |_| true) else { return Ok(()) };
-        let message =
-            "this node was removed from the catalog: the replica stops, and its data is kept";
-        tracing::warn!(group = group_id, "{message}");
-        replica.abandon().await
     }
 
     /// Fails, and so is repeated, until the program runs the group itself.
@@ -220,6 +221,12 @@ impl Replicas {
     }
 }
 
+async fn stop(agent: &Agent, group_id: GroupId, reason: &str) -> Result<()> {
+    let Some(replica) = agent.replica(group_id, |_| true) else { return Ok(()) };
+    tracing::warn!(group = group_id, "{reason}: the replica stops, and its data is kept");
+    replica.abandon().await
+}
+
 async fn catch_up(agent: Arc<Agent>) {
     let mut backoff = agent.backoff();
     while agent.read().await.is_err() {
@@ -234,18 +241,34 @@ async fn catch_up(agent: Arc<Agent>) {
 /// Makes all replicas due when this node is removed from the catalog, and when it is added again.
 async fn watch_removal(agent: Arc<Agent>) {
     let Ok(mut events) = agent.group.events().map(Events::into_stream) else { return };
+    let scheduler = &agent.scheduler;
+    let make_all_due = || {
+        agent.applied.make_all_due();
+        let running = agent.node.groups().into_iter().filter(|group| group.charter.is_some());
+        let running = running.map(|group| group.options.group_id);
+        agent.applied.make_due(running.chain(agent.node.recovered_from_catalog()));
+    };
+    let is_removed = || {
+        let failure = agent.group.status().ok().and_then(|status| status.failure);
+        failure.is_some_and(|error| error.code == Code::Removed)
+    };
     loop {
         if agent.is_outside() {
+            // Outside the limit of `BUSY_MAX`, which callbacks that hang may have reached.
+            for group_id in agent.node.groups().iter().map(|group| group.options.group_id) {
+                let agent = agent.clone();
+                let stopping = async move { drop(stop(&agent, group_id, REMOVED).await) };
+                detach(scheduler, stopping);
+            }
+            make_all_due();
             // The state is that of the removal until a read has brought it up to date.
             let mut backoff = agent.backoff();
-            while !agent.group.was_removed() && agent.try_to_return().await.is_err() {
+            while !is_removed() && !agent.try_to_return().await {
                 if backoff.pause().await.is_err() {
                     return;
                 }
             }
-            agent.applied.make_all_due();
-            let running = agent.node.groups().into_iter().filter(|group| group.charter.is_some());
-            agent.applied.make_due(running.map(|group| group.options.group_id));
+            make_all_due();
         }
         if events.recv().await.is_none() {
             return;

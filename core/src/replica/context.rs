@@ -86,6 +86,13 @@ impl<C> Context<C> {
         self.outbox.record_synced(Record::Meta(self.meta.to_bytes()))
     }
 
+    /// See [`Meta::was_removed`].
+    pub fn record_was_removed(&mut self, was_removed: bool) {
+        if std::mem::replace(&mut self.meta.was_removed, was_removed) != was_removed {
+            self.sync_meta();
+        }
+    }
+
     /// Records the last entry that an on-disk state machine must have applied to cover the
     /// compacted log. This must precede the compaction record: after a crash between the two, the
     /// replica requests a snapshot instead of mistaking an old state for a complete one.

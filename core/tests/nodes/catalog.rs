@@ -26,6 +26,8 @@ struct Program {
     deleted: Mutex<Vec<CatalogGroup>>,
     refuses_start: AtomicBool,
     refuses_deletion: AtomicBool,
+    /// Deletions hang while this is locked.
+    deleting: Mutex<()>,
     restores_only_the_room: AtomicBool,
 }
 
@@ -47,6 +49,7 @@ impl GroupFactory for Factory {
     }
 
     fn delete(&self, group: &CatalogGroup) -> MachineResult<()> {
+        drop(self.0.deleting.lock());
         if self.0.refuses_deletion.load(Ordering::SeqCst) {
             return Err(MachineError::new("the volume is read-only"));
         }
@@ -471,6 +474,24 @@ fn a_node_that_was_removed_before_it_learned_of_a_deletion_stops_its_replica() {
     eventually("its return", || change(catalog.group(), add.clone()).ok());
     eventually("the deletion of the state", || (removed.deletions() == 1).then_some(()));
     assert!(removed.program.probes.lock().unwrap().is_empty(), "the deleted group was started");
+}
+
+#[test]
+fn a_removed_node_stops_its_replicas_although_its_callbacks_hang() {
+    let folder = Folder::new();
+    let hosts = hosts(&folder, 4);
+    let (catalog, removed) = (&hosts[0].catalog, &hosts[3]);
+    create(removed, &[4]);
+    let _hanging = removed.program.deleting.lock().unwrap();
+    // As many as a node deletes at a time.
+    for group_id in 100..132 {
+        removed.catalog.create_group(GroupSpec::new(group_id, vec![4])).wait().unwrap();
+        catalog.delete_group(group_id).on_complete(drop).unwrap();
+        eventually("its deletion", || removed.node.group(group_id).is_none().then_some(()));
+    }
+    let remove = Change { force: true, ..Change::remove(4) };
+    eventually("its removal", || change(catalog.group(), vec![remove.clone()]).ok());
+    eventually("the stop of the replica", || removed.node.group(ROOM).is_none().then_some(()));
 }
 
 #[test]

@@ -140,7 +140,7 @@ impl<C> Calls<C> {
     /// The state machine has applied a batch, and with it everything up to `applied`.
     pub fn on_applied(
         &mut self,
-        outbox: &mut Outbox<C>,
+        cx: &mut Context<C>,
         batch: &Batch,
         results: Vec<Bytes>,
         applied: Index,
@@ -149,9 +149,9 @@ impl<C> Calls<C> {
         for (entry, result) in own {
             self.room.on_accepted();
             let completion = Completion { index: entry.index, term: entry.term, result };
-            self.proposals.complete(entry.sequence, outbox.completions(), Ok(completion));
+            self.proposals.complete(entry.sequence, cx.outbox.completions(), Ok(completion));
         }
-        self.complete_reads(outbox, applied);
+        self.complete_reads(cx, applied);
         let term = batch.through_term;
         let is_hasty =
             self.proposals.has_terms_below(term + 1) && is_on(Bug::ProposeAgainWhatMayBeApplied);
@@ -167,8 +167,10 @@ impl<C> Calls<C> {
     }
 
     /// Completes the reads that have waited for the state machine to reach `applied`.
-    pub fn complete_reads(&mut self, outbox: &mut Outbox<C>, applied: Index) {
-        self.reads.complete(applied, outbox.completions());
+    pub fn complete_reads(&mut self, cx: &mut Context<C>, applied: Index) {
+        if self.reads.complete(applied, cx.outbox.completions()) {
+            cx.record_was_removed(false);
+        }
     }
 
     /// The group skips the entry of one of this replica's proposals.

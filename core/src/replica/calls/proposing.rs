@@ -334,7 +334,7 @@ impl<C> CallHandler<'_, C> {
     pub fn on_read_index(&mut self, boot: u64, sequence: u64, index: Index) {
         if boot == self.calls.reads.boot() && index < NUMBER_LIMIT {
             self.calls.reads.on_known(sequence, index);
-            self.calls.complete_reads(&mut self.cx.outbox, self.machine.applied());
+            self.calls.complete_reads(self.cx, self.machine.applied());
         }
     }
 

@@ -158,13 +158,14 @@ impl<C> Reads<C> {
     }
 
     /// Completes the reads whose read index is at most `applied`.
-    pub fn complete(&mut self, applied: Index, done: &mut Done<C>) {
+    /// Returns whether any was ready.
+    pub fn complete(&mut self, applied: Index, done: &mut Done<C>) -> bool {
         let ready = |batch: &Batch<C>| match batch.state {
             State::Known { index } => index <= applied || is_on(Bug::AnswerReadsBeforeTheApply),
             _ => false,
         };
         if !self.batches.iter().any(ready) {
-            return;
+            return false;
         }
         for batch in std::mem::take(&mut self.batches) {
             if !ready(&batch) {
@@ -179,6 +180,7 @@ impl<C> Reads<C> {
         }
         let open = || self.batches.iter().map(|batch| batch.reads.len()).sum::<usize>();
         debug_assert_eq!(self.count, (self.fresh.len() + open()) as u64, "a read was lost");
+        true
     }
 
     /// Whether a read may have reached its deadline at tick `now`.

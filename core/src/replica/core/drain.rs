@@ -294,7 +294,7 @@ impl<C> Replica<C> {
 
     pub(super) fn finish_internal_batches(&mut self) {
         while let Some(batch) = self.machine.finish_internal_batch() {
-            self.calls.on_applied(&mut self.cx.outbox, &batch, Vec::new(), self.machine.applied());
+            self.calls.on_applied(&mut self.cx, &batch, Vec::new(), self.machine.applied());
         }
     }
 }

@@ -351,13 +351,13 @@ impl<C> Replica<C> {
     fn on_state_ready(&mut self, snapshot_wanted: Option<Index>) {
         self.snapshots.want(snapshot_wanted);
         // In an idle group, no later entry would complete a waiting read.
-        self.calls.complete_reads(&mut self.cx.outbox, self.machine.applied());
+        self.calls.complete_reads(&mut self.cx, self.machine.applied());
     }
 
     fn on_applied(&mut self, results: Vec<Bytes>) -> Result<()> {
         if let Some(batch) = self.machine.on_applied(&results)? {
             self.snapshots.on_applied(&self.cx);
-            self.calls.on_applied(&mut self.cx.outbox, &batch, results, self.machine.applied());
+            self.calls.on_applied(&mut self.cx, &batch, results, self.machine.applied());
             self.finish_internal_batches();
         }
         Ok(())

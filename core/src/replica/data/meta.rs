@@ -111,8 +111,9 @@ pub struct Meta {
     pub formation: Uuid,
     /// A tombstone keeps it: see `members/founding.rs`.
     pub generation: Generation,
-    /// The replica has learned of its removal, perhaps only from another member. It has no effect
-    /// on consensus: after a restart, the replica takes part until it is told again.
+    /// The replica has learned of its removal, perhaps only from another member, and has served no
+    /// linearizable read since. So its state may be arbitrarily old, even if it was added again. It
+    /// has no effect on consensus: after a restart, the replica takes part until it is told again.
     pub was_removed: bool,
     pub initial_nodes: Vec<NodeId>,
     /// The incarnations of the initial members that are known so far.

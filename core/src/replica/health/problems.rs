@@ -100,7 +100,7 @@ pub struct Condition {
     pub pending_change: String,
     /// The state machine waits for the state of another member, which is of use in any term.
     pub has_lost_state: bool,
-    /// It has learned of its removal, now or before a restart, and was not added again.
+    /// It has learned of its removal, now or before a restart, and has served no read since.
     pub was_removed: bool,
 }
 
@@ -111,6 +111,7 @@ pub struct ConditionKey {
     /// One bit for each problem.
     problems: u32,
     is_released: bool,
+    was_removed: bool,
     connections_lost: u64,
     changes: usize,
 }
@@ -147,6 +148,7 @@ impl<C> Diagnosis<'_, C> {
         ConditionKey {
             problems: self.problems().fold(0, |bits, problem| bits | 1 << problem as u32),
             is_released: leader_report.is_some_and(|report| report.can_stop),
+            was_removed: self.cx.meta.was_removed,
             connections_lost: self.members.peers().connections_lost(),
             changes: self.changes.count(),
         }

@@ -94,9 +94,7 @@ pub fn remove<C>(
         cx.outbox.set_peers(Vec::new());
     }
     phase.set_removal(Some(removal));
-    if !std::mem::replace(&mut cx.meta.was_removed, true) {
-        cx.record_meta();
-    }
+    cx.record_was_removed(true);
     was_running
 }
 
@@ -111,7 +109,7 @@ pub fn rejoin<C>(
 ) -> Result<()> {
     phase.set_removal(None);
     let Some(consensus) = phase.consensus_mut() else { return Ok(()) };
-    (cx.meta.raft_id, cx.meta.was_removed) = (raft_id, false);
+    cx.meta.raft_id = raft_id;
     cx.sync_meta();
     tracing::info!(group = cx.group_id(), raft_id = raft_id.raw(), "added to the group again");
     members.connect(cx);

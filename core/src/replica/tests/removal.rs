@@ -1,6 +1,7 @@
 //! What the others still need a removed replica for, and how it returns.
 
 use super::world::{learner, options, Packet, World, GROUP};
+use crate::replica::data::meta::Meta;
 use crate::replica::{Envelope, Event, PeerIdentity, PeerMessage};
 use crate::types::change::Change;
 use crate::types::error::{Code, Outcome};
@@ -238,6 +239,26 @@ fn a_node_that_was_removed_and_added_again_while_it_was_away_finds_out() {
     world.propose(1, "after");
     world.settle();
     assert_eq!(world.applied(3), ["before", "after"]);
+}
+
+#[test]
+fn a_removal_is_remembered_across_crashes_until_the_replica_has_served_a_read_again() {
+    let was_removed = |world: &mut World| {
+        world.crash(3);
+        world.restart(3).unwrap();
+        Meta::from_bytes(&world.node(3).durable.recovered().meta).unwrap().was_removed
+    };
+    let mut world = World::formed(3);
+    remove(&mut world, 1, 3);
+    pass(&mut world, 5);
+    assert!(was_removed(&mut world));
+    world.change(1, vec![learner(3)]);
+    pass(&mut world, 30);
+    assert_eq!(world.status(3).role, Role::Learner);
+    assert!(was_removed(&mut world));
+    let read = world.read_index(3);
+    pass(&mut world, 30);
+    assert!(world.has_succeeded(read) && !was_removed(&mut world));
 }
 
 fn voter(node_id: NodeId) -> Change {
