@@ -68,6 +68,23 @@ struct Attempt<'a> {
     revision: Index,
 }
 
+/// The members of a record.
+struct Wanted {
+    /// With their current addresses.
+    sites: Vec<Site>,
+    /// Those that are yet to delete an earlier replica, which could join and would then be deleted.
+    evicted: Vec<NodeId>,
+}
+
+impl Wanted {
+    /// `None` if the group must wait for an eviction.
+    fn next_steps(&self, members: &[Member]) -> Option<Vec<Change>> {
+        let steps = plan(members, &self.sites);
+        let is_blocked = added_by(&steps).iter().any(|node_id| self.evicted.contains(node_id));
+        (self.evicted.is_empty() || !steps.is_empty() && !is_blocked).then_some(steps)
+    }
+}
+
 /// Counts as one of the changes that add these nodes, until it is dropped.
 struct Turn<'a> {
     agent: &'a Agent,
@@ -114,40 +131,37 @@ impl Attempt<'_> {
         let Attempt { agent, group, term, revision } = *self;
         agent.read().await?;
         let Some(wanted) = self.wanted() else { return Ok(false) };
-        let steps = plan(&group.members()?, &wanted);
+        let Some(steps) = wanted.next_steps(&group.members()?) else { return Ok(false) };
         let turn = (!steps.is_empty()).then(|| Turn::take(agent, added_by(&steps)));
         if matches!(turn, Some(None)) {
             return Ok(false);
         }
         group.read_index().await?;
-        let steps = plan(&group.members()?, &wanted);
+        let Some(steps) = wanted.next_steps(&group.members()?) else { return Ok(false) };
         if !steps.is_empty() {
             return self.change(steps, turn.flatten()).await;
         }
         let asker = Asker::Catalog(term);
         group.change_membership_for(Vec::new(), asker, Cancellation::default()).await?;
-        if !plan(&group.members()?, &wanted).is_empty() {
+        if wanted.next_steps(&group.members()?).is_none_or(|steps| !steps.is_empty()) {
             return Ok(false);
         }
         Ok(agent.propose(Command::Settle { group_id: group.group_id(), revision }).await?.is_some())
     }
 
-    /// The members at their current addresses. `None` if the revision is over, or if one of them is
-    /// yet to delete its earlier replica: that replica could join, and would then be deleted.
-    fn wanted(&self) -> Option<Vec<Site>> {
+    /// `None` if the revision is over.
+    fn wanted(&self) -> Option<Wanted> {
         let (state, group_id) = (self.agent.applied.state(), self.group.group_id());
         let record = state.record(group_id).filter(|record| record.revision == self.revision)?;
-        let is_evicted =
-            |site: &Site| state.is_evicted(site.node_id, group_id, record.charter.generation);
-        let mut members = record.members.clone();
-        (!members.iter().any(is_evicted)).then_some(())?;
+        let (mut sites, mut evicted) = (record.members.clone(), record.member_ids());
+        evicted.retain(|node_id| state.is_evicted(*node_id, group_id, record.charter.generation));
         drop(state);
-        for site in &mut members {
+        for site in &mut sites {
             if let Ok(current) = self.agent.site_of(site.node_id) {
                 site.address = current.address;
             }
         }
-        Some(members)
+        Some(Wanted { sites, evicted })
     }
 
     /// Changes the members, and tells the callers of the move how that goes.
@@ -276,6 +290,12 @@ mod tests {
         let remove = |directory| Change::remove(3).of(Uuid([directory; 16]));
         assert_eq!(plan(&members, &wanted), [remove(2)]);
         let add = Change::add_voter(3, "c:1").of(Uuid([3; 16]));
-        assert_eq!(plan(&members[..1], &wanted), [add, remove(1)]);
+        assert_eq!(plan(&members[..1], &wanted), [add.clone(), remove(1)]);
+
+        // Nor does it wait for a move whose target has an eviction pending.
+        let target = Site { node_id: 4, incarnation: [4; 16], address: "d:1".to_string() };
+        let wanted = Wanted { sites: vec![wanted[0].clone(), target], evicted: vec![4] };
+        assert_eq!(wanted.next_steps(&members[..1]), Some(vec![add, remove(1)]));
+        assert_eq!(wanted.next_steps(&[member(3, MemberRole::Voter)]), None);
     }
 }
