@@ -50,15 +50,19 @@ pub fn run(arguments: &Replacement) -> Outcome<()> {
         (_, Err(error)) => return Err(error),
     };
     let plan = Plan::make(arguments, catalog.as_ref())?;
-    let (groups, in_catalog) = plan.carry_out(catalog.as_ref()).map_err(|error| {
+    let in_catalog = plan.changes_catalog;
+    let groups = plan.carry_out(catalog.as_ref()).map_err(|error| {
         format!("{error}. Repair the cause, and repeat the command to finish the replacement")
     })?;
     let and_catalog = if in_catalog { " and in the catalog" } else { "" };
     let noun = if groups == 1 { "group" } else { "groups" };
     match target.json {
         true => println!("{}", json!({ "groups": groups, "catalog": in_catalog })),
-        false if old == new && groups == 0 && !in_catalog => {
-            println!("node {new} runs with the directory that its groups know: nothing was changed")
+        false if old == new => {
+            println!(
+                "node {new} is a member with its present directory in {groups} {noun}{and_catalog}; \
+                 its health says whether it serves them"
+            )
         }
         false => {
             println!("node {new} has taken the place of node {old} in {groups} {noun}{and_catalog}")
@@ -134,27 +138,33 @@ impl<'a> Plan<'a> {
         Ok(Plan { directory, old, new, address, concurrency, plain_groups, changes_catalog })
     }
 
-    /// Returns the number of groups that it has changed, and whether it has changed the catalog.
-    fn carry_out(&self, catalog: Option<&(u64, Catalog)>) -> Outcome<(usize, bool)> {
-        // An emptied node returns to the catalog's groups by itself.
+    /// Returns the number of groups that have the new node now, beside the catalog.
+    fn carry_out(&self, catalog: Option<&(u64, Catalog)>) -> Outcome<usize> {
         let moved = match catalog.filter(|_| self.old != self.new) {
             Some((catalog_id, catalog)) => self.move_replicas(*catalog_id, catalog)?,
             None => 0,
         };
-        let changed = AtomicUsize::new(moved);
         self.for_each(&self.plain_groups, |group_id| {
-            let has_changed = self.change(*group_id, |group| self.replacement(group));
-            let has_changed = has_changed.map_err(|error| format!("group {group_id}: {error}"))?;
-            changed.fetch_add(has_changed.into(), Ordering::Relaxed);
-            Ok(())
+            self.change(*group_id, |group| self.replacement(group))
+                .map_err(|error| format!("group {group_id}: {error}"))
         })?;
-        let in_catalog = match catalog.filter(|_| self.changes_catalog) {
-            Some((catalog_id, _)) => self
-                .change(*catalog_id, |own| self.replacement_in_catalog(own))
-                .map_err(|error| format!("the catalog: {error}"))?,
-            None => false,
+        if let Some((catalog_id, _)) = catalog.filter(|_| self.changes_catalog) {
+            self.change(*catalog_id, |own| self.replacement_in_catalog(own))
+                .map_err(|error| format!("the catalog: {error}"))?;
+        }
+        let returned = match catalog.filter(|_| self.old == self.new) {
+            Some((_, catalog)) => self.wait_for_return(catalog)?,
+            None => 0,
         };
-        Ok((changed.into_inner(), in_catalog))
+        Ok(moved + self.plain_groups.len() + returned)
+    }
+
+    /// An emptied node that is back in the catalog returns to its groups.
+    fn wait_for_return(&self, catalog: &Catalog) -> Outcome<usize> {
+        let mut groups = catalog.list()?;
+        groups.retain(|group| is_on(group, self.new));
+        self.for_each(&groups, |it| call(catalog, it.group_id, &Request::Settle(it.group_id)))?;
+        Ok(groups.iter().filter(|group| group.members.contains(&self.new)).count())
     }
 
     fn move_replicas(&self, catalog_id: u64, catalog: &Catalog) -> Outcome<usize> {
@@ -179,13 +189,7 @@ impl<'a> Plan<'a> {
                 // A move that names a member only waits for the one that has begun.
                 let begun = group.members.first().filter(|_| group.leaving.contains(&old));
                 let (group_id, to) = (group.group_id, begun.copied().unwrap_or(new));
-                let called = catalog.call(&Request::Move { group_id, from: old, to });
-                let is_deleted =
-                    || catalog.list().is_ok_and(|all| all.iter().all(|it| it.group_id != group_id));
-                match called {
-                    Err(error) if !is_deleted() => Err(error.to_string()),
-                    _ => Ok(()),
-                }
+                call(catalog, group_id, &Request::Move { group_id, from: old, to })
             })?;
             moved += groups.len();
         }
@@ -218,23 +222,23 @@ impl<'a> Plan<'a> {
         Ok(removal.into_iter().collect())
     }
 
-    /// Makes the change that a group still needs, and returns whether it needed one. Among many
-    /// groups some always change their leaders, which must not end the command.
-    fn change(&self, group_id: u64, plan: impl Fn(&Value) -> Outcome<Vec<Step>>) -> Outcome<bool> {
-        let (mut first_failed_at, mut may_have_changed) = (None, false);
+    /// Makes the change that a group still needs, if any. Among many groups some always change
+    /// their leaders, which must not end the command.
+    fn change(&self, group_id: u64, plan: impl Fn(&Value) -> Outcome<Vec<Step>>) -> Outcome<()> {
+        let mut first_failed_at = None;
         loop {
             let steps = plan(&view(self.directory, group_id)?)?;
             if steps.is_empty() {
-                return Ok(first_failed_at.is_some());
+                return Ok(());
             }
-            let Err(error) = submit(self.directory, group_id, &steps) else { return Ok(true) };
+            let Err(error) = submit(self.directory, group_id, &steps) else { return Ok(()) };
             let failed_at = *first_failed_at.get_or_insert(Instant::now());
             let Some(NodeError(cause)) = error.downcast_ref() else { return Err(error) };
             let codes = [Code::NoLeader, Code::NotLeader, Code::Overwritten, Code::MembershipBusy];
             let may_repeat = if self.old == self.new && is_same_directory(cause) {
                 // The same refusal is given for a node that has forgotten the group.
                 if self.has_answered_since(group_id, failed_at)? {
-                    return Ok(may_have_changed);
+                    return Ok(());
                 }
                 true
             } else {
@@ -243,7 +247,6 @@ impl<'a> Plan<'a> {
             if !may_repeat || failed_at.elapsed() > ELECTION_PATIENCE {
                 return Err(error);
             }
-            may_have_changed |= cause["outcome"] != "rejected";
             thread::sleep(LOOK_EVERY);
         }
     }
@@ -295,6 +298,16 @@ impl<'a> Plan<'a> {
         first_failure.into_inner().map_or(Ok(()), |error| {
             Err(format!("{error}. {done} of {count} groups are done").into())
         })
+    }
+}
+
+/// A call about a group that the program has deleted meanwhile succeeds.
+fn call(catalog: &Catalog, group_id: u64, request: &Request) -> Result<(), String> {
+    let is_deleted =
+        || catalog.list().is_ok_and(|all| all.iter().all(|it| it.group_id != group_id));
+    match catalog.call(request) {
+        Err(error) if !is_deleted() => Err(error.to_string()),
+        _ => Ok(()),
     }
 }
 

@@ -143,11 +143,22 @@ fn an_emptied_learner_of_the_catalog_takes_its_own_place() {
     cluster.write(1, 7, "hello");
     cluster.lose(4);
     cluster.open_with_catalog(4);
-    cluster.until(1, "replace 4 4", "has taken the place");
+    let done = "is a member with its present directory in 1 group and in the catalog";
+    let earlier = cluster.raftctl(1, "members --group 7 --json");
+    cluster.until(1, "replace 4 4", done);
+    // Not only soon: the operator may empty the next node now.
+    let incarnations = |members: &str| {
+        members.split("incarnation").skip(1).map(|it| it[..40].to_string()).collect::<Vec<_>>()
+    };
+    assert_ne!(
+        incarnations(&cluster.raftctl(1, "members --group 7 --json")),
+        incarnations(&earlier)
+    );
+    assert_eq!(cluster.members(1, 7), (vec![1, 2, 4], vec![]));
     cluster.until_healthy(4);
     assert_eq!(cluster.read(4, 7), "hello");
     for repeated in ["replace 4 4", "replace 2 2"] {
-        assert!(cluster.raftctl(1, repeated).contains("nothing was changed"));
+        assert!(cluster.raftctl(1, repeated).contains(done));
     }
     assert_eq!(cluster.members(1, CATALOG), (vec![1, 2, 3], vec![4]));
 }

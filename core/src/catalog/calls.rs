@@ -17,10 +17,19 @@ pub const HANDLER_NAME: &str = "libraft-catalog";
 #[derive(Debug, Serialize, Deserialize)]
 pub enum Request {
     Create(GroupSpec),
-    Move { group_id: GroupId, from: NodeId, to: NodeId },
-    SetMembers { group_id: GroupId, members: Vec<NodeId> },
+    Move {
+        group_id: GroupId,
+        from: NodeId,
+        to: NodeId,
+    },
+    SetMembers {
+        group_id: GroupId,
+        members: Vec<NodeId>,
+    },
     Delete(GroupId),
     List,
+    /// Waits until the group has settled with the present data directories of its members.
+    Settle(GroupId),
 }
 
 impl Request {
@@ -48,6 +57,9 @@ impl Agent {
                 vec![self.set_members(group_id, members).await?]
             }
             Request::Delete(group_id) => self.delete(group_id).await.map(|()| Vec::new())?,
+            Request::Settle(group_id) => {
+                vec![self.place(group_id, |record| Ok(Some(record.member_ids())), |_| true).await?]
+            }
             Request::List => self.list().await?,
         };
         Ok(encode(&groups))
@@ -143,7 +155,7 @@ impl Agent {
             // A node that has left the catalog can stay in a group, until it is moved too.
             let site = |node_id| {
                 let kept = record.members.iter().find(|site| site.node_id == node_id);
-                kept.cloned().map_or_else(|| self.site_of(node_id), Ok)
+                self.site_of(node_id).or_else(|error| kept.cloned().ok_or(error))
             };
             let members = checked(members)?.into_iter().map(site).collect::<Result<_>>()?;
             let revision = record.revision;
