@@ -61,7 +61,8 @@ impl Mailbox {
         forget_closed(mailboxes)?;
         let mailbox = Mailbox::new()?;
         let reader = Bound::new(py, Reader { mailbox: mailbox.clone() })?;
-        event_loop.call_method1("add_reader", (mailbox.descriptor(), &reader))?;
+        let add_reader = py.import("libraft.readiness")?.getattr("add_reader")?;
+        add_reader.call1((event_loop, mailbox.descriptor(), &reader))?;
         mailboxes.set_item(event_loop, reader)?;
         Ok(mailbox)
     }

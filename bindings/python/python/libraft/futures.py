@@ -5,13 +5,13 @@ import concurrent.futures
 import contextlib
 import contextvars
 import os
-import select
 import sys
 import threading
 from collections.abc import Callable
 from typing import Any, ClassVar, TypeVar, final
 
 from libraft._libraft import CompletionQueue, NativeFuture
+from libraft.readiness import selector_for
 
 T = TypeVar("T")
 
@@ -179,11 +179,10 @@ class _CompletionThread(threading.Thread):
             future._notify_queue(thread._queue, future._complete)
 
     def run(self) -> None:
-        readable = select.poll()
-        readable.register(self._queue, select.POLLIN)
-        while self._pending > 0:
-            readable.poll()
-            self._complete_all()
+        with selector_for(self._queue.fileno()) as selector:
+            while self._pending > 0:
+                selector.select()
+                self._complete_all()
 
     def _complete_all(self) -> None:
         completed = self._queue.take()
@@ -207,7 +206,8 @@ def _reset_in_child() -> None:
     _CompletionThread._current = None
 
 
-os.register_at_fork(after_in_child=_reset_in_child)
+if hasattr(os, "register_at_fork"):  # Windows does not fork
+    os.register_at_fork(after_in_child=_reset_in_child)
 
 
 def finish(timeout: float) -> None:

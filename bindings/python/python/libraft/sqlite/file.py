@@ -1,9 +1,11 @@
 """The database file and its write-ahead log (WAL): connections, checkpoints, views and restores."""
 
 import contextlib
+import errno
 import os
 import sqlite3
 import struct
+import sys
 import threading
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -70,7 +72,7 @@ class DatabaseFile:
         self._idle_readers: list[Connection] = []
         self._is_closed = False
         path.parent.mkdir(parents=True, exist_ok=True)
-        _sync(path.parent.parent)
+        _sync_folder(path.parent.parent)
         self._remove_received()
         self._descriptor = _Descriptor.of(path)
         try:
@@ -91,8 +93,9 @@ class DatabaseFile:
 
     def sync(self) -> None:
         """Commits are not synced, since libraft has a log. SQLite syncs what leaves the WAL."""
-        _sync(self._wal)
-        _sync(self._path.parent)
+        # Windows syncs only a file that is open for writing.
+        _sync(self._wal, os.O_RDWR)
+        _sync_folder(self._path.parent)
 
     def renew_writer(self) -> None:
         """Replaces a writer that may remember what a restarted member would not.
@@ -171,9 +174,9 @@ class DatabaseFile:
         """Streams the files as they are, so that a snapshot needs no space on this disk."""
         file_bytes = os.fstat(self._descriptor.number).st_size
         writer.write(_SNAPSHOT_HEADER.pack(_SNAPSHOT_MAGIC, file_bytes, view.wal_bytes))
-        _send(self._descriptor.number, file_bytes, writer)
-        with open(self._wal, "rb") as wal:
-            _send(wal.fileno(), view.wal_bytes, writer)
+        _send(self._descriptor.read, file_bytes, writer)
+        with open(self._wal, "rb", buffering=0) as wal:
+            _send(lambda size_bytes, _: wal.read(size_bytes), view.wal_bytes, writer)
 
     @contextlib.contextmanager
     def receive(self, reader: SnapshotReader) -> Iterator[sqlite3.Connection]:
@@ -227,6 +230,7 @@ class DatabaseFile:
         if writer.own("PRAGMA journal_mode") != [("wal",)]:
             raise RuntimeError(f"SQLite cannot use a WAL for {self._path}: use a local disk")
         writer.own("PRAGMA foreign_keys = ON")
+        writer.own("PRAGMA fullfsync = ON")  # only macOS has it: see `_sync`
         rows = writer.own("SELECT name FROM sqlite_master WHERE type = 'table' AND rootpage = 0")
         writer.virtual_tables = {name.lower() for (name,) in rows}
 
@@ -246,7 +250,8 @@ class _Descriptor:
     _by_inode: ClassVar[dict[tuple[int, int], "_Descriptor"]] = {}
 
     def __init__(self, path: Path) -> None:
-        self.number = os.open(path, os.O_RDONLY | os.O_CREAT, 0o666)
+        self.number = os.open(path, os.O_RDONLY | os.O_CREAT | getattr(os, "O_BINARY", 0), 0o666)
+        self._position_lock = threading.Lock()
         self._inode = _inode(os.fstat(self.number))
         self._references = 0
         self._by_inode[self._inode] = self
@@ -258,6 +263,12 @@ class _Descriptor:
             descriptor = known or cls(path)
             descriptor._references += 1
             return descriptor
+
+    def read(self, size_bytes: int, offset: int) -> bytes:
+        """Like `os.pread`, which Windows lacks."""
+        with self._position_lock:
+            os.lseek(self.number, offset, os.SEEK_SET)
+            return os.read(self.number, size_bytes)
 
     def retain(self) -> None:
         with self._lock:
@@ -285,10 +296,10 @@ def _inode(status: os.stat_result) -> tuple[int, int]:
     return status.st_dev, status.st_ino
 
 
-def _send(descriptor: int, size_bytes: int, writer: SnapshotWriter) -> None:
+def _send(read: Callable[[int, int], bytes], size_bytes: int, writer: SnapshotWriter) -> None:
     offset = 0
     while offset < size_bytes:
-        if not (data := os.pread(descriptor, min(_COPY_BYTES, size_bytes - offset), offset)):
+        if not (data := read(min(_COPY_BYTES, size_bytes - offset), offset)):
             raise EOFError("a file of the database has shrunk while it was saved")
         offset += writer.write(data)
 
@@ -301,9 +312,23 @@ def _receive(reader: SnapshotReader, size_bytes: int, path: Path) -> None:
             file.write(data)
 
 
-def _sync(path: Path) -> None:
-    descriptor = os.open(path, os.O_RDONLY)
+def _sync_folder(path: Path) -> None:
+    if sys.platform != "win32":  # which cannot open a folder
+        _sync(path, os.O_RDONLY)
+
+
+def _sync(path: Path, flags: int) -> None:
+    descriptor = os.open(path, flags)
     try:
         os.fsync(descriptor)
+        if sys.platform == "darwin":
+            import fcntl
+
+            # There `fsync` leaves the data in the drive's cache.
+            try:
+                fcntl.fcntl(descriptor, fcntl.F_FULLFSYNC)
+            except OSError as error:
+                if error.errno not in (errno.ENOTSUP, errno.ENOTTY, errno.EINVAL):
+                    raise
     finally:
         os.close(descriptor)
