@@ -165,6 +165,8 @@ fn exceptions(kinds: &[ErrorKind]) -> String {
     }
     let text = "A UsageError for an argument that has the wrong type, or is missing.";
     class("ArgumentType", "UsageError, TypeError", text);
+    let text = "The program has stopped waiting, as in `result(timeout)`. The call continues.";
+    class("WaitTimeout", "OutcomeUnknownError, TimeoutError", text);
     out
 }
 

@@ -7,14 +7,13 @@ use libraft::catalog::CatalogGroup;
 use libraft::lock::{Condvar, Mutex, MutexGuard};
 use libraft::runtime::is_library_thread;
 use libraft::{Code, Error};
-use pyo3::exceptions::PyTimeoutError;
 use pyo3::prelude::*;
 use pyo3::sync::PyOnceLock;
 use pyo3::types::PyList;
 
 use crate::backup;
 use crate::catalog;
-use crate::error::{invalid, new_exception, to_exception, OrRaise};
+use crate::error::{invalid, new_exception, to_exception, wait_timeout, OrRaise};
 use crate::future::Completion;
 use crate::interpreter::Process;
 use crate::item::ToPython;
@@ -117,9 +116,7 @@ impl Call {
             }
             py.check_signals()?;
             if left.is_some_and(|left| left <= slice) {
-                return Err(PyTimeoutError::new_err(
-                    "the call is not done yet; it is still in progress",
-                ));
+                return Err(wait_timeout(py));
             }
         }
     }

@@ -14,6 +14,7 @@ use crate::error::{wrong_type, OrRaise};
 use crate::factory::Factory;
 use crate::future::Future;
 use crate::group::{timeout_of, Group};
+use crate::interpreter::exclusively;
 use crate::lifecycle::OpenNode;
 use crate::started::{GroupState, StartedGroup};
 
@@ -41,9 +42,12 @@ impl Catalog {
         let py = factory.py();
         let factory = Factory::new(open, factory)?;
         let state = GroupState::new(factory.callback_loop);
-        let catalog = libraft::Catalog::start(&open.node, options, factory).or_raise(py)?;
-        let group = open.started.add(catalog.group().clone(), state).or_raise(py)?;
-        Ok(Catalog { open: open.clone(), catalog, group })
+        let start = || {
+            let catalog = libraft::Catalog::start(&open.node, options, factory)?;
+            let group = open.started.add(catalog.group().clone(), state)?;
+            Ok(Catalog { open: open.clone(), catalog, group })
+        };
+        exclusively(py, start).or_raise(py)
     }
 
     fn call<T: Send + 'static>(

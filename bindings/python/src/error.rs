@@ -1,7 +1,7 @@
 //! Converts errors of the core to exceptions, and exceptions of callbacks to text.
 
 use libraft::machine::MachineError;
-use libraft::{Code, Error};
+use libraft::{Code, Error, Outcome};
 use pyo3::prelude::*;
 use pyo3::sync::PyOnceLock;
 use pyo3::types::{IntoPyDict, PyDict};
@@ -48,6 +48,18 @@ pub fn wrong_type(py: Python<'_>, message: &str) -> PyErr {
         Ok(exception) => PyErr::from_value(exception),
         Err(failure) => failure,
     }
+}
+
+/// The error for a wait that has reached its timeout. It is also a `TimeoutError`.
+pub fn wait_timeout(py: Python<'_>) -> PyErr {
+    static NEW: PyOnceLock<Py<PyAny>> = PyOnceLock::new();
+    let exception = NEW.import(py, "libraft.exceptions", "WaitTimeoutError").and_then(|new| {
+        let outcome = interface::outcome(py, Outcome::Unknown)?;
+        let details = [("code", code(py, Code::Timeout)?), ("outcome", outcome)];
+        let message = "the call is not done yet; it is still in progress";
+        new.call((message,), Some(&details.into_py_dict(py)?))
+    });
+    exception.map_or_else(|failure| failure, PyErr::from_value)
 }
 
 pub fn invalid(py: Python<'_>, message: impl Into<String>) -> PyErr {

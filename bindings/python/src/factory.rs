@@ -13,7 +13,7 @@ use crate::arguments::{object_name, type_name};
 use crate::catalog;
 use crate::error::{invalid, of_callback, wrong_type};
 use crate::interface::group_options;
-use crate::interpreter::{attach, call};
+use crate::interpreter::{attach, call, exclusively};
 use crate::lifecycle::OpenNode;
 use crate::machine::{has_coroutines, running_loop, Checked};
 use crate::request::check_done;
@@ -84,15 +84,17 @@ impl Factory {
         let event_loop = self.event_loop.as_ref().map(|it| it.clone_ref(py));
         let checked = Checked::new(&machine, event_loop, "start_catalog")?;
         let state = GroupState::new(checked.callback_loop());
-        // From here on a failure destroys the state machine, because each attempt makes a new one.
-        let (machine, destroyed) = checked.into_machine();
-        let options = options.map(|options| keywords(&options)).transpose()?;
         let group_id = group.group_id;
+        // From here on a failure destroys the state machine, because each attempt makes a new one.
+        let (machine, destroyed) = checked.into_machine(self.open.clone(), group_id);
+        let options = options.map(|options| keywords(&options)).transpose()?;
         let options = GroupOptions { group_id, ..group_options(py, options.as_ref())? };
         // If the program has started this id meanwhile, the catalog's start fails.
-        if self.open.upgrade().is_some_and(|open| open.node.group(group_id).is_none()) {
-            self.started.announce(group_id, state, destroyed);
-        }
+        exclusively(py, || {
+            if self.open.upgrade().is_some_and(|open| open.node.group(group_id).is_none()) {
+                self.started.announce(group_id, state, destroyed);
+            }
+        });
         Ok((options, machine))
     }
 }

@@ -65,7 +65,7 @@ impl NativeFuture {
     /// Returns the call's result, or raises its error. Blocks until the call is done; other threads
     /// continue.
     ///
-    /// Raises TimeoutError after `timeout` seconds; the call continues. Fails with
+    /// Raises WaitTimeoutError after `timeout` seconds; the call continues. Fails with
     /// Code.WOULD_DEADLOCK in a callback of a state machine, because the call may be waiting for
     /// that callback.
     #[pyo3(signature = (timeout=None), text_signature = "($self, timeout=None)")]

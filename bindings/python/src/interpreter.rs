@@ -1,5 +1,9 @@
 //! How the library's threads use the interpreter. It may be busy, about to end, or a copy in a
 //! forked child.
+//!
+//! "The interpreter's lock" stands for being attached. A free-threaded build lets many threads be
+//! attached at once, so that protects no state. It still waits for all of them before a fork or a
+//! garbage collection, so the rules about blocking while attached are the same.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -8,7 +12,9 @@ use libraft::fork::fork_generation;
 use libraft::{Code, Error};
 use pyo3::ffi;
 use pyo3::prelude::*;
-use pyo3::types::PyTuple;
+use pyo3::sync::critical_section::with_critical_section;
+use pyo3::sync::PyOnceLock;
+use pyo3::types::{PyList, PyTuple};
 
 /// Set when the interpreter is about to end: no library thread may enter it any more.
 static ENDED: AtomicBool = AtomicBool::new(false);
@@ -28,13 +34,11 @@ pub fn try_attach<R>(body: impl FnOnce(Python<'_>) -> R) -> Option<R> {
     Python::try_attach(body)
 }
 
-/// Drops a value without the interpreter's lock. Its end may have to wait for a thread that calls
-/// the program, and so needs the lock.
-pub fn drop_detached<T: Send>(value: T) {
-    let mut value = Some(value);
-    try_attach(|py| py.detach(|| drop(value.take())));
-    // If the interpreter is already ending, that thread sleeps forever.
-    std::mem::forget(value);
+/// Runs `body` while no other thread runs one. As under the global interpreter lock, which this
+/// replaces in a free-threaded build, others may run when `body` calls Python or detaches.
+pub fn exclusively<R>(py: Python<'_>, body: impl FnOnce() -> R) -> R {
+    static LOCK: PyOnceLock<Py<PyList>> = PyOnceLock::new();
+    with_critical_section(LOCK.get_or_init(py, || PyList::empty(py).unbind()).bind(py), body)
 }
 
 /// Keeps all library threads out of the interpreter from now on.

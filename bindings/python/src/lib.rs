@@ -53,7 +53,7 @@ fn generate_cluster_key(py: Python<'_>) -> PyResult<String> {
     libraft::generate_cluster_key().or_raise(py)
 }
 
-#[pymodule]
+#[pymodule(gil_used = false)]
 fn _libraft(module: &Bound<'_, PyModule>) -> PyResult<()> {
     module.add_function(wrap_pyfunction!(version, module)?)?;
     module.add_function(wrap_pyfunction!(generate_cluster_key, module)?)?;

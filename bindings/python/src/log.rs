@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use libraft::lock::Mutex;
-use libraft::logging::{LogLevel, LogRecord};
+use libraft::logging::LogLevel;
 use libraft::process_local::ProcessLocal;
 use libraft::runtime::with_signals_blocked;
 use libraft_delivery::LogQueue;
@@ -41,7 +41,11 @@ pub fn start() {
         let _running = running;
         while records.wait() {
             let taken = records.take();
-            interpreter::attach(|py| taken.iter().for_each(|record| emit(py, record)));
+            interpreter::attach(|py| {
+                for record in &taken {
+                    emit(py, record.level, record.target, record.line, &record.message);
+                }
+            });
         }
     };
     let thread = std::thread::Builder::new().name("libraft-log".to_string());
@@ -65,10 +69,15 @@ pub fn finish(deadline: Instant) {
     }
 }
 
-fn emit(py: Python<'_>, record: &LogRecord) {
+/// Logs a warning of the binding itself, on this thread.
+pub fn warn(message: &str) {
+    interpreter::try_attach(|py| emit(py, LogLevel::Warn, "libraft", 0, message));
+}
+
+fn emit(py: Python<'_>, level: LogLevel, target: &str, line: u32, message: &str) {
     static EMIT: PyOnceLock<Py<PyAny>> = PyOnceLock::new();
     let emitted = EMIT.import(py, "libraft.log", "emit").and_then(|emit| {
-        let arguments = (record.level as i32, record.target, record.line, &record.message);
+        let arguments = (level as i32, target, line, message);
         interpreter::call(emit, arguments.into_pyobject(py)?.cast::<PyTuple>()?)
     });
     if let Err(error) = emitted {

@@ -1,9 +1,10 @@
 //! Passes the core's requests to the program's state machine.
 
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use libraft::cancellation::Cancellation;
+use libraft::ids::GroupId;
 use libraft::lock::{Condvar, Mutex};
 use libraft::machine::{
     Argument, MachineKind, Opened, Reply, Request, RequestHandler, Saved, SnapshotSaver,
@@ -18,6 +19,8 @@ use crate::awaited::AwaitedCalls;
 use crate::entry;
 use crate::error::{invalid, wrong_type};
 use crate::interpreter::{attach, call};
+use crate::lifecycle::OpenNode;
+use crate::log;
 use crate::request::{await_on, is_awaitable, Unanswered};
 use crate::snapshot::{NativeReader, NativeWriter};
 
@@ -29,6 +32,9 @@ pub struct Program {
     event_loop: Option<Py<PyAny>>,
     kind: MachineKind,
     destroyed: Arc<Destroyed>,
+    /// Weak, because the node owns the state machine.
+    open: Weak<OpenNode>,
+    group_id: GroupId,
 }
 
 /// The state machine that the core owns.
@@ -71,13 +77,19 @@ impl Checked {
         event_loop.map_or(0, |event_loop| event_loop.as_ptr() as usize)
     }
 
-    pub fn into_machine(self) -> (libraft::Machine, Arc<Destroyed>) {
+    pub fn into_machine(
+        self,
+        open: Weak<OpenNode>,
+        group_id: GroupId,
+    ) -> (libraft::Machine, Arc<Destroyed>) {
         let destroyed = Arc::<Destroyed>::default();
         let program = Program {
             machine: Some(self.machine),
             event_loop: self.event_loop,
             kind: self.kind,
             destroyed: destroyed.clone(),
+            open,
+            group_id,
         };
         (libraft::Machine::deferred(PythonMachine(Arc::new(program))), destroyed)
     }
@@ -150,6 +162,26 @@ fn kind_of(machine: &Bound<'_, PyAny>) -> PyResult<MachineKind> {
 }
 
 impl Program {
+    /// Stops the group instead of answering a request, whose callback the event loop will not
+    /// finish. The state may hold a part of the callback's work, so the group cannot continue; but
+    /// the state machine has not failed. Must not be attached to the interpreter.
+    pub fn stop_group(&self, request: Unanswered) {
+        let open = self.open.upgrade().filter(|open| open.process.is_current());
+        let group = open.and_then(|open| open.node.group(self.group_id));
+        // After the lookup: once the request is cancelled, the id may belong to a later start.
+        let Some(group) = group.filter(|_| !request.reply.cancellation().is_cancelled()) else {
+            return;
+        };
+        log::warn(&format!(
+            "group {} stops on this node: the task of its `{}` was cancelled, or its event loop \
+             was closed",
+            self.group_id,
+            request.kind.name()
+        ));
+        // Dropping the request answers it with an error, which a stopped group ignores.
+        let _ = group.stop().on_complete(move |_| drop(request));
+    }
+
     /// Calls the callback for a request. What it returns or raises answers the request: at once, or
     /// later if the callback returned an awaitable. `snapshot` is the prepared snapshot to save.
     fn ask(self: &Arc<Program>, request: Request, snapshot: Option<&Py<PyAny>>) {

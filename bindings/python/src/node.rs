@@ -17,6 +17,7 @@ use crate::future::{Future, Ready};
 use crate::group::{timeout_of, Group};
 use crate::interface::{self, group_options, node_options};
 use crate::interface::{open_options, open_signature, start_group_options, start_group_signature};
+use crate::interpreter::exclusively;
 use crate::lifecycle::{OpenNode, OpenStore};
 use crate::log;
 use crate::machine::{running_loop, Checked};
@@ -99,8 +100,9 @@ impl Node {
         self.open.process.check().or_raise(py)?;
         let checked = Checked::new(machine, running_loop(py)?, "start_group")?;
         let state = GroupState::new(checked.callback_loop());
-        let group = self.open.node.start_group(options, checked.into_machine().0).or_raise(py)?;
-        Ok(Group::new(self.open.clone(), self.open.started.add(group, state).or_raise(py)?))
+        let (machine, _) = checked.into_machine(Arc::downgrade(&self.open), group_id);
+        let start = || self.open.started.add(self.open.node.start_group(options, machine)?, state);
+        Ok(Group::new(self.open.clone(), exclusively(py, start).or_raise(py)?))
     }
 
     /// Starts the catalog on this node, and from then on the groups that it gives this node.
@@ -149,7 +151,8 @@ impl Node {
         let group_id = number(group_id, "`group_id`")?;
         let options = GroupOptions { group_id, ..group_options(py, options)? };
         self.open.process.check().or_raise(py)?;
-        let store = NativeStore::new(OpenStore::start(&self.open, options).or_raise(py)?);
+        let open = exclusively(py, || OpenStore::start(&self.open, options)).or_raise(py)?;
+        let store = NativeStore::new(open);
         CLASS.import(py, "libraft.store", "Store")?.call_method1("_of", (store,))
     }
 
@@ -158,7 +161,8 @@ impl Node {
     fn group(&self, py: Python<'_>, group_id: &Bound<'_, PyAny>) -> PyResult<Option<Group>> {
         let group_id = number(group_id, "`group_id`")?;
         self.open.process.check().or_raise(py)?;
-        let found = self.open.started.find(&self.open.node, group_id).or_raise(py)?;
+        let found =
+            exclusively(py, || self.open.started.find(&self.open.node, group_id)).or_raise(py)?;
         Ok(found.map(|group| Group::new(self.open.clone(), group)))
     }
 
@@ -166,7 +170,7 @@ impl Node {
     /// are among them.
     fn groups(&self, py: Python<'_>) -> PyResult<Vec<Group>> {
         self.open.process.check().or_raise(py)?;
-        let groups = self.open.started.all(&self.open.node).or_raise(py)?;
+        let groups = exclusively(py, || self.open.started.all(&self.open.node)).or_raise(py)?;
         Ok(groups.into_iter().map(|group| Group::new(self.open.clone(), group)).collect())
     }
 
@@ -399,12 +403,11 @@ impl Node {
         self.open.process.check().or_raise(py)?;
         let call = Arc::new(Call::default());
         let closed = call.clone();
-        self.open
-            .close_async(move |result| {
-                let result = if quietly { Ok(()) } else { result };
-                closed.complete(result.map(|()| Value::Nothing));
-            })
-            .or_raise(py)?;
+        let done = move |result: libraft::Result<()>| {
+            let result = if quietly { Ok(()) } else { result };
+            closed.complete(result.map(|()| Value::Nothing));
+        };
+        exclusively(py, || self.open.close_async(done)).or_raise(py)?;
         Ok(Future(call))
     }
 

@@ -15,7 +15,7 @@ use crate::arguments::{number, type_name};
 use crate::awaited::AwaitedCalls;
 use crate::entry;
 use crate::error::{of_callback, wrong_type};
-use crate::interpreter::drop_detached;
+use crate::interpreter::try_attach;
 use crate::machine::{Prepared, Program};
 
 /// A request that the program has not answered yet.
@@ -67,6 +67,21 @@ impl Unanswered {
             // The answer waits for a read or write that still runs, and an event loop must not.
             Err(error) => self.convert(py, program, returned.and(Err(error))).on_own_thread(),
         }
+    }
+
+    /// The answer when the event loop will not finish the callback, because it has cancelled the
+    /// task or was closed. That is how programs shut down, so it must not fail the group.
+    fn interrupted(self, py: Python<'_>, program: &Arc<Program>, error: PyErr) -> Answer {
+        if matches!(self.kind, RequestKind::PrepareSnapshot | RequestKind::SaveSnapshot) {
+            // This fails only the snapshot.
+            return self.answer(py, program, Err(error));
+        }
+        if let Some(calls) = &self.calls {
+            // Ends a read that still runs.
+            let _ = calls.finish(py);
+        }
+        let program = program.clone();
+        Answer(Box::new(move || program.stop_group(self)))
     }
 
     /// Returns an error if a save or a restore may have returned the state, which would be lost.
@@ -178,13 +193,13 @@ pub fn await_on(
     };
     let pending = Pending { request: Mutex::new(Some(request)), program: program.clone() };
     let started = Bound::new(py, pending).and_then(|pending| {
-        let start = START.import(py, "libraft.machine", "start_task")?;
+        let start = START.import(py, "libraft._tasks", "start_task")?;
         let arguments = (start, &awaitable, &pending);
         match event_loop.bind(py).call_method1("call_soon_threadsafe", arguments) {
             Ok(_) => Ok(None),
             Err(error) => {
                 let _ = awaitable.call_method0("close");
-                Ok(pending.get().take().map(|request| request.answer(py, program, Err(error))))
+                Ok(pending.get().take().map(|request| request.interrupted(py, program, error)))
             }
         }
     });
@@ -193,7 +208,7 @@ pub fn await_on(
 }
 
 /// A request whose callback is being awaited. It is called with the task when the task is done. If
-/// it is dropped before, for example with its event loop, it answers the request with an error.
+/// it is dropped before, for example with its event loop, the request counts as interrupted.
 #[pyclass(frozen)]
 pub struct Pending {
     request: Mutex<Option<Unanswered>>,
@@ -210,21 +225,40 @@ impl Pending {
 
 impl Drop for Pending {
     fn drop(&mut self) {
-        // The answer may end the use of a snapshot, which is then removed from the storage.
-        if let Some(request) = self.take() {
-            drop_detached(request);
+        let mut request = self.take();
+        if request.is_none() {
+            return;
         }
+        try_attach(|py| {
+            let error = PyRuntimeError::new_err("the event loop was closed");
+            let answer = request.take().map(|it| it.interrupted(py, &self.program, error));
+            // The answer may end the use of a snapshot, which is then removed from the storage.
+            py.detach(|| answer.map(Answer::send));
+        });
+        // If the interpreter is already ending, the storage cannot be called.
+        std::mem::forget(request);
     }
 }
 
 #[pymethods]
 impl Pending {
+    /// Whether the group has stopped, so that the answer is ignored.
+    fn is_cancelled(&self) -> bool {
+        self.request.lock().as_ref().is_none_or(|it| it.reply.cancellation().is_cancelled())
+    }
+
     fn __call__(&self, task: &Bound<'_, PyAny>) {
         let py = task.py();
         let Some(request) = self.take() else { return };
         // `result` raises what the callback raised, or that the task was cancelled.
         let returned = task.call_method0(pyo3::intern!(py, "result"));
-        let answer = request.answer(py, &self.program, returned);
+        let is_cancelled = || task.call_method0("cancelled").and_then(|it| it.is_truthy());
+        let answer = match returned {
+            Err(error) if is_cancelled().unwrap_or(false) => {
+                request.interrupted(py, &self.program, error)
+            }
+            returned => request.answer(py, &self.program, returned),
+        };
         py.detach(|| answer.send());
     }
 }

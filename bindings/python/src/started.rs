@@ -1,7 +1,7 @@
 //! The groups that were started on a node, by the program or by its catalog.
 //!
-//! Groups are added and looked up only with the interpreter's lock. So no lookup comes between the
-//! start of a group by the program and its entry here.
+//! Groups are started, added and looked up only within `interpreter::exclusively`. So no lookup
+//! comes between the start of a group by the program and its entry here.
 
 use std::collections::{BTreeMap, HashSet};
 use std::sync::atomic::{AtomicBool, Ordering};

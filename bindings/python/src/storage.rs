@@ -209,7 +209,7 @@ impl Drop for PythonStorage {
 #[pyclass(frozen, module = "libraft._libraft")]
 pub struct NativeStorage {
     directory: PathBuf,
-    /// Locked only together with the interpreter, so never during a fork.
+    /// Locked only while attached to the interpreter, so never during a fork.
     opened: Mutex<(Process, Arc<dyn Storage>)>,
 }
 

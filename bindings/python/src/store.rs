@@ -30,8 +30,8 @@ use crate::watch::NativeWatch;
 #[pyclass(frozen, module = "libraft._libraft")]
 pub struct NativeStore {
     open: Arc<OpenStore>,
-    /// A group has one listener, so all its objects share this. Locked only with the interpreter's
-    /// lock and without calling Python, so never during a fork.
+    /// A group has one listener, so all its objects share this. Locked only while attached to the
+    /// interpreter and without calling Python, so never during a fork.
     events: Mutex<Option<(Process, Arc<EventHub>)>>,
 }
 
@@ -81,9 +81,7 @@ impl NativeStore {
         if let Some(started) = self.open.group_on_node() {
             return Ok(Group::new(self.open.clone(), started));
         }
-        let known = self.events.lock().clone().filter(|(process, _)| process.is_current());
-        let events = known.map_or_else(|| EventHub::of(&group), |(_, hub)| Ok(hub)).or_raise(py)?;
-        *self.events.lock() = Some((Process::default(), events.clone()));
+        let events = self.events_of(&group).or_raise(py)?;
         Ok(Group::new(self.open.clone(), StartedGroup { group, events, state: GroupState::new(0) }))
     }
 
@@ -311,6 +309,15 @@ impl NativeStore {
 impl NativeStore {
     pub fn new(open: Arc<OpenStore>) -> NativeStore {
         NativeStore { open, events: Mutex::default() }
+    }
+
+    /// Holds the lock throughout, because a second hub would end the events of the first.
+    fn events_of(&self, group: &libraft::Group) -> libraft::Result<Arc<EventHub>> {
+        let mut events = self.events.lock();
+        let known = events.clone().filter(|(process, _)| process.is_current());
+        let hub = known.map_or_else(|| EventHub::of(group), |(_, hub)| Ok(hub))?;
+        *events = Some((Process::default(), hub.clone()));
+        Ok(hub)
     }
 
     fn store(&self, py: Python<'_>) -> PyResult<&Store> {

@@ -18,7 +18,7 @@ use crate::lifecycle::OpenStore;
 /// A cursor over the changes of a range. It never blocks.
 #[pyclass(frozen, module = "libraft._libraft")]
 pub struct NativeWatch {
-    /// Locked only with the interpreter's lock and without calling Python, so never during a fork.
+    /// Locked only while attached and without calling Python, so never during a fork.
     state: Mutex<State>,
 }
 

@@ -124,10 +124,15 @@ def test_result_takes_a_timeout_and_the_call_continues(
     held = threading.Event()
     counter.before_apply = lambda: held.wait(TIMEOUT_S)
     future = group.propose(b"x")
-    with pytest.raises(TimeoutError):
-        future.result(0.01)
-    with pytest.raises(TimeoutError):
-        future.exception(timeout=0)
+    for wait in (lambda: future.result(0.01), lambda: future.exception(timeout=0)):
+        with pytest.raises(TimeoutError) as caught:
+            wait()
+        error = caught.value
+        assert isinstance(error, libraft.WaitTimeoutError)
+        assert isinstance(error, libraft.OutcomeUnknownError)
+        assert (error.code, error.outcome) == (libraft.Code.TIMEOUT, libraft.Outcome.UNKNOWN)
+        assert not error.retriable
+        assert "still in progress" in str(error)
     assert not future.done()
     assert "pending" in repr(future)
     held.set()

@@ -25,7 +25,7 @@ def test_the_classes_say_what_to_do_next() -> None:
     }
 
 
-@pytest.mark.parametrize("kind", libraft.Error.__subclasses__())
+@pytest.mark.parametrize("kind", [*libraft.Error.__subclasses__(), libraft.WaitTimeoutError])
 def test_an_error_can_be_pickled(kind: type[libraft.Error]) -> None:
     error = kind("late", code=libraft.Code.TIMEOUT, outcome=libraft.Outcome.UNKNOWN)
     copy = pickle.loads(pickle.dumps(error))

@@ -284,20 +284,6 @@ print("raised", raised)
     assert "raised None" in done.stdout
 
 
-def test_free_threaded_builds_are_refused_with_a_sentence(tmp_path: Path) -> None:
-    program = """
-import sysconfig
-get = sysconfig.get_config_var
-sysconfig.get_config_var = lambda name: 1 if name == "Py_GIL_DISABLED" else get(name)
-try:
-    import libraft
-except ImportError as error:
-    print(error)
-"""
-    done = run(program, tmp_path, preamble="")
-    assert "libraft does not support free-threaded builds of Python" in done.stdout
-
-
 def test_signals_are_handled_on_the_main_thread(tmp_path: Path) -> None:
     done = run(
         """

@@ -4,6 +4,7 @@ import asyncio
 import gc
 import io
 import itertools
+import math
 import threading
 import weakref
 from collections.abc import Awaitable, Callable
@@ -236,31 +237,138 @@ def test_a_coroutine_that_outlives_its_group_keeps_its_machine(open_node: OpenNo
     asyncio.run(asyncio.wait_for(program(), TIMEOUT_S))
 
 
-def test_a_loop_that_ends_fails_what_it_was_to_await(open_node: OpenNode) -> None:
-    futures: list[libraft.Future[libraft.Completion]] = []
-    groups: list[libraft.Group] = []
-    entered: asyncio.Event
+class Suspended(Coroutines):
+    """Its `apply` waits for `may_return`."""
 
-    class Never(Coroutines):
-        async def apply(self, entries: list[libraft.Entry]) -> "list[bytes]":
-            entered.set()
-            await asyncio.Event().wait()
-            return []
+    def __init__(self) -> None:
+        super().__init__()
+        self.entered, self.may_return = asyncio.Event(), asyncio.Event()
+
+    async def apply(self, entries: list[libraft.Entry]) -> "list[bytes]":
+        self.entered.set()
+        await self.may_return.wait()
+        return await super().apply(entries)
+
+
+def cancel_other_tasks() -> "asyncio.Future[Any]":
+    others = asyncio.all_tasks() - {asyncio.current_task()}
+    for task in others:
+        task.cancel()
+    return asyncio.gather(*others, return_exceptions=True)
+
+
+def test_cancelling_all_tasks_lets_a_callback_finish(
+    open_node: OpenNode, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("libraft._tasks.GRACE_S", math.inf)
 
     async def program() -> None:
-        nonlocal entered
-        entered = asyncio.Event()
-        group = open_node().start_group(1, Never(), initial_members=ALONE)
-        await group.wait_ready(TIMEOUT_S)
-        futures.append(group.propose(b"x"))
-        groups.append(group)
-        await asyncio.wait_for(entered.wait(), TIMEOUT_S)
+        async with open_node() as node:
+            machine = Suspended()
+            group = node.start_group(1, machine, initial_members=ALONE)
+            await group.wait_ready(TIMEOUT_S)
+            pending = group.propose(b"x")
+            await machine.entered.wait()
+            cancelled = cancel_other_tasks()
+            machine.may_return.set()
+            await cancelled
+            assert (await pending).result == b"x"
+            assert (await group.propose(b"goodbye")).result == b"goodbye"
+            assert group.status().failure is None
+            # Once the node is closed, nothing waits for a callback.
+            machine.entered.clear()
+            machine.may_return.clear()
+            group.propose(b"x")
+            await machine.entered.wait()
+            cancelled = cancel_other_tasks()
+        await asyncio.wait_for(cancelled, TIMEOUT_S)
 
     asyncio.run(program())
-    with fails(libraft.Code.APPLY_FAILED, match="CancelledError"):
-        futures[0].result(TIMEOUT_S)
-    with fails(libraft.Code.APPLY_FAILED):
-        groups[0].propose(b"y")
+
+
+def test_a_callback_can_cancel_its_own_task_as_timeouts_do(
+    open_node: OpenNode, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("libraft._tasks.GRACE_S", math.inf)
+
+    class Impatient(Coroutines):
+        async def apply(self, entries: list[libraft.Entry]) -> "list[bytes]":
+            task = asyncio.current_task()
+            assert task is not None
+            asyncio.get_running_loop().call_later(0, task.cancel)
+            with pytest.raises(asyncio.CancelledError):
+                await asyncio.Event().wait()
+            return [b"timed out"]
+
+    async def program() -> None:
+        async with open_node() as node:
+            group = node.start_group(1, Impatient(), initial_members=ALONE)
+            await group.wait_ready(TIMEOUT_S)
+            assert (await group.propose(b"x")).result == b"timed out"
+
+    asyncio.run(program())
+
+
+def test_a_cancelled_callback_that_does_not_finish_stops_the_group_without_a_failure(
+    open_node: OpenNode, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("libraft._tasks.GRACE_S", 0.1)
+
+    async def program() -> None:
+        node, machine = open_node(), Suspended()
+        group = node.start_group(1, machine, initial_members=ALONE)
+        await group.wait_ready(TIMEOUT_S)
+        pending = group.propose(b"x")
+        await machine.entered.wait()
+        await cancel_other_tasks()
+        with fails(libraft.Code.STOPPED):
+            await pending
+        await group.stop()
+        assert isinstance(group.status().failure, libraft.ClosedError)
+        # The entry is not lost.
+        again = Coroutines()
+        await node.start_group(1, again).wait_ready(TIMEOUT_S)
+        assert again.count == 1
+        await node.aclose()
+
+    asyncio.run(program())
+    assert "group 1 stops on this node: the task of its `apply` was cancelled" in caplog.text
+
+
+@pytest.mark.filterwarnings("ignore:coroutine .* was never awaited")
+@pytest.mark.parametrize("moment", ["during apply", "before apply", "with apply scheduled"])
+def test_a_loop_that_ends_stops_the_group_without_a_failure(
+    open_node: OpenNode, moment: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("libraft._tasks.GRACE_S", 0.1)
+    node, scheduled = open_node(), threading.Event()
+
+    async def program() -> libraft.Group:
+        machine = Suspended()
+        group = node.start_group(1, machine, initial_members=ALONE)
+        await group.wait_ready(TIMEOUT_S)
+        if moment == "during apply":
+            group.propose(b"x")
+            await machine.entered.wait()
+        return group
+
+    class Loop(asyncio.SelectorEventLoop):
+        def call_soon_threadsafe(self, *arguments: Any, **options: Any) -> Any:  # type: ignore[override]
+            super().call_soon_threadsafe(*arguments, **options)
+            scheduled.set()
+
+    if moment == "with apply scheduled":
+        loop = Loop()
+        group = loop.run_until_complete(program())
+        group.propose(b"x")
+        assert scheduled.wait(TIMEOUT_S)
+        loop.close()
+    else:
+        group = asyncio.run(program())
+    with fails(libraft.Code.STOPPED):
+        group.propose(b"y").result(TIMEOUT_S)
+    assert isinstance(group.status().failure, libraft.ClosedError)
+    node.close()
 
 
 def test_what_apply_raises_is_reported_to_every_caller_with_its_stack_trace(

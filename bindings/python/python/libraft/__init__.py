@@ -46,6 +46,7 @@ from libraft.exceptions import (
     StateMachineError,
     UnavailableError,
     UsageError,
+    WaitTimeoutError,
 )
 from libraft.futures import Future
 from libraft.futures import finish as _finish_callbacks
@@ -108,6 +109,7 @@ __all__ = [
     "Store",
     "UnavailableError",
     "UsageError",
+    "WaitTimeoutError",
     "find_backup",
     "generate_cluster_key",
     "list_backups",

@@ -146,7 +146,7 @@ class NativeFuture(Generic[_T]):
 
         Blocks until the call is done; other threads continue.
 
-        Raises TimeoutError after `timeout` seconds; the call continues. Fails with
+        Raises WaitTimeoutError after `timeout` seconds; the call continues. Fails with
         Code.WOULD_DEADLOCK in a callback of a state machine, because the call may be waiting for
         that callback.
         """

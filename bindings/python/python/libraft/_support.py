@@ -1,15 +1,7 @@
 """Checks the interpreter, so that unsupported ones fail with a clear message."""
 
-import sys
-import sysconfig
-
 
 def _check() -> None:
-    if sysconfig.get_config_var("Py_GIL_DISABLED"):
-        raise ImportError(
-            "libraft does not support free-threaded builds of Python yet: use the usual build of "
-            f"Python {sys.version_info.major}.{sys.version_info.minor}"
-        )
     if _interpreter_number() != 0:
         raise ImportError(
             "libraft does not support subinterpreters: import it in the main interpreter"

@@ -76,3 +76,7 @@ class InternalError(Error):
 
 class ArgumentTypeError(UsageError, TypeError):
     """A UsageError for an argument that has the wrong type, or is missing."""
+
+
+class WaitTimeoutError(OutcomeUnknownError, TimeoutError):
+    """The program has stopped waiting, as in `result(timeout)`. The call continues."""

@@ -22,7 +22,7 @@ class Events:
     def next(self, timeout: float | None = None) -> Event | None:
         """Blocks until there is an event and returns it. Returns None after the last one.
 
-        Raises TimeoutError after `timeout` seconds.
+        Raises WaitTimeoutError after `timeout` seconds.
         """
         deadline = None if timeout is None else time.monotonic() + timeout
         while True:

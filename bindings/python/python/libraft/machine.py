@@ -3,15 +3,15 @@
 Derive a class from the kind you need, and pass an instance to `Node.start_group`. Callbacks run on
 the library's threads, one at a time. Callbacks that are coroutines run on the event loop that
 `start_group` was called on. An exception in a callback stops the group on this node, and every call
-then raises it. Only a failed `save_snapshot` does not stop the group.
+then raises it. Only a failed `save_snapshot` does not stop the group. Neither does cancelling all
+tasks at shutdown: a callback then gets three seconds to finish.
 
 In a coroutine, use `await writer.awrite(data)` and `await reader.aread(size)`: `write` and `read`
 block the event loop.
 """
 
 import abc
-import asyncio
-from collections.abc import Awaitable, Callable, Iterable
+from collections.abc import Awaitable, Iterable
 from typing import Generic, TypeVar
 
 from libraft._libraft import Entry
@@ -106,18 +106,3 @@ class OnDiskStateMachine(ConcurrentStateMachine[Prepared]):
 
 # The native half tests the classes in this order.
 KINDS = (OnDiskStateMachine, ConcurrentStateMachine, StateMachine)
-
-_running: "set[asyncio.Future[object]]" = set()
-
-
-def start_task(
-    awaitable: Awaitable[object], answer: "Callable[[asyncio.Future[object]], object]"
-) -> None:
-    """Awaits a callback on the running event loop, and calls `answer` with the task.
-
-    `_running` keeps the task alive, because event loops hold their tasks only weakly.
-    """
-    task = asyncio.ensure_future(awaitable)
-    _running.add(task)
-    task.add_done_callback(_running.discard)
-    task.add_done_callback(answer)

@@ -47,7 +47,7 @@ class Watch(_Watch):
     def next(self, timeout: float | None = None) -> Event | None:
         """Blocks until there is an event and returns it. Returns None once the watch has ended.
 
-        Raises TimeoutError after `timeout` seconds; the watch can be continued.
+        Raises WaitTimeoutError after `timeout` seconds; the watch can be continued.
         """
         began = time.monotonic()
         while isinstance(polled := self._native.poll(), Future):

@@ -4,6 +4,7 @@ import contextlib
 import os
 import shutil
 import socket
+import sys
 import tempfile
 import time
 from collections.abc import Callable
@@ -12,9 +13,9 @@ from typing import Any, Generic, TypeVar
 
 from libraft._libraft import Catalog, Group, Node, generate_cluster_key
 from libraft.catalog import GroupFactory
-from libraft.codes import Code
+from libraft.codes import Code, Outcome
 from libraft.errors import Error
-from libraft.exceptions import ClosedError, UsageError
+from libraft.exceptions import ClosedError, UsageError, WaitTimeoutError
 from libraft.machine import ConcurrentStateMachine, StateMachine
 from libraft.status import MemberRole, Role
 from libraft.store import Store
@@ -100,7 +101,7 @@ class Cluster(Generic[_T]):
         size: The number of nodes. Their ids are 1 to `size`.
         directory: Where to create the cluster's folder, which `close` deletes. By default the
             system's temporary folder.
-        timeout: How many seconds each wait may take before it raises TimeoutError.
+        timeout: How many seconds each wait may take before it raises WaitTimeoutError.
         node_options: More options of `Node.open`, for all nodes. `tick_ms` is 20 by default.
     """
 
@@ -132,7 +133,11 @@ class Cluster(Generic[_T]):
         self._directory = Path(tempfile.mkdtemp(prefix="libraft-", dir=directory))
         self._resources.callback(shutil.rmtree, self._directory)
         try:
-            self._addresses = {node_id: self._reserve_address() for node_id in self.node_ids}
+            self._ports = {node_id: self._reserve_port() for node_id in self.node_ids}
+            self._addresses = {
+                node_id: f"127.0.0.1:{holder.getsockname()[1]}"
+                for node_id, holder in self._ports.items()
+            }
             self.start(*self.node_ids)
         except BaseException:
             with contextlib.suppress(Exception):  # it would hide the cause
@@ -256,6 +261,9 @@ class Cluster(Generic[_T]):
     def _start_node(self, node_id: int) -> None:
         own_files = self._folder(node_id) / "program"
         own_files.mkdir(parents=True, exist_ok=True)
+        if sys.platform != "linux":
+            # Only Linux lets the node listen on a port that another socket is bound to.
+            self._ports[node_id].close()
         opened = Node.open(
             node_id=node_id,
             directory=self._folder(node_id) / "libraft",
@@ -300,19 +308,21 @@ class Cluster(Generic[_T]):
                     for node_id in self.running
                     for problem in self._nodes[node_id].node.health().problems
                 )
-                raise TimeoutError(
+                raise WaitTimeoutError(
                     f"waited {self._timeout} s for {what}; "
-                    f"the running nodes are {self.running}{problems}"
+                    f"the running nodes are {self.running}{problems}",
+                    code=Code.TIMEOUT,
+                    outcome=Outcome.UNKNOWN,
                 )
             time.sleep(_POLL_S)
         return found
 
-    def _reserve_address(self) -> str:
+    def _reserve_port(self) -> socket.socket:
         """A bound socket that does not listen keeps the port while the node is stopped."""
         holder = self._resources.enter_context(socket.socket())
         holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         holder.bind(("127.0.0.1", 0))
-        return f"127.0.0.1:{holder.getsockname()[1]}"
+        return holder
 
     def _folder(self, node_id: int) -> Path:
         return self._directory / f"node-{node_id}"

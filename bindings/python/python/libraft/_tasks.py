@@ -1,0 +1,65 @@
+"""The tasks that await the callbacks of state machines."""
+
+import asyncio
+import contextvars
+import inspect
+from collections.abc import Awaitable
+from typing import Any, Protocol
+
+# How long a callback may continue after the program has cancelled its task.
+GRACE_S = 3.0
+_CHECK_EVERY_S = 0.05
+
+
+class _Request(Protocol):
+    def __call__(self, task: "asyncio.Future[object]", /) -> None:
+        """Answers the request with the outcome of the task."""
+
+    def is_cancelled(self) -> bool:
+        """Whether the group has stopped, so that the answer is ignored."""
+
+
+# Marks the callback that is running, or has scheduled the running code. It is not the request,
+# which would delay `destroy` for as long as a copy of the context exists.
+_current: contextvars.ContextVar[object] = contextvars.ContextVar("libraft_callback")
+# Event loops hold their tasks only weakly.
+_running: "dict[asyncio.Future[object], _Request]" = {}
+
+
+class _CallbackTask(asyncio.Task[object]):
+    """Programs cancel all tasks at shutdown, but an interrupted callback ends its group."""
+
+    def __init__(self, awaitable: Awaitable[object]) -> None:
+        self._mark = _current.get()
+        super().__init__(awaitable if inspect.iscoroutine(awaitable) else _await(awaitable))
+
+    def cancel(self, msg: Any = None) -> bool:
+        # `asyncio.timeout` and task groups cancel the task from the callback's own context.
+        if self.done() or _current.get(None) is self._mark:
+            return super().cancel(msg)
+        self._cancel_at(self.get_loop().time() + GRACE_S, msg)
+        return True
+
+    def _cancel_at(self, deadline: float, msg: Any) -> None:
+        """The callback may wait for a task that was cancelled, and the shutdown waits for it."""
+        loop = self.get_loop()
+        if self.done() or _running[self].is_cancelled() or loop.time() >= deadline:
+            super().cancel(msg)
+        else:
+            loop.call_later(_CHECK_EVERY_S, self._cancel_at, deadline, msg)
+
+
+def start_task(awaitable: Awaitable[object], request: _Request) -> None:
+    """Awaits a callback on the running event loop, and then answers its request."""
+    token = _current.set(object())
+    try:
+        task = _CallbackTask(awaitable)
+    finally:
+        _current.reset(token)
+    _running[task] = request
+    task.add_done_callback(_running.pop)
+    task.add_done_callback(request)
+
+
+async def _await(awaitable: Awaitable[object]) -> object:
+    return await awaitable
