@@ -241,11 +241,13 @@ power-cuts: build ## STATES=50000 power cuts under load, and as many damaged log
 MINUTES = $(if $(filter release,$(PROFILE)),three to five minutes,a minute)
 TAKES   = "building with the $(PROFILE) profile: $(MINUTES) on two cores"
 
-package-python: ## build the wheel of the Python package, in target/wheels
+package-python: ## build the wheel and the sdist of the Python package, in target/wheels
 	@.ci/setup package-python
 	@echo $(TAKES)
-	target/venv/bin/maturin build --profile $(PROFILE) --manifest-path bindings/python/Cargo.toml --out target/wheels
-	@ls target/wheels/*.whl
+	$(CARGO) build --locked --profile $(PROFILE) -p libraft-python -p raftctl
+	@rm -rf target/wheels && host=target/wheels/native/$$(rustc --print host-tuple) && mkdir -p $$host && \
+	    for file in lib_libraft.so raftctl; do strip -o $$host/$$file $(BUILD)/$$file || exit; done
+	bindings/python/package target/wheels/native target/wheels
 
 package-java: ## build the jar for Java programs, with the native library inside, and the source and Javadoc jars
 	@.ci/setup package-java
