@@ -21,6 +21,7 @@
  * To encrypt and authenticate the connections between the processes, give all of them the same
  * secret in the environment: LIBRAFT_CLUSTER_KEY=$(raftctl cluster-key). Without it, --listen takes
  * only loopback addresses. --clients accepts an address as well, such as 10.0.0.1:8001.
+ * --advertise is the address that the others dial, if it differs from --listen.
  *
  * Clients connect to a port of 127.0.0.1. Each request is one line. The bytes of a value follow the
  * line, and may be any bytes. Try it with `nc 127.0.0.1 8001`.

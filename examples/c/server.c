@@ -126,6 +126,7 @@ const char *read_options(int argc, char **argv, libraft_node_options *node,
         {"--node", &node->node_id, NULL},
         {"--directory", NULL, &node->directory},
         {"--listen", NULL, &node->listen_address},
+        {"--advertise", NULL, &node->advertised_address},
         {"--clients", NULL, &clients},
         {"--cluster", NULL, &node->cluster},
         {"--snapshot-entries", &group->snapshot_entries, NULL},
@@ -156,7 +157,7 @@ const char *read_options(int argc, char **argv, libraft_node_options *node,
         return clients;
     fprintf(stderr,
             "usage: %s --node N --directory DIR --listen HOST:PORT --clients [HOST:]PORT\n"
-            "       [--member N=HOST:PORT ...] [--cluster NAME]\n"
+            "       [--member N=HOST:PORT ...] [--advertise HOST:PORT] [--cluster NAME]\n"
             "       [--snapshot-entries N] [--retained-entries N]\n",
             program_invocation_short_name);
     exit(2);
