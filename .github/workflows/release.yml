@@ -1,0 +1,104 @@
+# Builds the packages of a release on Linux, and runs the first programs on each real system.
+# It publishes nothing.
+#
+# This workflow has not run yet. It has only been checked with actionlint (`make test-workflows`).
+name: release
+
+on:
+  push:
+    tags: ["v*"]
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+defaults:
+  run:
+    shell: bash
+
+jobs:
+  dist:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 240
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-java@v4
+        with: {distribution: temurin, java-version: "17"}
+      - uses: actions/setup-node@v4
+        with: {node-version: "20"}
+      - run: make dist
+      - uses: actions/upload-artifact@v4
+        with:
+          name: dist
+          path: target/dist
+          if-no-files-found: error
+
+  host:
+    needs: dist
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - {runner: ubuntu-24.04, target: x86_64-unknown-linux-gnu}
+          - {runner: ubuntu-24.04-arm, target: aarch64-unknown-linux-gnu}
+          - {runner: macos-15, target: aarch64-apple-darwin}
+          - {runner: macos-15-intel, target: x86_64-apple-darwin}
+          - {runner: windows-2022, target: x86_64-pc-windows-gnu}
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 30
+    steps:
+      - run: git config --global core.autocrlf false
+      - uses: actions/checkout@v4
+      - uses: actions/download-artifact@v4
+        with: {name: dist, path: target/dist}
+      - uses: actions/setup-python@v5
+        with: {python-version: "3.12"}
+      - uses: actions/setup-node@v4
+        with: {node-version: "20"}
+      - uses: actions/setup-java@v4
+        with: {distribution: temurin, java-version: "17"}
+      - if: runner.os == 'Windows'
+        run: choco install --no-progress --yes pkgconfiglite
+      - run: tests/install/first-programs target/dist ${{ matrix.target }}
+        env: {CC: gcc, PYTHON: python}
+
+  # The actions themselves need a newer glibc, so only the last step runs in the container.
+  container:
+    needs: dist
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - runner: ubuntu-24.04
+            target: x86_64-unknown-linux-musl
+            image: alpine:3.21
+          - runner: ubuntu-24.04-arm
+            target: aarch64-unknown-linux-musl
+            image: alpine:3.21
+          # CentOS 7, with conda.
+          - runner: ubuntu-24.04
+            target: x86_64-unknown-linux-gnu
+            image: condaforge/linux-anvil-cos7-x86_64
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/download-artifact@v4
+        with: {name: dist, path: target/dist}
+      - name: Run the first programs in ${{ matrix.image }}
+        run: |
+          docker run --rm --interactive --volume "$PWD:/src:ro" --workdir /src \
+              --env TARGET=${{ matrix.target }} ${{ matrix.image }} sh -e <<'END'
+          case $TARGET in
+            *-musl)
+              apk add bash build-base cmake pkgconf python3 nodejs npm openjdk17-jdk </dev/null
+              tests/install/first-programs target/dist "$TARGET" </dev/null
+              ;;
+            *)
+              test "$(getconf GNU_LIBC_VERSION)" = "glibc 2.17"
+              conda create --yes --name first python=3.12 nodejs=20 openjdk=17 \
+                  c-compiler sysroot_linux-64=2.17 cmake make pkg-config </dev/null
+              conda run --name first tests/install/first-programs target/dist "$TARGET" </dev/null
+              ;;
+          esac
+          END
