@@ -10,7 +10,6 @@
 
   <name>libraft</name>
   <description>Makes a Java program a member of a Raft cluster</description>
-  <url>https://github.com/libraft/libraft</url>
   <licenses>
     <license>
       <name>Apache-2.0</name>
@@ -25,6 +24,7 @@
     <root>${project.basedir}/../..</root>
     <!-- build-native puts the native library here, in the folder layout of the jar. -->
     <native.directory>${root}/target/java-native</native.directory>
+    <output.directory>${root}/target/java</output.directory>
     <!-- Limits the memory of the tests. -->
     <test.arguments>-Xmx512m</test.arguments>
   </properties>
@@ -39,7 +39,7 @@
   </dependencies>
 
   <build>
-    <directory>${root}/target/java</directory>
+    <directory>${output.directory}</directory>
     <resources>
       <resource>
         <directory>${native.directory}</directory>
@@ -73,6 +73,8 @@
             <arg>-Xlint:all</arg>
             <arg>-Werror</arg>
           </compilerArgs>
+          <!-- The tests run on the class path. test-package uses the module. -->
+          <useModulePath>false</useModulePath>
         </configuration>
       </plugin>
       <plugin>
@@ -81,6 +83,7 @@
         <version>3.5.4</version>
         <configuration>
           <argLine>${test.arguments} -Xcheck:jni</argLine>
+          <useModulePath>false</useModulePath>
           <trimStackTrace>false</trimStackTrace>
           <systemPropertyVariables>
             <java.util.logging.config.file>${project.basedir}/src/test/logging.properties</java.util.logging.config.file>
@@ -92,13 +95,6 @@
         <groupId>org.apache.maven.plugins</groupId>
         <artifactId>maven-jar-plugin</artifactId>
         <version>3.4.2</version>
-        <configuration>
-          <archive>
-            <manifestEntries>
-              <Automatic-Module-Name>io.libraft</Automatic-Module-Name>
-            </manifestEntries>
-          </archive>
-        </configuration>
       </plugin>
       <plugin>
         <groupId>org.apache.maven.plugins</groupId>
@@ -114,6 +110,11 @@
           <failOnWarnings>true</failOnWarnings>
           <!-- Pages by package: editors look for io/libraft/Node.html. -->
           <legacyMode>true</legacyMode>
+          <!-- If javadoc finds module-info.java, it puts the pages into a folder of the module. -->
+          <sourcepath>${project.basedir}/src/main/java/io</sourcepath>
+          <sourceFileExcludes>
+            <sourceFileExclude>module-info.java</sourceFileExclude>
+          </sourceFileExcludes>
           <notimestamp>true</notimestamp>
         </configuration>
       </plugin>

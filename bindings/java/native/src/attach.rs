@@ -9,8 +9,10 @@ use std::ptr;
 use std::sync::OnceLock;
 
 use jni::errors::{Error, JniError, Result};
-use jni::sys::{jint, JavaVM as RawVm, JavaVMAttachArgs, JNI_OK, JNI_VERSION_1_8};
+use jni::sys::{jint, JavaVM as RawVm, JavaVMAttachArgs, JNI_ERR, JNI_OK, JNI_VERSION_1_8};
 use jni::{Env, JavaVM};
+
+use crate::resident;
 
 static VM: OnceLock<JavaVM> = OnceLock::new();
 
@@ -23,6 +25,9 @@ const LOCAL_REFERENCES: usize = 16;
 /// `vm` is the running JVM.
 #[no_mangle]
 pub unsafe extern "system" fn JNI_OnLoad(vm: *mut RawVm, _reserved: *mut c_void) -> jint {
+    if !resident::stay_loaded() {
+        return JNI_ERR;
+    }
     // SAFETY: the caller guarantees it.
     VM.get_or_init(|| unsafe { JavaVM::from_raw(vm) });
     JNI_VERSION_1_8

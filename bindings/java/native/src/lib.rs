@@ -25,6 +25,7 @@ mod machine;
 mod node;
 mod owned;
 mod request;
+mod resident;
 mod snapshot;
 mod storage;
 mod store;

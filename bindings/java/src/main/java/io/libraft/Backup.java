@@ -29,12 +29,11 @@ public record Backup(long groupId, long index, long term, long bytes, long writt
      */
     public static Optional<Backup> find(
             Storage archive, long groupId, long beforeIndex, boolean verify) {
+        StorageBridge bridge = StorageBridge.of(archive);
+        LibraftException.notNegative(groupId, "groupId");
+        LibraftException.notNegative(beforeIndex, "beforeIndex");
         byte[] answer =
-                NativeBackup.find(
-                        StorageBridge.of(archive),
-                        LibraftException.notNegative(groupId, "groupId"),
-                        LibraftException.notNegative(beforeIndex, "beforeIndex"),
-                        verify);
+                Blocking.call(() -> NativeBackup.find(bridge, groupId, beforeIndex, verify));
         return Optional.ofNullable(FlatReader.answer(answer)).map(Backup::read);
     }
 
@@ -48,12 +47,10 @@ public record Backup(long groupId, long index, long term, long bytes, long writt
      * @throws LibraftException the error of the archive
      */
     public static void remove(Storage archive, long groupId, long index) {
-        byte[] answer =
-                NativeBackup.remove(
-                        StorageBridge.of(archive),
-                        LibraftException.notNegative(groupId, "groupId"),
-                        LibraftException.notNegative(index, "index"));
-        FlatReader.answer(answer);
+        StorageBridge bridge = StorageBridge.of(archive);
+        LibraftException.notNegative(groupId, "groupId");
+        LibraftException.notNegative(index, "index");
+        FlatReader.answer(Blocking.call(() -> NativeBackup.remove(bridge, groupId, index)));
     }
 
     /**
@@ -64,7 +61,8 @@ public record Backup(long groupId, long index, long term, long bytes, long writt
      * @throws LibraftException the error of the archive
      */
     public static BackupList list(Storage archive) {
-        return BackupList.read(FlatReader.answer(NativeBackup.list(StorageBridge.of(archive))));
+        StorageBridge bridge = StorageBridge.of(archive);
+        return BackupList.read(FlatReader.answer(Blocking.call(() -> NativeBackup.list(bridge))));
     }
 
     /**
@@ -77,7 +75,8 @@ public record Backup(long groupId, long index, long term, long bytes, long writt
      *     error of the archive
      */
     public static long prune(Storage archive) {
-        return FlatReader.answer(NativeBackup.prune(StorageBridge.of(archive))).readLong();
+        StorageBridge bridge = StorageBridge.of(archive);
+        return FlatReader.answer(Blocking.call(() -> NativeBackup.prune(bridge))).readLong();
     }
 
     static Backup read(FlatReader reader) {

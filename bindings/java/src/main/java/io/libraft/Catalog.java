@@ -169,7 +169,7 @@ public final class Catalog {
                     },
                     begin);
         } catch (LibraftException error) {
-            return CompletableFuture.failedFuture(error);
+            return calls.failed(error);
         }
     }
 

@@ -32,7 +32,7 @@ final class ConnectorBridge {
             try {
                 channel.close();
             } catch (IOException ignored) {
-                // Linux releases the descriptor in any case.
+                // The system releases the descriptor in any case.
             }
         }
     }

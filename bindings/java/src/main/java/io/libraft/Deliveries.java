@@ -25,7 +25,7 @@ final class Deliveries implements Runnable {
     private final long pointer;
     private final Cleaner.Cleanable collected;
     private final Executor executor;
-    private final PendingCalls calls = new PendingCalls();
+    private final PendingCalls calls;
     private final Map<Long, GroupEvents> events = new ConcurrentHashMap<>();
     private final Thread thread;
 
@@ -40,6 +40,7 @@ final class Deliveries implements Runnable {
         this.collected = collected;
         this.executor = executor;
         thread = new Thread(this, "libraft-delivery-" + name);
+        calls = new PendingCalls(thread);
         thread.setDaemon(true);
         thread.start();
     }
@@ -66,8 +67,14 @@ final class Deliveries implements Runnable {
      * returns at once, because the thread would wait for itself.
      */
     void join() {
+        if (!isCurrentThread()) {
+            Blocking.run(this::awaitEnd);
+        }
+    }
+
+    private void awaitEnd() {
         boolean interrupted = false;
-        while (!isCurrentThread() && thread.isAlive()) {
+        while (thread.isAlive()) {
             try {
                 thread.join();
             } catch (InterruptedException e) {

@@ -19,7 +19,8 @@ final class DirectoryStorage implements Storage {
     private final long pointer;
 
     DirectoryStorage(Path directory) {
-        pointer = FlatReader.answer(open(FlatWriter.path(directory, "directory"))).readLong();
+        byte[] path = FlatWriter.path(directory, "directory");
+        pointer = FlatReader.answer(Blocking.call(() -> open(path))).readLong();
         own(pointer);
     }
 
@@ -61,7 +62,7 @@ final class DirectoryStorage implements Storage {
     private FlatReader call(int what, String name, byte[] content) {
         LibraftException.required(name, "name");
         byte[] flatName = new FlatWriter(4 + name.length()).writeText(name, "name").finish();
-        return FlatReader.answer(call(pointer, what, flatName, content));
+        return FlatReader.answer(Blocking.call(() -> call(pointer, what, flatName, content)));
     }
 
     private static native byte[] open(byte[] directory);

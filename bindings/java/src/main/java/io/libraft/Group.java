@@ -16,7 +16,9 @@ import java.util.function.IntFunction;
  * <p><b>Futures.</b> Methods that return a future never block and never throw. Each future
  * completes exactly once, on the node's delivery thread or its {@linkplain Node#open(NodeOptions,
  * Executor) executor}. If it fails, it fails with a {@link LibraftException}, which gives the
- * outcome of the call.
+ * outcome of the call. On the delivery thread, {@code join} and {@code get} of a future that is not
+ * done fail with {@link ErrorCode#WOULD_DEADLOCK}, and so do those of its dependents. The call
+ * continues.
  */
 public final class Group {
     /** Null for the group of a store that has opened its own node. */
@@ -121,7 +123,7 @@ public final class Group {
         try {
             timeoutMs = LibraftException.timeoutMillis(timeout);
         } catch (LibraftException error) {
-            return CompletableFuture.failedFuture(error);
+            return calls.failed(error);
         }
         return call(count, Group::nothing, token -> begin.begin(token, timeoutMs));
     }
@@ -207,7 +209,7 @@ public final class Group {
             bytes += 4L + entries[i].length;
         }
         if (bytes > Integer.MAX_VALUE - 8) {
-            return CompletableFuture.failedFuture(
+            return calls.failed(
                     LibraftException.rejected(
                             ErrorCode.TOO_LARGE,
                             "a batch of " + bytes + " bytes is more than a Java array can hold"));
@@ -260,7 +262,7 @@ public final class Group {
             try {
                 change.write(writer);
             } catch (LibraftException error) {
-                return CompletableFuture.failedFuture(error);
+                return calls.failed(error);
             }
         }
         byte[] steps = writer.finish();
@@ -404,7 +406,7 @@ public final class Group {
         try {
             call = new PendingCall<>(limit, count, decode);
         } catch (LibraftException error) {
-            return CompletableFuture.failedFuture(error);
+            return calls.failed(error);
         }
         return calls.begin(call, make);
     }
@@ -418,8 +420,8 @@ public final class Group {
         return null;
     }
 
-    private static <T> CompletableFuture<T> refused(String message) {
-        return CompletableFuture.failedFuture(LibraftException.invalid(message));
+    private <T> CompletableFuture<T> refused(String message) {
+        return calls.failed(LibraftException.invalid(message));
     }
 
     @Override

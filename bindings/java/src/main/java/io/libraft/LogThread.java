@@ -57,7 +57,7 @@ final class LogThread implements Runnable {
             return;
         }
         try {
-            thread.join(WAIT_MS);
+            Blocking.run(() -> thread.join(WAIT_MS));
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
         }

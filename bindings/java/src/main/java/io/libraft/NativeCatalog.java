@@ -10,7 +10,7 @@ final class NativeCatalog {
     }
 
     byte[] waitReady(long timeoutMs) {
-        return waitReady(pointer, timeoutMs);
+        return Blocking.call(() -> waitReady(pointer, timeoutMs));
     }
 
     byte[] call(int token, byte[] request) {

@@ -10,7 +10,7 @@ final class NativeGroup {
     }
 
     byte[] waitReady(long timeoutMs) {
-        return waitReady(pointer, timeoutMs);
+        return Blocking.call(() -> waitReady(pointer, timeoutMs));
     }
 
     byte[] waitReadyAsync(int token, long timeoutMs) {
@@ -50,7 +50,7 @@ final class NativeGroup {
     }
 
     byte[] stop() {
-        return stop(pointer);
+        return Blocking.call(() -> stop(pointer));
     }
 
     byte[] stopAsync(int token) {

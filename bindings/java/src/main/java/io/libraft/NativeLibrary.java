@@ -12,16 +12,18 @@ import java.nio.file.attribute.BasicFileAttributes;
 import java.nio.file.attribute.UserPrincipal;
 import java.time.Duration;
 import java.time.Instant;
-import java.util.Locale;
 
 /**
  * Finds the native half of libraft in the jar, and loads it.
  *
- * <p>All class loaders of a process should share one native half, with its threads. But the JVM
+ * <p>On Linux, all class loaders of a process share one native half, with its threads. But the JVM
  * refuses a library file that another class loader has loaded. So each class loader loads a copy of
  * a "link": an empty library that depends on the native half. The file name of the native half has
  * a hash of its content, and the system's dynamic loader does not load a second library with the
  * same name. The native half stays loaded. A link is unloaded with its class loader.
+ *
+ * <p>On macOS and Windows, each class loader loads its own copy of the native half, which stays
+ * loaded too: see {@code resident.rs}.
  */
 final class NativeLibrary {
     /** Names a file to load in place of those in the jar. */
@@ -30,9 +32,7 @@ final class NativeLibrary {
     /** Names the folder for copies of the library files, which cannot be loaded from a jar. */
     private static final String FOLDER = "io.libraft.tmpdir";
 
-    // The resources, as `build-native` makes them.
-    private static final String RESOURCES = "native/" + platform() + "/";
-    private static final String LIBRARY = "liblibraft_java.so";
+    // The resources, as `stage-native` makes them.
     private static final String LINK = "liblibraft_java_link.so";
 
     /** The name under which the link looks for the library. */
@@ -58,67 +58,105 @@ final class NativeLibrary {
             System.load(Path.of(override).toAbsolutePath().toString());
             return;
         }
-        if (NativeLibrary.class.getResource(RESOURCES + LIBRARY) == null) {
+        String system = System.getProperty("os.name");
+        String processor = System.getProperty("os.arch");
+        Platform platform = Platform.of(system, processor, System.getProperty("java.home"));
+        if (platform == null) {
+            throw new UnsatisfiedLinkError(
+                    "libraft does not support "
+                            + system
+                            + " on "
+                            + processor
+                            + ". It runs on Linux and macOS (x86-64, aarch64), and on Windows"
+                            + " (x86-64)");
+        }
+        if (NativeLibrary.class.getResource(resource(platform, platform.library())) == null) {
             throw new UnsatisfiedLinkError(
                     "this jar of libraft has no native library for "
-                            + platform()
+                            + platform.target()
                             + "; build one there, and name it with -D"
                             + OVERRIDE
                             + "=FILE");
         }
         Path parent = Path.of(System.getProperty(FOLDER, System.getProperty("java.io.tmpdir")));
         try {
-            loadCopy(parent.toAbsolutePath());
+            loadCopy(platform, parent.toAbsolutePath());
         } catch (IOException e) {
             throw unusable("could not be copied from its jar to " + parent, e);
         } catch (UnsatisfiedLinkError e) {
-            throw unusable("could not be loaded from " + parent + " (is that mounted noexec?)", e);
+            String hint = platform.isWindows() ? "" : " (is that mounted noexec?)";
+            throw unusable("could not be loaded from " + parent + hint, e);
         }
     }
 
     /** Loads copies from a new folder that no other user can write to, and deletes them at once. */
-    private static void loadCopy(Path parent) throws IOException {
-        String name;
-        try (InputStream resource = NativeLibrary.class.getResourceAsStream(RESOURCES + NAME)) {
-            name = new String(resource.readAllBytes(), StandardCharsets.UTF_8).strip();
-        }
+    private static void loadCopy(Platform platform, Path parent) throws IOException {
         long process = ProcessHandle.current().pid();
         Path folder = Files.createTempDirectory(parent, PREFIX + process + "-");
         try {
-            Path link = copy(LINK, folder.resolve(LINK));
-            try {
-                System.load(link.toString());
-            } catch (UnsatisfiedLinkError e) {
-                // This is the first class loader of the process, so the native half is not loaded
-                // yet.
-                copy(LIBRARY, folder.resolve(name));
-                System.load(link.toString());
-                deleteLeftBehind(parent, Files.getOwner(folder));
+            if (platform.isLinux()) {
+                loadLink(platform, folder);
+            } else {
+                Path library = folder.resolve(platform.library());
+                System.load(copy(platform, platform.library(), library).toString());
             }
+            deleteLeftBehind(platform, folder);
         } finally {
             delete(folder);
         }
     }
 
-    private static Path copy(String name, Path to) throws IOException {
-        try (InputStream resource = NativeLibrary.class.getResourceAsStream(RESOURCES + name)) {
+    private static void loadLink(Platform platform, Path folder) throws IOException {
+        Path link = copy(platform, LINK, folder.resolve(LINK));
+        try {
+            System.load(link.toString());
+        } catch (UnsatisfiedLinkError e) {
+            // This is the first class loader of the process, so the native half is not loaded yet.
+            try (InputStream resource = open(platform, NAME)) {
+                String name = new String(resource.readAllBytes(), StandardCharsets.UTF_8).strip();
+                copy(platform, platform.library(), folder.resolve(name));
+            }
+            System.load(link.toString());
+        }
+    }
+
+    private static Path copy(Platform platform, String name, Path to) throws IOException {
+        try (InputStream resource = open(platform, name)) {
             Files.copy(resource, to);
         }
         return to;
     }
 
-    /** Deletes copies of killed processes of the same user. */
-    private static void deleteLeftBehind(Path parent, UserPrincipal user) {
+    private static InputStream open(Platform platform, String name) throws IOException {
+        InputStream stream = NativeLibrary.class.getResourceAsStream(resource(platform, name));
+        if (stream == null) {
+            throw new IOException("the jar has no " + resource(platform, name));
+        }
+        return stream;
+    }
+
+    private static String resource(Platform platform, String name) {
+        return "native/" + platform.target() + "/" + name;
+    }
+
+    /** Deletes the copies that other processes of the same user have left beside {@code own}. */
+    private static void deleteLeftBehind(Platform platform, Path own) {
         Instant old = Instant.now().minus(LEFT_BEHIND);
-        try (DirectoryStream<Path> folders = Files.newDirectoryStream(parent, PREFIX + "*")) {
+        try (DirectoryStream<Path> folders =
+                Files.newDirectoryStream(own.getParent(), PREFIX + "*")) {
+            UserPrincipal user = Files.getOwner(own);
             for (Path folder : folders) {
-                // Another user may have put a symbolic link there that leads to a folder of this
-                // user.
+                // Another user may have put a symbolic link or a junction there that leads to a
+                // folder of this user.
                 BasicFileAttributes is =
                         Files.readAttributes(
                                 folder, BasicFileAttributes.class, LinkOption.NOFOLLOW_LINKS);
-                if (is.isDirectory()
-                        && is.lastModifiedTime().toInstant().isBefore(old)
+                boolean isLeft =
+                        is.lastModifiedTime().toInstant().isBefore(old)
+                                || platform.isWindows() && hasEnded(folder);
+                if (isLeft
+                        && is.isDirectory()
+                        && !is.isOther()
                         && Files.getOwner(folder, LinkOption.NOFOLLOW_LINKS).equals(user)) {
                     delete(folder);
                 }
@@ -128,6 +166,15 @@ final class NativeLibrary {
         }
     }
 
+    /**
+     * Whether the process that made a folder has ended. Windows cannot delete a loaded file, so
+     * every process leaves one. On Linux, the id may be that of a process in another container.
+     */
+    private static boolean hasEnded(Path folder) {
+        String id = folder.getFileName().toString().substring(PREFIX.length()).split("-", 2)[0];
+        return id.matches("[0-9]{1,10}") && ProcessHandle.of(Long.parseLong(id)).isEmpty();
+    }
+
     private static void delete(Path folder) {
         try (DirectoryStream<Path> files = Files.newDirectoryStream(folder)) {
             for (Path file : files) {
@@ -135,7 +182,7 @@ final class NativeLibrary {
             }
             Files.deleteIfExists(folder);
         } catch (IOException | DirectoryIteratorException e) {
-            // NFS renames a deleted file that is still open. A later process deletes it.
+            // Windows and NFS keep a file that is loaded. A later process deletes it.
         }
     }
 
@@ -154,11 +201,5 @@ final class NativeLibrary {
                                 + "=FILE");
         error.initCause(cause);
         return error;
-    }
-
-    private static String platform() {
-        String system = System.getProperty("os.name").toLowerCase(Locale.ROOT).replace(' ', '_');
-        String machine = System.getProperty("os.arch").toLowerCase(Locale.ROOT);
-        return system + "-" + (machine.equals("amd64") ? "x86_64" : machine);
     }
 }

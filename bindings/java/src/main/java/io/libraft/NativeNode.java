@@ -38,7 +38,7 @@ final class NativeNode {
     }
 
     byte[] close() {
-        return close(pointer);
+        return Blocking.call(() -> close(pointer));
     }
 
     byte[] forgetGroup(long groupId, int token) {
@@ -102,7 +102,14 @@ final class NativeNode {
         return undrain(pointer);
     }
 
-    static native byte[] open(
+    static byte[] open(NodeOptions options, long log) {
+        byte[] flat = options.write();
+        StorageBridge[] storages = options.storages();
+        ConnectorBridge connector = options.connector();
+        return Blocking.call(() -> open(flat, storages, connector, log));
+    }
+
+    private static native byte[] open(
             byte[] options, StorageBridge[] storages, ConnectorBridge connector, long log);
 
     static native byte[] duplicate(SocketChannel channel);

@@ -31,7 +31,7 @@ final class NativeStore {
     }
 
     byte[] close() {
-        return close(pointer);
+        return Blocking.call(() -> close(pointer));
     }
 
     byte[] closeAsync(int token) {
@@ -39,13 +39,13 @@ final class NativeStore {
     }
 
     static byte[] open(NodeOptions node, GroupOptions group, long log) {
-        return open(
-                node.write(),
-                node.storages(),
-                node.connector(),
-                group.write(),
-                group.storages(),
-                log);
+        byte[] flatNode = node.write();
+        StorageBridge[] nodeStorages = node.storages();
+        ConnectorBridge connector = node.connector();
+        byte[] flatGroup = group.write();
+        StorageBridge[] groupStorages = group.storages();
+        return Blocking.call(
+                () -> open(flatNode, nodeStorages, connector, flatGroup, groupStorages, log));
     }
 
     static native byte[] attach(byte[] directory, long groupId, long log);

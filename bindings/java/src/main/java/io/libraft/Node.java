@@ -20,7 +20,8 @@ import java.util.function.IntFunction;
  * <p><b>Threads.</b> Every method may be called from any thread. {@code open}, {@link #close},
  * {@link Group#waitReady}, {@link Catalog#waitReady} and {@link Group#stop} block, and interrupts
  * do not end them. No other method blocks. In a callback, the blocking methods fail with
- * {@link ErrorCode#WOULD_DEADLOCK}; {@code close} and {@code stop} begin anyway.
+ * {@link ErrorCode#WOULD_DEADLOCK}; {@code close} and {@code stop} begin anyway. A virtual thread
+ * releases its carrier while it blocks.
  */
 public final class Node implements AutoCloseable {
     private final NativeNode handle;
@@ -37,7 +38,8 @@ public final class Node implements AutoCloseable {
      *
      * <p>A daemon thread of the node, its <em>delivery thread</em>, completes futures and calls
      * listeners. A continuation that runs on this thread must not wait for another call of libraft,
-     * because that call would complete on the same thread.
+     * because that call would complete on the same thread: {@code join} and {@code get} fail there
+     * with {@link ErrorCode#WOULD_DEADLOCK}.
      *
      * @param options the options of the node
      * @return the open node
@@ -68,13 +70,7 @@ public final class Node implements AutoCloseable {
         NativeNode handle;
         Deliveries deliveries;
         try {
-            byte[] answer =
-                    NativeNode.open(
-                            options.write(),
-                            options.storages(),
-                            options.connector(),
-                            log.pointer());
-            FlatReader opened = FlatReader.answer(answer);
+            FlatReader opened = FlatReader.answer(NativeNode.open(options, log.pointer()));
             handle = new NativeNode(opened.readLong());
             String name = Long.toString(options.nodeId());
             deliveries = new Deliveries(opened.readLong(), handle.collected(), name, executor);

@@ -1,10 +1,9 @@
 package io.libraft;
 
-import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
 
 /** The future of a call that the native half has not completed yet. */
-class PendingCall<T> extends CompletableFuture<T> {
+class PendingCall<T> extends CallFuture<T> {
     /** A smaller result needs less memory than the error that would replace it. */
     private static final int LARGE_RESULT_BYTES = 1 << 10;
 
@@ -71,11 +70,6 @@ class PendingCall<T> extends CompletableFuture<T> {
 
     /** Whether the result is a lock or a lease, which nobody could release without it. */
     boolean isGrant() {
-        return false;
-    }
-
-    /** Whether the call has had no effect. */
-    boolean isRead() {
         return false;
     }
 

@@ -11,6 +11,7 @@ import java.util.function.IntFunction;
 final class PendingCalls {
     private static final int NO_TOKEN = -1;
 
+    private final Thread deliveryThread;
     private PendingCall<?>[] calls = new PendingCall<?>[256];
 
     /** The slots below {@code used} that are free again. Has room for all slots. */
@@ -18,6 +19,17 @@ final class PendingCalls {
 
     private int freeCount;
     private int used;
+
+    PendingCalls(Thread deliveryThread) {
+        this.deliveryThread = deliveryThread;
+    }
+
+    /** The future of a call that was not made. Its dependents may make one, to try again. */
+    <T> CompletableFuture<T> failed(LibraftException error) {
+        CallFuture<T> future = new CallFuture<T>().deliveredBy(deliveryThread);
+        future.completeExceptionally(error);
+        return future;
+    }
 
     /**
      * Makes a native call that completes later. If something fails, the future fails.
@@ -69,6 +81,7 @@ final class PendingCalls {
     }
 
     synchronized int add(PendingCall<?> call) {
+        call.deliveredBy(deliveryThread);
         int token;
         if (freeCount > 0) {
             token = free[--freeCount];

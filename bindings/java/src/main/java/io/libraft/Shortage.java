@@ -22,6 +22,7 @@ final class Shortage {
         caused(LibraftException.invalid(""));
         for (Class<?> needed :
                 List.of(
+                        Blocking.class,
                         EventKind.class,
                         MachineBridge.class,
                         MemberRole.class,

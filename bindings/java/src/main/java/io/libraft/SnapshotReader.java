@@ -55,16 +55,34 @@ public final class SnapshotReader extends InputStream {
     }
 
     @Override
-    public synchronized int read() throws IOException {
-        return fill() ? buffer[position++] & 0xff : -1;
+    public int read() throws IOException {
+        synchronized (this) {
+            if (position < buffered) {
+                return readByte();
+            }
+        }
+        return Blocking.call(this::readByte);
     }
 
     @Override
-    public synchronized int read(byte[] bytes, int start, int length) throws IOException {
+    public int read(byte[] bytes, int start, int length) throws IOException {
         Objects.checkFromIndexSize(start, length, bytes.length);
         if (length == 0) {
             return 0;
         }
+        synchronized (this) {
+            if (position < buffered) {
+                return readBytes(bytes, start, length);
+            }
+        }
+        return Blocking.call(() -> readBytes(bytes, start, length));
+    }
+
+    private synchronized int readByte() throws IOException {
+        return fill() ? buffer[position++] & 0xff : -1;
+    }
+
+    private synchronized int readBytes(byte[] bytes, int start, int length) throws IOException {
         if (position == buffered && length >= BUFFER_BYTES) {
             check();
             int count = read(pointer, bytes, start, length);
@@ -92,8 +110,12 @@ public final class SnapshotReader extends InputStream {
      * @throws IOException if the folder is not empty or cannot be written, if no folder was written
      *     at this position of the snapshot, or if the snapshot cannot be read
      */
-    public synchronized void readFolder(Path folder) throws IOException {
+    public void readFolder(Path folder) throws IOException {
         byte[] path = FlatWriter.path(folder, "folder");
+        Blocking.run(() -> readFolderTo(path));
+    }
+
+    private synchronized void readFolderTo(byte[] path) throws IOException {
         check();
         byte[] ahead = Arrays.copyOfRange(buffer, position, buffered);
         position = 0;

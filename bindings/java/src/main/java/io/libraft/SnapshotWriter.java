@@ -30,37 +30,24 @@ public final class SnapshotWriter extends OutputStream {
     }
 
     @Override
-    public synchronized void write(int value) throws IOException {
-        if (buffered == BUFFER_BYTES) {
+    public void write(int value) throws IOException {
+        while (!tryBuffer((byte) value)) {
             flush();
         }
-        buffer[buffered++] = (byte) value;
     }
 
     @Override
-    public synchronized void write(byte[] bytes, int start, int length) throws IOException {
+    public void write(byte[] bytes, int start, int length) throws IOException {
         Objects.checkFromIndexSize(start, length, bytes.length);
-        if (length > BUFFER_BYTES - buffered) {
-            flush();
-        }
-        if (length >= BUFFER_BYTES) {
-            check();
-            write(pointer, bytes, start, length);
-        } else {
-            System.arraycopy(bytes, start, buffer, buffered, length);
-            buffered += length;
+        if (!tryBuffer(bytes, start, length)) {
+            Blocking.run(() -> flushAndWrite(bytes, start, length));
         }
     }
 
     /** Passes the buffered bytes to the library. They may reach the disk only later. */
     @Override
-    public synchronized void flush() throws IOException {
-        check();
-        int length = buffered;
-        buffered = 0;
-        if (length > 0) {
-            write(pointer, buffer, 0, length);
-        }
+    public void flush() throws IOException {
+        Blocking.run(this::flushBuffer);
     }
 
     /**
@@ -96,15 +83,13 @@ public final class SnapshotWriter extends OutputStream {
      * @throws IOException if the folder cannot be read, or holds anything but files and folders,
      *     such as a symbolic link; or if the snapshot cannot be written
      */
-    public synchronized void writeFolder(Path folder) throws IOException {
+    public void writeFolder(Path folder) throws IOException {
         byte[] path = FlatWriter.path(folder, "folder");
-        flush();
-        check(); // A storage that was called meanwhile may have answered.
-        writeFolder(pointer, path);
+        Blocking.run(() -> flushAndWriteFolder(path));
     }
 
     /** Called when the callback has ended: the snapshot is complete. */
-    synchronized void finish() throws IOException {
+    void finish() throws IOException {
         try {
             flush();
         } finally {
@@ -115,6 +100,47 @@ public final class SnapshotWriter extends OutputStream {
     /** Ends the use of the snapshot. */
     synchronized void revoke() {
         pointer = 0;
+    }
+
+    private synchronized boolean tryBuffer(byte value) {
+        if (buffered == BUFFER_BYTES) {
+            return false;
+        }
+        buffer[buffered++] = value;
+        return true;
+    }
+
+    private synchronized boolean tryBuffer(byte[] bytes, int start, int length) {
+        if (length >= BUFFER_BYTES || length > BUFFER_BYTES - buffered) {
+            return false;
+        }
+        System.arraycopy(bytes, start, buffer, buffered, length);
+        buffered += length;
+        return true;
+    }
+
+    private synchronized void flushBuffer() throws IOException {
+        check();
+        int length = buffered;
+        buffered = 0;
+        if (length > 0) {
+            write(pointer, buffer, 0, length);
+        }
+    }
+
+    private synchronized void flushAndWrite(byte[] bytes, int start, int length)
+            throws IOException {
+        flushBuffer();
+        if (!tryBuffer(bytes, start, length)) {
+            check(); // A storage that was called meanwhile may have answered.
+            write(pointer, bytes, start, length);
+        }
+    }
+
+    private synchronized void flushAndWriteFolder(byte[] path) throws IOException {
+        flushBuffer();
+        check();
+        writeFolder(pointer, path);
     }
 
     private void check() throws IOException {

@@ -97,7 +97,8 @@ public final class Store extends StoreKeys implements AutoCloseable {
     public static Store attach(Path directory, long groupId) {
         byte[] path = FlatWriter.path(directory, "directory");
         LibraftException.notNegative(groupId, "groupId");
-        LongFunction<byte[]> attach = log -> NativeStore.attach(path, groupId, log);
+        LongFunction<byte[]> attach =
+                log -> Blocking.call(() -> NativeStore.attach(path, groupId, log));
         return new Store(StoreCalls.open("store", groupId, attach));
     }
 

@@ -1,9 +1,12 @@
 package io.libraft;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertInstanceOf;
+import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.function.Executable;
 
 import java.util.ArrayList;
 import java.util.List;
@@ -122,6 +125,51 @@ class DeliveryTest {
         assertEquals("100", OneNode.text(OneNode.await(chain).result()));
         OneNode.await(one.group.propose(OneNode.bytes("last")).thenRun(one.node::close));
         new OneNode(one.directory, new Ledger()).ready().close();
+    }
+
+    @Test
+    void waitingForACallOnTheDeliveryThreadFailsAndTheCallContinues() throws Exception {
+        OneNode one = new OneNode(new Ledger()).ready();
+        CompletableFuture<CompletableFuture<Completion>> checked = new CompletableFuture<>();
+        one.group.addListener(
+                new GroupListener() {
+                    @Override
+                    public void onSnapshotTaken(long index, long bytes) {
+                        try {
+                            checked.complete(assertWaitsFail(one.group));
+                        } catch (Throwable error) {
+                            checked.completeExceptionally(error);
+                        }
+                    }
+                });
+        one.propose("first");
+        one.group.takeSnapshot();
+        assertEquals("2", OneNode.text(OneNode.await(OneNode.await(checked)).result()));
+        // Not after a failure: closing would wait for the delivery thread.
+        one.close();
+    }
+
+    private static CompletableFuture<Completion> assertWaitsFail(Group group) {
+        CompletableFuture<Completion> call = group.propose(OneNode.bytes("second"));
+        CompletableFuture<Completion> refused = group.propose((byte[]) null);
+        for (CompletableFuture<?> future :
+                List.of(
+                        call,
+                        call.thenApply(Completion::result).thenApplyAsync(OneNode::text),
+                        call.copy(),
+                        refused.exceptionallyCompose(error -> call),
+                        group.waitReadyAsync(OneNode.TIMEOUT))) {
+            for (Executable wait :
+                    List.<Executable>of(
+                            future::join, future::get, () -> future.get(1, TimeUnit.HOURS))) {
+                Throwable cause = assertThrows(Exception.class, wait).getCause();
+                LibraftException error = assertInstanceOf(LibraftException.class, cause);
+                assertEquals(ErrorCode.WOULD_DEADLOCK, error.code());
+                assertEquals(Outcome.UNKNOWN, error.outcome());
+            }
+        }
+        assertEquals("done", refused.handle((result, error) -> "done").join());
+        return call;
     }
 
     @Test
