@@ -10,6 +10,8 @@ BINDIR     ?= $(PREFIX)/bin
 MANDIR     ?= $(PREFIX)/share/man
 COMPLETIONDIR ?= $(PREFIX)/share/bash-completion/completions
 DESTDIR    ?=
+# STRIP=true installs the binaries with their symbols.
+STRIP      ?= strip
 
 # The cargo profile of demo, bench and install. The tests use dev, which is quicker to build.
 PROFILE ?= release
@@ -253,8 +255,7 @@ package-java: ## build the jar for Java programs, with the native library inside
 	@.ci/setup package-java
 	@echo $(TAKES)
 	bindings/java/build-native $(PROFILE)
-	mvn -B -q -f bindings/java -Dmaven.test.skip=true -DskipTests package
-	@ls target/java/*.jar
+	@bindings/java/package target/java-host target/java
 
 package-node: ## build the npm package, with the native library inside, in target/node
 	@.ci/setup package-node
@@ -284,29 +285,11 @@ raftctl: build ## the command line tool for operators, target/release/raftctl
 
 # If there is no cargo, this installs the library that is already built. That often happens with
 # `sudo make install`, because root has no cargo.
-install: ## install the library, headers, raftctl, pkg-config and CMake files (PREFIX, DESTDIR)
+install: ## install the library, headers, raftctl, manual, alerts, pkg-config and CMake files (PREFIX, DESTDIR)
 	@if command -v $(CARGO) >/dev/null || ! [ -f $(BUILD)/raftctl ]; then $(MAKE) --no-print-directory lib raftctl; fi
-	install -d "$(DESTDIR)$(BINDIR)" "$(DESTDIR)$(MANDIR)/man1" "$(DESTDIR)$(COMPLETIONDIR)"
-	install -m 755 $(BUILD)/raftctl "$(DESTDIR)$(BINDIR)"
-	$(BUILD)/raftctl man "$(DESTDIR)$(MANDIR)/man1"
-	$(BUILD)/raftctl completions bash >"$(DESTDIR)$(COMPLETIONDIR)/raftctl"
-	install -d "$(DESTDIR)$(INCLUDEDIR)/libraft" "$(DESTDIR)$(LIBDIR)/pkgconfig" "$(DESTDIR)$(LIBDIR)/cmake/libraft" \
-	    "$(DESTDIR)$(SHAREDIR)" "$(DESTDIR)$(DOCDIR)"
-	install -m 644 include/*.h include/*.hpp "$(DESTDIR)$(INCLUDEDIR)"
-	install -m 644 include/libraft/*.hpp "$(DESTDIR)$(INCLUDEDIR)/libraft"
-	install -m 755 $(BUILD)/libraft.so "$(DESTDIR)$(LIBDIR)/libraft.so.1"
-	ln -sf libraft.so.1 "$(DESTDIR)$(LIBDIR)/libraft.so"
-	install -m 644 $(BUILD)/libraft.a "$(DESTDIR)$(LIBDIR)"
-	sed $(FILL_IN) ffi/package/libraft.pc.in >"$(DESTDIR)$(LIBDIR)/pkgconfig/libraft.pc"
-	sed $(FILL_IN) ffi/package/libraftConfig.cmake.in \
-	    >"$(DESTDIR)$(LIBDIR)/cmake/libraft/libraftConfig.cmake"
-	sed $(FILL_IN) ffi/package/libraftConfigVersion.cmake.in \
-	    >"$(DESTDIR)$(LIBDIR)/cmake/libraft/libraftConfigVersion.cmake"
-	install -m 644 ffi/package/libraft.tsan.supp "$(DESTDIR)$(SHAREDIR)"
-	install -m 644 LICENSE THIRD-PARTY-LICENSES README.md CHANGELOG.md "$(DESTDIR)$(DOCDIR)"
-
-FILL_IN = -e 's|@PREFIX@|$(PREFIX)|' -e 's|@INCLUDEDIR@|$(INCLUDEDIR)|' -e 's|@LIBDIR@|$(LIBDIR)|' \
-          -e 's|@VERSION@|$(VERSION)|' -e 's|@SYSTEM_LIBS@|$(SYSTEM_LIBS)|'
+	PREFIX="$(PREFIX)" DESTDIR="$(DESTDIR)" BINDIR="$(BINDIR)" LIBDIR="$(LIBDIR)" INCLUDEDIR="$(INCLUDEDIR)" \
+	    SHAREDIR="$(SHAREDIR)" DOCDIR="$(DOCDIR)" MANDIR="$(MANDIR)" COMPLETIONDIR="$(COMPLETIONDIR)" \
+	    STRIP="$(STRIP)" ffi/package/pack install $(BUILD)
 
 clean: ## remove everything that was built
 	rm -rf target
