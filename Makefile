@@ -260,7 +260,7 @@ package-java: ## build the jar for Java programs, with the native library inside
 package-node: ## build the npm package, with the native library inside, in target/node
 	@.ci/setup package-node
 	@echo $(TAKES)
-	bindings/node/package $(PROFILE)
+	bindings/node/package --build $(PROFILE)
 
 generate: ## generate the interface of every language from core/src: see docs/interface.md
 	@.ci/setup header abi

@@ -1,9 +1,10 @@
 /** Backups: states of groups in an archive, which is any storage. */
 
-import { ask } from './bridge';
+import type { CallOptions } from './abort';
+import { ask, query } from './bridge';
 import { withJson } from './json';
 import type { NativeStorage } from './native';
-import { checkFindOptions, toId, type Id } from './options';
+import { checkFindOptions, signalOf, toId, type Id } from './options';
 import { checkStorage, type Storage } from './storage';
 import { StorageHost } from './storage-host';
 
@@ -45,7 +46,7 @@ export interface BackupList {
 }
 
 /** Which backup {@link findBackup} finds. */
-export interface FindBackupOptions {
+export interface FindBackupOptions extends CallOptions {
   /** Only backups whose index is below this one. 0, the default, means no limit. */
   beforeIndex?: Id | undefined;
   /** Reads all of the backup, and checks each block against its name. */
@@ -66,10 +67,9 @@ export async function findBackup(
   options: FindBackupOptions = {},
 ): Promise<Backup | undefined> {
   const [native, id] = [toArchive(archive), toId('groupId', groupId)];
-  const { beforeIndex = 0n, verify = false } = checkFindOptions(options);
-  const found = await ask<Backup | undefined>((call) =>
-    native.findBackup(call, id, beforeIndex, verify),
-  );
+  const { beforeIndex = 0n, verify = false, signal } = checkFindOptions(options);
+  const begin = (call: number) => native.findBackup(call, id, beforeIndex, verify);
+  const found = await query<Backup | undefined>(begin, signal);
   return found && withJson(found);
 }
 
@@ -77,16 +77,23 @@ export async function findBackup(
  * Removes the backup of a group at `index`. It is not an error if there is none. The blocks stay in
  * the archive, because other backups may use them. Rejects with the errors of {@link findBackup}.
  */
-export async function removeBackup(archive: Storage, groupId: Id, index: Id): Promise<void> {
+export async function removeBackup(
+  archive: Storage,
+  groupId: Id,
+  index: Id,
+  options?: CallOptions,
+): Promise<void> {
+  const signal = signalOf('removeBackup', options);
   const native = toArchive(archive);
   const [id, checkedIndex] = [toId('groupId', groupId), toId('index', index)];
-  await ask<void>((call) => native.removeBackup(call, id, checkedIndex));
+  await ask<void>((call) => native.removeBackup(call, id, checkedIndex), { signal });
 }
 
 /** Lists all backups in an archive. This needs no node. Rejects with the errors of the archive. */
-export async function listBackups(archive: Storage): Promise<BackupList> {
+export async function listBackups(archive: Storage, options?: CallOptions): Promise<BackupList> {
+  const signal = signalOf('listBackups', options);
   const native = toArchive(archive);
-  const list = await ask<BackupList>((call) => native.listBackups(call));
+  const list = await query<BackupList>((call) => native.listBackups(call), signal);
   for (const { backup } of list.backups) withJson(backup);
   return list;
 }
@@ -98,9 +105,10 @@ export async function listBackups(archive: Storage): Promise<BackupList> {
  * progress; with `CORRUPTED` or `NEWER_FORMAT` if a manifest cannot be read; and with the errors of
  * the archive.
  */
-export async function pruneBackups(archive: Storage): Promise<number> {
+export async function pruneBackups(archive: Storage, options?: CallOptions): Promise<number> {
+  const signal = signalOf('pruneBackups', options);
   const native = toArchive(archive);
-  return ask<number>((call) => native.pruneBackups(call));
+  return ask<number>((call) => native.pruneBackups(call), { signal });
 }
 
 function toArchive(given: unknown): NativeStorage {

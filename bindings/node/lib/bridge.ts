@@ -5,11 +5,13 @@
  * @internal
  */
 
+import { abortError, onAbort, throwIfAborted } from './abort';
 import { Columns, Completion } from './columns';
 import type { ConnectorHost } from './connector';
-import { fromNative, type LibraftError } from './error';
+import { asResult, fromNative, type LibraftError } from './error';
 import type { FactoryHost } from './factory-host';
 import type { MachineHost } from './host';
+import type { Outcome } from './interface/error';
 import {
   Kind,
   native,
@@ -31,6 +33,19 @@ interface Waiter {
   host: MachineHost | undefined;
   /** The call does not keep the process alive. */
   isInBackground?: true;
+  /** Stops listening to the call's signal. */
+  unsubscribe?: () => void;
+}
+
+/** How a call is made. */
+export interface Asking<T> {
+  /** The state machine that an error of the call may come from. */
+  host?: MachineHost;
+  signal?: AbortSignal | undefined;
+  /** The outcome if the call is aborted after it has begun. By default `'unknown'`. */
+  outcome?: Outcome;
+  /** Releases a result that arrives after the call was aborted. */
+  release?: (late: T) => Promise<unknown> | undefined;
 }
 
 /** The waiting calls by their number. Free numbers are used again. */
@@ -63,12 +78,33 @@ export function expect(waiter: Waiter): number {
   return call;
 }
 
+/** Like `expect`, for a call that a signal can end. The signal is not aborted yet. */
+export function expectUntilAborted<T>(waiter: Waiter, asking: Asking<T>): number {
+  const { signal, outcome = 'unknown', release } = asking;
+  const call = expect(waiter);
+  if (signal === undefined) return call;
+  waiter.unsubscribe = onAbort(signal, () => {
+    waiter.unsubscribe!();
+    // The number stays in use until the native half has answered.
+    waiters[call] = {
+      resolve: (late) => void release?.(late as T)?.catch(() => undefined),
+      reject: () => undefined,
+      host: undefined,
+      isInBackground: true,
+    };
+    letEnd();
+    waiter.reject(abortError(signal, outcome));
+  });
+  return call;
+}
+
 /** Begins a call of the native half and waits for its result. */
-export async function ask<T>(begin: (call: number) => void, host?: MachineHost): Promise<T> {
+export async function ask<T>(begin: (call: number) => void, asking: Asking<T> = {}): Promise<T> {
+  throwIfAborted(asking.signal);
   try {
-    return await new Promise<T>((resolve, reject) => {
-      begin(expect({ resolve: resolve as (value: unknown) => void, reject, host }));
-    });
+    return (await new Promise<unknown>((resolve, reject) => {
+      begin(expectUntilAborted({ resolve, reject, host: asking.host }, asking));
+    })) as T;
   } catch (error) {
     // The error was created without the caller on the stack, so capture the stack again here.
     Error.captureStackTrace(error as LibraftError);
@@ -76,11 +112,30 @@ export async function ask<T>(begin: (call: number) => void, host?: MachineHost):
   }
 }
 
+/** Like `ask`, for a call that has no effect, such as a read or a wait. */
+export function query<T>(begin: (call: number) => void, signal?: AbortSignal): Promise<T> {
+  return ask(begin, { signal, outcome: 'rejected' });
+}
+
 /** Like `ask`, but the call does not keep the process alive. */
-export function askInBackground<T>(begin: (call: number) => void): Promise<T> {
+export function askInBackground<T>(begin: (call: number) => void, host?: MachineHost): Promise<T> {
   return new Promise<unknown>((resolve, reject) => {
-    begin(expect({ resolve, reject, host: undefined, isInBackground: true }));
+    begin(expect({ resolve, reject, host, isInBackground: true }));
   }) as Promise<T>;
+}
+
+/** Waits for a call in the background, and keeps the process alive meanwhile. */
+export async function keepAliveFor<T>(call: Promise<T>): Promise<T> {
+  keepAlive();
+  try {
+    return await call;
+  } catch (error) {
+    // As in `ask`.
+    Error.captureStackTrace(error as LibraftError);
+    throw error;
+  } finally {
+    letEnd();
+  }
 }
 
 /** Keeps the process alive until `letEnd` was called once for each call of this function. */
@@ -132,6 +187,7 @@ function settle(call: number): Waiter {
   const waiter = waiters[call]!;
   waiters[call] = undefined;
   free.push(call);
+  waiter.unsubscribe?.();
   if (!waiter.isInBackground) letEnd();
   return waiter;
 }
@@ -171,7 +227,7 @@ function deliver(delivery: Delivery): void {
       const results: unknown[] = new Array(columns.count);
       for (let i = 0; i < columns.count; i++) results[i] = new Completion(columns, i);
       for (const { position, error } of delivery.errors) {
-        results[position] = failureOf(waiter, error);
+        results[position] = asResult(failureOf(waiter, error));
       }
       waiter.resolve(results);
       return;

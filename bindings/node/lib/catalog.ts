@@ -1,12 +1,13 @@
 /** The catalog: creates, moves and deletes groups. */
 
-import { ask } from './bridge';
+import type { CallOptions, WaitOptions } from './abort';
+import { ask, query } from './bridge';
 import type { Group } from './group';
 import type { GroupOptions } from './interface/options';
 import { withJson } from './json';
 import type { Awaitable, StateMachine } from './machine';
 import type { NativeCatalog } from './native';
-import { checked, toId, toIds, toInteger, type Id, type Shape } from './options';
+import { checked, checkWait, signalOf, toId, toIds, type Id, type Shape } from './options';
 
 /** A group that is to be created. */
 export interface GroupSpec {
@@ -119,9 +120,9 @@ export class Catalog {
    * Rejects with `TIMEOUT` after `timeoutMs`, or with `OPEN_FAILED` if a group could not be started
    * or deleted.
    */
-  async waitReady(timeoutMs = 30_000): Promise<void> {
-    const milliseconds = Math.max(0, toInteger('timeoutMs', timeoutMs));
-    await ask((call) => this.#native.waitReady(call, milliseconds));
+  async waitReady(timeoutMs?: number | WaitOptions, options?: CallOptions): Promise<void> {
+    const { milliseconds, signal } = checkWait('waitReady', timeoutMs, options);
+    await query((call) => this.#native.waitReady(call, milliseconds), signal);
   }
 
   /**
@@ -131,14 +132,15 @@ export class Catalog {
    * Rejects with `GROUP_EXISTS`, with `UNKNOWN_MEMBER` for a node that is not in the catalog, with
    * `INVALID_ARGUMENT` or `TOO_LARGE`, and with `TIMEOUT` if no majority has started it in time.
    */
-  async createGroup(spec: GroupSpec): Promise<CatalogGroup> {
+  async createGroup(spec: GroupSpec, options?: CallOptions): Promise<CatalogGroup> {
+    const signal = signalOf('createGroup', options);
     const given = checked('the group to create', spec, SPEC);
     const { groupId, members } = given as { groupId: bigint; members: bigint[] };
     const { data = new Uint8Array(), machineVersion = 0 } = given as {
       data?: Uint8Array;
       machineVersion?: number;
     };
-    return askForGroup((call) =>
+    return askForGroup(signal, (call) =>
       this.#native.createGroup(call, groupId, members, data, machineVersion),
     );
   }
@@ -155,15 +157,21 @@ export class Catalog {
    * in the catalog; with `MEMBERSHIP_INVALID` if both are members; with `TIMEOUT`, which says what
    * is missing; and with `OVERWRITTEN` if another call has undone the move.
    */
-  async moveReplica(groupId: Id, from: Id, to: Id): Promise<CatalogGroup> {
+  async moveReplica(groupId: Id, from: Id, to: Id, options?: CallOptions): Promise<CatalogGroup> {
+    const signal = signalOf('moveReplica', options);
     const ids = [toId('groupId', groupId), toId('from', from), toId('to', to)] as const;
-    return askForGroup((call) => this.#native.moveReplica(call, ...ids));
+    return askForGroup(signal, (call) => this.#native.moveReplica(call, ...ids));
   }
 
   /** Like `moveReplica`, for any new set of members, also a larger or a smaller one. */
-  async setMembers(groupId: Id, members: readonly Id[]): Promise<CatalogGroup> {
+  async setMembers(
+    groupId: Id,
+    members: readonly Id[],
+    options?: CallOptions,
+  ): Promise<CatalogGroup> {
+    const signal = signalOf('setMembers', options);
     const [id, nodeIds] = [toId('groupId', groupId), toIds('members', members)];
-    return askForGroup((call) => this.#native.setMembers(call, id, nodeIds));
+    return askForGroup(signal, (call) => this.#native.setMembers(call, id, nodeIds));
   }
 
   /**
@@ -172,17 +180,23 @@ export class Catalog {
    *
    * Rejects with `GROUP_NOT_FOUND`, or with `TIMEOUT` if a member is late.
    */
-  async deleteGroup(groupId: Id): Promise<void> {
+  async deleteGroup(groupId: Id, options?: CallOptions): Promise<void> {
+    const signal = signalOf('deleteGroup', options);
     const id = toId('groupId', groupId);
-    await ask((call) => this.#native.deleteGroup(call, id));
+    await ask((call) => this.#native.deleteGroup(call, id), { signal });
   }
 
   /** All groups of the cluster's catalog, sorted by id. The read is linearizable. */
-  async listGroups(): Promise<CatalogGroup[]> {
-    return (await ask<CatalogGroup[]>((call) => this.#native.listGroups(call))).map(withJson);
+  async listGroups(options?: CallOptions): Promise<CatalogGroup[]> {
+    const signal = signalOf('listGroups', options);
+    const groups = await query<CatalogGroup[]>((call) => this.#native.listGroups(call), signal);
+    return groups.map(withJson);
   }
 }
 
-async function askForGroup(begin: (call: number) => void): Promise<CatalogGroup> {
-  return withJson(await ask<CatalogGroup>(begin));
+async function askForGroup(
+  signal: AbortSignal | undefined,
+  begin: (call: number) => void,
+): Promise<CatalogGroup> {
+  return withJson(await ask<CatalogGroup>(begin, { signal }));
 }

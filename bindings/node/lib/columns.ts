@@ -3,7 +3,6 @@
  * half and JavaScript. See `src/columns.rs`.
  */
 
-import { inspect } from 'node:util';
 import { jsonOf } from './json';
 
 /**
@@ -34,6 +33,8 @@ export class Columns implements EntryBatch {
   readonly offsets: Uint32Array;
   readonly calls: Uint32Array;
   readonly data: Buffer;
+  readonly #block: ArrayBuffer;
+  readonly #dataAt: number;
 
   /** Entries have no calls, so that column holds their versions. */
   get machineVersions(): Uint32Array {
@@ -49,101 +50,73 @@ export class Columns implements EntryBatch {
     this.terms = new BigUint64Array(data, count * 8, count);
     this.offsets = new Uint32Array(data, offsetsAt, count + 1);
     this.calls = new Uint32Array(data, callsAt, count);
-    this.data = Buffer.from(data, callsAt + count * 4);
+    this.#block = data;
+    this.#dataAt = callsAt + count * 4;
+    this.data = Buffer.from(data, this.#dataAt);
   }
 
   bytes(position: number): Buffer {
-    return this.data.subarray(this.offsets[position], this.offsets[position + 1]);
+    const start = this.offsets[position]!;
+    return Buffer.from(this.#block, this.#dataAt + start, this.offsets[position + 1]! - start);
   }
 }
 
 /** A committed entry of the log, for `apply`. */
 export class Entry {
-  readonly #columns: Columns;
-  readonly #position: number;
-
-  /** @internal */
-  constructor(columns: Columns, position: number) {
-    this.#columns = columns;
-    this.#position = position;
-  }
-
   /**
    * The entry's position in the log. Indexes ascend, but may leave gaps, because `apply` does not
    * get the library's own entries.
    */
-  get index(): bigint {
-    return this.#columns.indexes[this.#position]!;
-  }
-
+  declare readonly index: bigint;
   /** The term in which the entry was proposed. */
-  get term(): bigint {
-    return this.#columns.terms[this.#position]!;
-  }
-
+  declare readonly term: bigint;
   /**
    * The bytes that were proposed. You may keep them. But this is a view of the bytes of all entries
-   * of this `apply`, and keeps all of them in memory: to keep a small part, copy it.
+   * of this `apply`: it keeps all of them in memory, and `postMessage` copies all of them. To keep
+   * or send a small part, copy it.
    */
-  get data(): Buffer {
-    return this.#columns.bytes(this.#position);
-  }
-
+  declare readonly data: Buffer;
   /**
    * The active version of the state machine, the same on all members: see `machineVersion` in the
    * options of the group.
    */
-  get machineVersion(): number {
-    return this.#columns.machineVersions[this.#position]!;
+  declare readonly machineVersion: number;
+
+  /** @internal */
+  constructor(columns: Columns, position: number) {
+    this.index = columns.indexes[position]!;
+    this.term = columns.terms[position]!;
+    this.data = columns.bytes(position);
+    this.machineVersion = columns.machineVersions[position]!;
   }
 
   /** What `JSON.stringify` writes. `data` is written like any other `Buffer`. */
   toJSON(): object {
-    return jsonOf(this[inspect.custom]());
-  }
-
-  /** @internal */
-  [inspect.custom](): object {
-    return { index: this.index, term: this.term, data: this.data };
+    return jsonOf(this);
   }
 }
 
 /** A proposal that was committed, and applied on this node. */
 export class Completion {
-  readonly #columns: Columns;
-  readonly #position: number;
+  /** The position of the entry in the log. */
+  declare readonly index: bigint;
+  /** The term in which the entry was proposed. */
+  declare readonly term: bigint;
+  /**
+   * What `apply` returned for the entry on this node. Like {@link Entry.data}, this is a view of a
+   * larger block of memory.
+   */
+  declare readonly result: Buffer;
 
   /** @internal */
   constructor(columns: Columns, position: number) {
-    this.#columns = columns;
-    this.#position = position;
-  }
-
-  /** The position of the entry in the log. */
-  get index(): bigint {
-    return this.#columns.indexes[this.#position]!;
-  }
-
-  /** The term in which the entry was proposed. */
-  get term(): bigint {
-    return this.#columns.terms[this.#position]!;
-  }
-
-  /**
-   * What `apply` returned for the entry on this node. Like {@link Entry.data}, this is a view that
-   * keeps a larger block in memory.
-   */
-  get result(): Buffer {
-    return this.#columns.bytes(this.#position);
+    this.index = columns.indexes[position]!;
+    this.term = columns.terms[position]!;
+    this.result = columns.bytes(position);
   }
 
   /** What `JSON.stringify` writes. `result` is written like any other `Buffer`. */
   toJSON(): object {
-    return jsonOf(this[inspect.custom]());
-  }
-
-  /** @internal */
-  [inspect.custom](): object {
-    return { index: this.index, term: this.term, result: this.result };
+    return jsonOf(this);
   }
 }

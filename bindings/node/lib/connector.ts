@@ -3,7 +3,7 @@
 import { once } from 'node:events';
 import { Socket } from 'node:net';
 import { addConnector, bridge } from './bridge';
-import { fromNative, invalidArgument } from './error';
+import { fromNative, invalidArgument, LibraftError } from './error';
 import { textOf } from './host';
 import type { NodeOptions } from './interface/options';
 import type { Awaitable } from './machine';
@@ -19,6 +19,8 @@ import { kindOf } from './results';
  * it up when the dial is overdue. But one that you create in a callback needs an `'error'` listener
  * at once. If the function itself waits, give it a timeout: a node for which four calls hang is not
  * dialed.
+ *
+ * On Windows, a node with a connector fails to open with `UNSUPPORTED`.
  *
  * @param address As the node is listed, or advertises itself. It is not resolved.
  */
@@ -37,6 +39,7 @@ export class ConnectorHost {
   readonly #pending = new Map<number, Socket | undefined>();
 
   constructor(connector: Connector, { tickMs, electionTicks }: NodeOptions) {
+    checkPlatform('the option `connector`');
     this.#connector = connector;
     const electionMs = bridge.electionTimeoutMs({ tickMs, electionTicks });
     this.#timeoutMs = Math.min(Math.max(electionMs, DIAL_MIN_MS), DIAL_MAX_MS);
@@ -90,6 +93,7 @@ export class ConnectorHost {
 export function accept(node: NativeNode, given: unknown, alreadyRead: unknown): void {
   const socket = toSocket('`socket`', given);
   try {
+    checkPlatform('`accept`');
     if (!(alreadyRead instanceof Uint8Array)) {
       throw invalidArgument(`\`alreadyRead\` must be a Uint8Array, not ${kindOf(alreadyRead)}`);
     }
@@ -106,6 +110,15 @@ export function accept(node: NativeNode, given: unknown, alreadyRead: unknown): 
   } finally {
     socket.destroy();
   }
+}
+
+function checkPlatform(what: string): void {
+  if (process.platform !== 'win32') return;
+  throw new LibraftError(
+    'UNSUPPORTED',
+    `${what} is not supported on Windows, where Node.js cannot hand over a socket: ` +
+      'let the nodes connect to each other at their `listenAddress`',
+  );
 }
 
 /** From here on, an error of the socket does not end the process. */

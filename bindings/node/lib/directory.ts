@@ -1,9 +1,9 @@
 /** The ready-made storage. */
 
 import { resolve } from 'node:path';
-import { ask, bridge } from './bridge';
+import { ask, bridge, query } from './bridge';
 import type { NativeStorage } from './native';
-import { toText } from './options';
+import { toSignal, toText } from './options';
 import { checkObject, type Storage } from './storage';
 
 /**
@@ -11,7 +11,8 @@ import { checkObject, type Storage } from './storage';
  * does not exist. Nodes may share a directory.
  *
  * The library uses it without JavaScript. You can also call its methods, for example in a storage
- * of your own that encrypts the objects.
+ * of your own that encrypts the objects. As in every storage, their last argument is the signal
+ * itself.
  */
 export class DirectoryStorage implements Storage {
   /** @internal */
@@ -25,32 +26,42 @@ export class DirectoryStorage implements Storage {
   }
 
   /** Stores an object, which is copied. */
-  async put(name: string, data: Uint8Array): Promise<void> {
+  async put(name: string, data: Uint8Array, signal?: AbortSignal): Promise<void> {
+    checkSignal(signal);
     const [checkedName, bytes] = [toText('the name', name), checkObject('the object', data)];
-    await ask<void>((call) => this.native.put(call, checkedName, bytes));
+    await ask<void>((call) => this.native.put(call, checkedName, bytes), { signal });
   }
 
   /** Returns an object, or `undefined` if there is none with this name. */
-  async get(name: string): Promise<Buffer | undefined> {
+  async get(name: string, signal?: AbortSignal): Promise<Buffer | undefined> {
+    checkSignal(signal);
     const checked = toText('the name', name);
-    const data = await ask<ArrayBuffer | undefined>((call) => this.native.get(call, checked));
+    const begin = (call: number) => this.native.get(call, checked);
+    const data = await query<ArrayBuffer | undefined>(begin, signal);
     return data && Buffer.from(data);
   }
 
   /** Removes an object. It is not an error if there is none. */
-  async remove(name: string): Promise<void> {
+  async remove(name: string, signal?: AbortSignal): Promise<void> {
+    checkSignal(signal);
     const checked = toText('the name', name);
-    await ask<void>((call) => this.native.remove(call, checked));
+    await ask<void>((call) => this.native.remove(call, checked), { signal });
   }
 
   /** Returns the names that begin with `prefix`. */
-  async list(prefix: string): Promise<string[]> {
+  async list(prefix: string, signal?: AbortSignal): Promise<string[]> {
+    checkSignal(signal);
     const checked = toText('the prefix', prefix);
-    return ask((call) => this.native.list(call, checked));
+    return query((call) => this.native.list(call, checked), signal);
   }
 
   /** Makes all earlier puts and removals durable. */
-  async sync(): Promise<void> {
-    await ask<void>((call) => this.native.sync(call));
+  async sync(signal?: AbortSignal): Promise<void> {
+    checkSignal(signal);
+    await ask<void>((call) => this.native.sync(call), { signal });
   }
+}
+
+function checkSignal(signal: unknown): void {
+  if (signal !== undefined) toSignal('the last argument', signal);
 }

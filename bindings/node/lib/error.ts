@@ -6,11 +6,14 @@ import type { NativeError } from './native';
 
 /** A failed call of this library. Every promise rejects with one, and every method throws one. */
 export class LibraftError extends Error {
-  /** Always `'LibraftError'`. */
-  override readonly name = 'LibraftError';
-  /** The cause, such as `'NOT_LEADER'`. {@link Code} explains each. */
-  readonly code: Code;
-  /** The number of the code, which logs of other languages show. */
+  /** `'AbortError'` if the call was ended by its `signal`. */
+  override readonly name: 'LibraftError' | 'AbortError';
+  /**
+   * The cause, such as `'NOT_LEADER'`. {@link Code} explains each. An aborted call has
+   * `'ABORT_ERR'`, as in Node.js itself.
+   */
+  readonly code: Code | 'ABORT_ERR';
+  /** The number of the code, which logs of other languages show; 0 for `'ABORT_ERR'`. */
   readonly number: number;
   /**
    * The outcome of the call. `'rejected'`: it had no effect, and never will. `'unknown'`: it may
@@ -24,13 +27,14 @@ export class LibraftError extends Error {
 
   /** @internal */
   constructor(
-    code: Code,
+    code: Code | 'ABORT_ERR',
     message: string,
     details: Partial<NativeError> & { cause?: unknown } = {},
   ) {
     super(message, details.cause === undefined ? undefined : { cause: details.cause });
+    this.name = code === 'ABORT_ERR' ? 'AbortError' : 'LibraftError';
     this.code = code;
-    this.number = NUMBERS[code];
+    this.number = code === 'ABORT_ERR' ? 0 : NUMBERS[code];
     this.outcome = details.outcome ?? 'rejected';
     this.retriable = details.retriable ?? false;
     this.leader = details.leader && withJson(details.leader);
@@ -45,6 +49,21 @@ export class LibraftError extends Error {
 /** @internal The error that the native half describes; `cause` is what a callback threw. */
 export function fromNative(error: NativeError, cause?: unknown): LibraftError {
   return new LibraftError(error.code, error.message, { ...error, cause });
+}
+
+/**
+ * A copy of an error for use within a result. `structuredClone` drops `code` and `outcome` from an
+ * object that the constructor of `Error` has made, and fails on some values of `cause`.
+ *
+ * @internal
+ */
+export function asResult(error: LibraftError): LibraftError {
+  const properties = Object.getOwnPropertyDescriptors<object>(error);
+  return Object.create(LibraftError.prototype, {
+    ...properties,
+    message: { ...properties['message'], enumerable: true },
+    stack: { value: error.stack, writable: true, configurable: true },
+  }) as LibraftError;
 }
 
 /** @internal */

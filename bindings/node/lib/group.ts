@@ -1,7 +1,8 @@
 /** A group on a node: propose, read, change the membership. */
 
+import { throwIfAborted, untilAborted, type CallOptions, type WaitOptions } from './abort';
 import type { Backup } from './backup';
-import { ask } from './bridge';
+import { ask, askInBackground, keepAliveFor, type Asking } from './bridge';
 import type { Completion } from './columns';
 import { fromNative, isNativeError, type LibraftError } from './error';
 import { GroupEvents } from './events';
@@ -10,7 +11,7 @@ import type { GroupEvent } from './interface/event';
 import type { GroupStatus, Member } from './interface/status';
 import { jsonOf, withJson } from './json';
 import type { NativeGroup } from './native';
-import { checkChanges, toId, toInteger, type Change, type Id } from './options';
+import { checkChanges, checkWait, signalOf, toId, type Change, type Id } from './options';
 import { Proposals, toBatch } from './proposals';
 import { toMembers, toStatus } from './status';
 import { checkStorage, type Storage } from './storage';
@@ -67,9 +68,9 @@ export class Group {
    * Rejects with the error that stopped the group, such as `OPEN_FAILED`, or with `TIMEOUT` after
    * `timeoutMs`. After a timeout you may call this again.
    */
-  async waitReady(timeoutMs = 30_000): Promise<void> {
-    const milliseconds = Math.max(0, toInteger('timeoutMs', timeoutMs));
-    await this.#ask((call) => this.#native.waitReady(call, milliseconds));
+  async waitReady(timeoutMs?: number | WaitOptions, options?: CallOptions): Promise<void> {
+    const { milliseconds, signal } = checkWait('waitReady', timeoutMs, options);
+    await this.#query((call) => this.#native.waitReady(call, milliseconds), signal);
   }
 
   /**
@@ -83,15 +84,15 @@ export class Group {
    * - `'rejected'`: the proposal had no effect. Propose it again if `retriable` is true. `BUSY`
    *   means that too much is pending: wait for other proposals to complete, or for `waitForRoom`.
    *   `UNREACHABLE` means that it could not be sent to the leader, and later proposals were.
-   * - `'unknown'`, as with `TIMEOUT` and `OUTCOME_LOST`: the entry may have been applied, or may
-   *   still be. Ask the state machine before you propose it again.
+   * - `'unknown'`, as with `TIMEOUT`, `OUTCOME_LOST` and an abort: the entry may have been applied,
+   *   or may still be. Ask the state machine before you propose it again.
    *
    * An entry that makes `apply` fail stops the group on **every** member, and again after each
    * restart, because all members apply the same entries. So check a command before you propose it,
    * catch errors in `apply`, and return them as results.
    */
-  propose(data: Uint8Array | string): Promise<Completion> {
-    return this.#proposals.propose(data);
+  propose(data: Uint8Array | string, options?: CallOptions): Promise<Completion> {
+    return this.#proposals.propose(data, options);
   }
 
   /**
@@ -103,9 +104,11 @@ export class Group {
    */
   async proposeBatch(
     entries: readonly (Uint8Array | string)[],
+    options?: CallOptions,
   ): Promise<(Completion | LibraftError)[]> {
+    const signal = signalOf('proposeBatch', options);
     const { data, offsets } = toBatch(entries);
-    return this.#ask((call) => this.#native.proposeBatch(call, data, offsets));
+    return this.#ask((call) => this.#native.proposeBatch(call, data, offsets), { signal });
   }
 
   /**
@@ -117,9 +120,9 @@ export class Group {
    * Rejects with the error that stopped the group, with `TIMEOUT` after `timeoutMs`, or with `BUSY`
    * if 1,024 calls are waiting for room already.
    */
-  async waitForRoom(timeoutMs = 30_000): Promise<void> {
-    const milliseconds = Math.max(0, toInteger('timeoutMs', timeoutMs));
-    await this.#ask((call) => this.#native.waitForRoom(call, milliseconds));
+  async waitForRoom(timeoutMs?: number | WaitOptions, options?: CallOptions): Promise<void> {
+    const { milliseconds, signal } = checkWait('waitForRoom', timeoutMs, options);
+    await this.#query((call) => this.#native.waitForRoom(call, milliseconds), signal);
   }
 
   /**
@@ -127,8 +130,9 @@ export class Group {
    * replica has applied everything that was committed anywhere before the call. Rejects with the
    * same errors as `propose`. A read has no effect, so you may always repeat it.
    */
-  async readIndex(): Promise<bigint> {
-    return (await this.#ask<Completion>((call) => this.#native.readIndex(call))).index;
+  async readIndex(options?: CallOptions): Promise<bigint> {
+    const signal = signalOf('readIndex', options);
+    return (await this.#query<Completion>((call) => this.#native.readIndex(call), signal)).index;
   }
 
   /**
@@ -144,9 +148,10 @@ export class Group {
    * future voters responds. The timeout is paused while the new voters catch up. If they stop
    * catching up, this rejects with `TIMEOUT`, and the message names the members that are missing.
    */
-  async changeMembership(changes: readonly Change[]): Promise<void> {
+  async changeMembership(changes: readonly Change[], options?: CallOptions): Promise<void> {
+    const signal = signalOf('changeMembership', options);
     const steps = checkChanges(changes);
-    await this.#ask((call) => this.#native.changeMembership(call, steps));
+    await this.#ask((call) => this.#native.changeMembership(call, steps), { signal });
   }
 
   /**
@@ -155,17 +160,20 @@ export class Group {
    * its `priority`, until it fails, stops or is drained. Rejects with `TIMEOUT` if the voter does
    * not take over within an election timeout.
    */
-  async transferLeadership(to: Id): Promise<void> {
+  async transferLeadership(to: Id, options?: CallOptions): Promise<void> {
+    const signal = signalOf('transferLeadership', options);
     const nodeId = toId('to', to);
-    await this.#ask((call) => this.#native.transferLeadership(call, nodeId));
+    await this.#ask((call) => this.#native.transferLeadership(call, nodeId), { signal });
   }
 
   /**
    * Takes a snapshot of this node's state machine now. Resolves to the snapshot's index when the
    * snapshot is durable. After `SAVE_FAILED` the group continues as before.
    */
-  async takeSnapshot(): Promise<bigint> {
-    return (await this.#ask<Completion>((call) => this.#native.takeSnapshot(call))).index;
+  async takeSnapshot(options?: CallOptions): Promise<bigint> {
+    const signal = signalOf('takeSnapshot', options);
+    const begin = (call: number) => this.#native.takeSnapshot(call);
+    return (await this.#ask<Completion>(begin, { signal })).index;
   }
 
   /**
@@ -179,15 +187,18 @@ export class Group {
    * archive already holds. Rejects with `SAVE_FAILED`, as `readIndex` does if this replica lags or
    * has no leader, and with the errors of the archive.
    */
-  async backup(archive: Storage): Promise<Backup> {
+  async backup(archive: Storage, options?: CallOptions): Promise<Backup> {
+    const signal = signalOf('backup', options);
     const storage = new StorageHost(checkStorage('the archive', archive));
     const native = storage.native();
+    throwIfAborted(signal);
     this.#archives.add(storage);
-    try {
-      return withJson(await this.#ask<Backup>((call) => this.#native.backup(call, native)));
-    } finally {
-      this.#archives.delete(storage);
-    }
+    // The backup continues after an abort, and `stop` must still find its archive.
+    const done = askInBackground<Backup>((call) => {
+      this.#proposals.flush();
+      this.#native.backup(call, native);
+    }, this.#host).finally(() => this.#archives.delete(storage));
+    return withJson(await keepAliveFor(untilAborted(done, signal)));
   }
 
   /** What this node knows about the group now. If the group has failed, this includes the error. */
@@ -202,11 +213,12 @@ export class Group {
 
   /**
    * The group's events on this node, from now on until the group is stopped:
-   * `for await (const event of group.events())`.
+   * `for await (const event of group.events())`. An aborted `signal` makes the loop throw.
    */
-  events(): GroupEvents {
-    const events = new GroupEvents((ended) => this.#forget(ended));
-    if (this.#stopped) {
+  events(options?: CallOptions): GroupEvents {
+    const signal = signalOf('events', options);
+    const events = new GroupEvents((ended) => this.#forget(ended), signal);
+    if (this.#stopped || signal?.aborted) {
       events.end();
       return events;
     }
@@ -223,8 +235,9 @@ export class Group {
    * you may await it in a callback. The library calls `destroy` of the state machine when the last
    * callback has ended.
    */
-  async stop(): Promise<void> {
-    await Group.stopAll([this], (call) => this.#native.stop(call));
+  async stop(options?: CallOptions): Promise<void> {
+    const signal = signalOf('stop', options);
+    await untilAborted(Group.stopAll([this], (call) => this.#native.stop(call)), signal);
   }
 
   /** @internal Stops several groups with one call to the native half. */
@@ -248,9 +261,13 @@ export class Group {
     return jsonOf({ groupId: this.groupId });
   }
 
-  #ask<T>(begin: (call: number) => void): Promise<T> {
+  #ask<T>(begin: (call: number) => void, asking: Asking<T>): Promise<T> {
     this.#proposals.flush();
-    return ask(begin, this.#host);
+    return ask(begin, { ...asking, host: this.#host });
+  }
+
+  #query<T>(begin: (call: number) => void, signal: AbortSignal | undefined): Promise<T> {
+    return this.#ask(begin, { signal, outcome: 'rejected' });
   }
 
   #listen(on: boolean): void {

@@ -11,6 +11,7 @@
 
 import { native } from './native';
 
+export type { CallOptions, WaitOptions } from './abort';
 export {
   findBackup,
   listBackups,

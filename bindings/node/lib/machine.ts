@@ -1,6 +1,7 @@
 /** State machines, which programs supply. */
 
 import type { Readable, Writable } from 'node:stream';
+import type { CallOptions } from './abort';
 import type { Entry, EntryBatch } from './columns';
 import { invalidArgument } from './error';
 import { kindOf, type Results } from './results';
@@ -30,9 +31,9 @@ export interface SnapshotWriter extends Writable {
    * folder may change until this resolves.
    *
    * Owners, permissions and times are not written. Symbolic links are refused. An error fails the
-   * snapshot.
+   * snapshot. So does an abort, but only once a copy that has begun is complete.
    */
-  writeFolder(path: string): Promise<void>;
+  writeFolder(path: string, options?: CallOptions): Promise<void>;
 }
 
 /** The stream from which `restoreSnapshot` reads the state. */
@@ -53,9 +54,10 @@ export interface SnapshotReader extends Readable {
    * not exist yet.
    *
    * After an error the restore fails, and is retried when the group starts again: so first delete
-   * anything that an earlier restore left.
+   * anything that an earlier restore left. An abort fails it too, but only once a copy that has
+   * begun is complete.
    */
-  readFolder(path: string): Promise<void>;
+  readFolder(path: string, options?: CallOptions): Promise<void>;
 }
 
 /** Metadata of a snapshot, available before it is read. */

@@ -5,6 +5,7 @@
  */
 
 import type { Backup, BackupList } from './backup';
+import { loadBinary } from './binary';
 import type { CatalogGroup } from './catalog';
 import type { Health } from './health';
 import type { Code, Leader, Outcome } from './interface/error';
@@ -250,17 +251,4 @@ interface Native {
   generateClusterKey(): string | NativeError;
 }
 
-function load(): Native {
-  const file = `./libraft.${process.platform}-${process.arch}.node`;
-  try {
-    return require(file) as Native;
-  } catch (error) {
-    const machine = `${process.platform} on ${process.arch}`;
-    const text =
-      `this package of libraft has no binary that works here (${machine}): ` +
-      'it is built for Linux with glibc; build one for this machine from the sources (bindings/node)';
-    throw new Error(text, { cause: error });
-  }
-}
-
-export const native = load();
+export const native = loadBinary() as Native;

@@ -1,6 +1,7 @@
 /** A node: this process's membership in a cluster. */
 
 import type { Socket } from 'node:net';
+import { throwIfAborted, untilAborted, type CallOptions, type WaitOptions } from './abort';
 import { ask, bridge, keepAlive, letEnd } from './bridge';
 import { Catalog, type GroupFactory } from './catalog';
 import { accept, ConnectorHost } from './connector';
@@ -19,8 +20,9 @@ import {
   checkGroupOptions,
   checkLimits,
   checkNodeOptions,
+  checkWait,
+  signalOf,
   toId,
-  toInteger,
   type Id,
   type SnapshotLimits,
 } from './options';
@@ -75,17 +77,20 @@ export class Node implements AsyncDisposable {
    * Rejects with `INVALID_ARGUMENT` if an option is wrong. Errors of the directory are
    * `DIRECTORY_IN_USE`, `WRONG_IDENTITY`, `NEWER_FORMAT`, `CORRUPTED`, `PERMISSION_DENIED`,
    * `NO_SPACE` and `IO`. Errors of the address are `ADDRESS_IN_USE`, `ADDRESS_INVALID` and
-   * `INSECURE_ADDRESS`.
+   * `INSECURE_ADDRESS`. After an abort, the directory stays in use until the node has opened and
+   * closed again.
    */
-  static async open(options: NodeOptions): Promise<Node> {
+  static async open(options: NodeOptions, callOptions?: CallOptions): Promise<Node> {
+    const signal = signalOf('open', callOptions);
     const checked = checkNodeOptions(options);
     const { snapshotStorage } = checked;
     const storage = snapshotStorage && new StorageHost(snapshotStorage);
     const connector = checked.connector && new ConnectorHost(checked.connector, checked);
     const natives = { snapshotStorage: storage?.native(), connector: connector?.native() };
     const given = { ...checked, ...natives };
-    const native = await ask<NativeNode>((call) => bridge.openNode(call, given));
-    return new Node(native, checked, storage, connector);
+    const toNode = (native: NativeNode) => new Node(native, checked, storage, connector);
+    const release = (late: NativeNode) => toNode(late).close();
+    return toNode(await ask((call) => bridge.openNode(call, given), { signal, release }));
   }
 
   /**
@@ -98,7 +103,12 @@ export class Node implements AsyncDisposable {
    *
    * @param machine Your object that holds the state: see {@link StateMachine}.
    */
-  async startGroup(options: GroupOptions, machine: StateMachine): Promise<Group> {
+  async startGroup(
+    options: GroupOptions,
+    machine: StateMachine,
+    callOptions?: CallOptions,
+  ): Promise<Group> {
+    throwIfAborted(signalOf('startGroup', callOptions));
     const checked = checkGroupOptions(options);
     const checkedMachine = checkMachine(machine);
     const { given, archives } = withArchives(checked);
@@ -119,7 +129,12 @@ export class Node implements AsyncDisposable {
    * group, usually as a learner.
    * @param factory Your object that supplies the state machines: see {@link GroupFactory}.
    */
-  async startCatalog(options: GroupOptions, factory: GroupFactory): Promise<Catalog> {
+  async startCatalog(
+    options: GroupOptions,
+    factory: GroupFactory,
+    callOptions?: CallOptions,
+  ): Promise<Catalog> {
+    throwIfAborted(signalOf('startCatalog', callOptions));
     const checked = checkGroupOptions(options);
     const { given, archives } = withArchives(checked);
     const factoryHost = new FactoryHost(factory, this.#groups);
@@ -139,7 +154,8 @@ export class Node implements AsyncDisposable {
    *
    * Rejects as {@link Node.startGroup} does.
    */
-  async startStore(options: GroupOptions): Promise<Store> {
+  async startStore(options: GroupOptions, callOptions?: CallOptions): Promise<Store> {
+    throwIfAborted(signalOf('startStore', callOptions));
     const checked = checkGroupOptions(options);
     const lifetime = new Lifetime(checked);
     const native = this.#native.startStore({ ...checked, ...lifetime.natives() });
@@ -185,11 +201,11 @@ export class Node implements AsyncDisposable {
    * it leads no group that has another voter.
    *
    * After `timeoutMs` this rejects with `TIMEOUT`, which names a group that the node still leads.
-   * The node stays drained.
+   * The node stays drained, also after an abort.
    */
-  async drain(timeoutMs = 30_000): Promise<void> {
-    const milliseconds = Math.max(0, toInteger('timeoutMs', timeoutMs));
-    await ask((call) => this.#native.drain(call, milliseconds));
+  async drain(timeoutMs?: number | WaitOptions, options?: CallOptions): Promise<void> {
+    const { milliseconds, signal } = checkWait('drain', timeoutMs, options);
+    await ask((call) => this.#native.drain(call, milliseconds), { signal });
   }
 
   /** Lets the node lead again. */
@@ -212,9 +228,10 @@ export class Node implements AsyncDisposable {
    * `MEMBERSHIP_INVALID` if other members may rely on this node's data, and with `BUSY` if a
    * snapshot is still being read: call again.
    */
-  async forgetGroup(groupId: Id): Promise<void> {
+  async forgetGroup(groupId: Id, options?: CallOptions): Promise<void> {
+    const signal = signalOf('forgetGroup', options);
     const checked = toId('groupId', groupId);
-    await ask<void>((call) => this.#native.forgetGroup(call, checked));
+    await ask<void>((call) => this.#native.forgetGroup(call, checked), { signal });
   }
 
   /**
@@ -277,6 +294,7 @@ export class Node implements AsyncDisposable {
    * is closed, if writes to it are still pending, or if more than 64 KiB have been read from it.
    *
    * Throws `INVALID_ARGUMENT` if the node has neither a key nor a certificate, or for a TLS socket.
+   * Throws `UNSUPPORTED` on Windows.
    *
    * @param alreadyRead The bytes of the other node that the program has read from the socket.
    */
@@ -297,7 +315,14 @@ export class Node implements AsyncDisposable {
    * If a failed callback has stopped its group, and no call has rejected with that error yet, the
    * first `close` does, so that the failure does not go unnoticed. The node is closed anyway.
    */
-  async close(): Promise<void> {
+  async close(options?: CallOptions): Promise<void> {
+    const signal = signalOf('close', options);
+    await untilAborted(this.#close(), signal);
+    const failure = this.#groups.takeFailure();
+    if (failure !== undefined) throw failure;
+  }
+
+  async #close(): Promise<void> {
     this.unref();
     this.#closing = true;
     // A failure of the node is reported below, not by each of its stores.
@@ -309,8 +334,6 @@ export class Node implements AsyncDisposable {
       this.#factory?.stop();
     });
     await stores;
-    const failure = this.#groups.takeFailure();
-    if (failure !== undefined) throw failure;
   }
 
   /** Closes the node at the end of its scope: `await using node = await libraft.Node.open(...)`. */

@@ -1,6 +1,7 @@
 /** Checks the names and types of options. The core then checks their values. */
 
 import { isUint8Array } from 'node:util/types';
+import type { CallOptions, WaitOptions } from './abort';
 import type { FindBackupOptions } from './backup';
 import { invalidArgument, LibraftError } from './error';
 import {
@@ -145,13 +146,45 @@ export function checkCredentials(given: unknown): AllCredentials {
 }
 
 const FIND_OPTIONS: Shape<FindBackupOptions> = {
-  types: { beforeIndex: 'id', verify: 'flag' },
+  types: { beforeIndex: 'id', verify: 'flag', signal: 'signal' },
   required: [],
 };
 
 /** @internal */
-export function checkFindOptions(given: unknown): { beforeIndex?: bigint; verify?: boolean } {
+export function checkFindOptions(
+  given: unknown,
+): { beforeIndex?: bigint; verify?: boolean } & CallOptions {
   return checked('the options of findBackup', given, FIND_OPTIONS);
+}
+
+const CALL: Shape<CallOptions> = { types: { signal: 'signal' }, required: [] };
+const WAIT: Shape<WaitOptions> = { types: { timeoutMs: 'number', signal: 'signal' }, required: [] };
+
+/** @internal Checks the options of a call that has no other option than `signal`. */
+export function signalOf(call: string, given: unknown): AbortSignal | undefined {
+  if (given === undefined) return undefined;
+  return (checked(`the options of ${call}`, given, CALL) as CallOptions).signal;
+}
+
+/** @internal Checks the arguments of a wait: a timeout and options, or options with a timeout. */
+export function checkWait(
+  call: string,
+  first: unknown,
+  second: unknown,
+  toTimeout = toInteger,
+): { milliseconds: number; signal: AbortSignal | undefined } {
+  const hasOptions = typeof first === 'object';
+  if (hasOptions) refuseSurplus(call, second);
+  const { timeoutMs = 30_000, signal }: WaitOptions = hasOptions
+    ? checked(`the options of ${call}`, first, WAIT)
+    : { timeoutMs: first as number | undefined, signal: signalOf(call, second) };
+  return { milliseconds: Math.max(0, toTimeout('timeoutMs', timeoutMs)), signal };
+}
+
+/** @internal Refuses a second argument of a call whose first one holds the options. */
+export function refuseSurplus(call: string, surplus: unknown): void {
+  if (surplus === undefined) return;
+  throw invalidArgument(`${call} takes one object: put options such as \`signal\` into the first`);
 }
 
 /** @internal */
@@ -194,6 +227,9 @@ export function checked<T>(what: string, given: unknown, shape: Shape<T>): Recor
   if (typeof given !== 'object' || given === null) {
     throw invalidArgument(`${what} must be an object, not ${kindOf(given)}`);
   }
+  if (given instanceof AbortSignal) {
+    throw invalidArgument(`${what} must be an object such as { signal }, not the signal itself`);
+  }
   const types: Record<string, Type> = shape.types;
   const isOpen = shape.required.length === Object.keys(types).length;
   const result: Record<string, unknown> = {};
@@ -206,6 +242,9 @@ export function checked<T>(what: string, given: unknown, shape: Shape<T>): Recor
     }
     if (value !== undefined) result[name] = CHECKS[type](`\`${name}\``, value);
   }
+  // An `AbortController` or a `Request` inherits its `signal`, so the loop has not seen it.
+  const { signal } = given as CallOptions;
+  if ('signal' in types && signal !== undefined) result['signal'] = toSignal('`signal`', signal);
   for (const name of shape.required as string[]) {
     if (!(name in result)) throw invalidArgument(`${what}: \`${name}\` is missing`);
   }
@@ -263,7 +302,8 @@ export function toBytes(name: string, value: unknown): Uint8Array {
   throw invalidArgument(`${name} must be a Uint8Array, a Buffer or a string, not ${kindOf(value)}`);
 }
 
-function toSignal(name: string, value: unknown): AbortSignal {
+/** @internal */
+export function toSignal(name: string, value: unknown): AbortSignal {
   if (value instanceof AbortSignal) return value;
   throw invalidArgument(`${name} must be an AbortSignal, not ${kindOf(value)}`);
 }

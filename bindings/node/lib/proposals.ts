@@ -5,11 +5,13 @@
  * @internal
  */
 
-import { expect } from './bridge';
+import { throwIfAborted } from './abort';
+import { expect, expectUntilAborted } from './bridge';
 import type { Completion } from './columns';
 import { invalidArgument } from './error';
 import type { MachineHost } from './host';
 import type { NativeGroup } from './native';
+import { signalOf } from './options';
 import { kindOf } from './results';
 
 /** Beyond these limits, collecting more proposals saves no time. */
@@ -33,21 +35,24 @@ export class Proposals {
   }
 
   /** Proposes one entry. `data` is copied. */
-  propose(data: unknown): Promise<Completion> {
+  propose(data: unknown, options: unknown): Promise<Completion> {
     return new Promise((resolve, reject) => {
       const bytes = toBytes('a proposal', data);
+      const signal = signalOf('propose', options);
+      throwIfAborted(signal);
       const waiter = { resolve: resolve as (value: unknown) => void, reject, host: this.#host };
+      const call = signal === undefined ? expect(waiter) : expectUntilAborted(waiter, { signal });
       const start = this.#offsets[this.#count]!;
       if (start + bytes.length > BYTES_MAX || this.#count === COUNT_MAX) {
         this.flush();
         if (bytes.length > BYTES_MAX) {
           const offsets = Uint32Array.of(0, bytes.length);
-          return this.#group.propose(Uint32Array.of(expect(waiter)), bytes, offsets);
+          return this.#group.propose(Uint32Array.of(call), bytes, offsets);
         }
       } else if (this.#count === 0) {
         void soon.then(() => this.flush());
       }
-      this.#add(bytes, expect(waiter));
+      this.#add(bytes, call);
     });
   }
 

@@ -5,10 +5,11 @@
  */
 
 import { Readable, Writable } from 'node:stream';
+import { throwIfAborted, type CallOptions } from './abort';
 import { ask, bridge } from './bridge';
 import { withJson } from './json';
 import type { SnapshotInfo, SnapshotReader, SnapshotWriter } from './machine';
-import { toText } from './options';
+import { signalOf, toText } from './options';
 
 /**
  * The size of the chunks that are read, and of those that are written if a program writes that
@@ -16,14 +17,30 @@ import { toText } from './options';
  */
 const CHUNK_BYTES = 1 << 18;
 
+interface Folder {
+  path: string;
+  signal: AbortSignal | undefined;
+}
+
+function toFolder(call: string, path: unknown, options: unknown): Folder {
+  return { path: toText('the path of the folder', path), signal: signalOf(call, options) };
+}
+
+/** Waits for the copy even after an abort, because the program may then change the folder. */
+async function copyFolder({ signal }: Folder, begin: (call: number) => void): Promise<void> {
+  throwIfAborted(signal);
+  await ask<void>(begin);
+  throwIfAborted(signal, 'unknown');
+}
+
 type Callback = (error?: Error | null) => void;
 
 /** A stream that writes the snapshot of a request. */
 export class Writer extends Writable implements SnapshotWriter {
   cancelled = false;
   readonly #request: number;
-  /** The paths of folders. Each has an empty chunk, so that it keeps its place among the others. */
-  readonly #folders = new Map<Buffer, string>();
+  /** Each folder has an empty chunk, so that it keeps its place among the others. */
+  readonly #folders = new Map<Buffer, Folder>();
 
   constructor(
     request: number,
@@ -36,9 +53,9 @@ export class Writer extends Writable implements SnapshotWriter {
     this.on('error', () => undefined);
   }
 
-  writeFolder(path: string): Promise<void> {
+  writeFolder(path: string, options?: CallOptions): Promise<void> {
     const place = Buffer.alloc(0);
-    this.#folders.set(place, toText('the path of the folder', path));
+    this.#folders.set(place, toFolder('writeFolder', path, options));
     const written = new Promise<void>((resolve, reject) => {
       this.write(place, (error) => (error ? reject(error) : resolve()));
     });
@@ -61,7 +78,7 @@ export class Writer extends Writable implements SnapshotWriter {
       const folder = this.#folders.get(chunk);
       if (folder === undefined) continue;
       await this.#sendBytes(chunks.slice(sent, i));
-      await ask<void>((call) => bridge.writeFolder(this.#request, call, folder));
+      await copyFolder(folder, (call) => bridge.writeFolder(this.#request, call, folder.path));
       this.#folders.delete(chunk);
       sent = i + 1;
     }
@@ -123,21 +140,22 @@ export class Reader extends Readable implements SnapshotReader {
     );
   }
 
-  readFolder(path: string): Promise<void> {
-    const checked = toText('the path of the folder', path);
+  readFolder(path: string, options?: CallOptions): Promise<void> {
+    const folder = toFolder('readFolder', path, options);
     this.#isInFolder = true;
-    this.#folders = this.#folders.then(() => this.#readFolder(checked));
+    this.#folders = this.#folders.then(() => this.#readFolder(folder));
     // An error fails the restore, even if this promise is never awaited.
     this.#folders.catch(() => undefined);
     return this.#folders;
   }
 
-  async #readFolder(path: string): Promise<void> {
+  async #readFolder(folder: Folder): Promise<void> {
     await this.#chunk;
     this.#isInFolder = true;
     const unread = (this.readableLength > 0 && (super.read() as Buffer | null)) || Buffer.alloc(0);
     try {
-      await ask<void>((call) => bridge.readFolder(this.#request, call, path, unread));
+      const { path } = folder;
+      await copyFolder(folder, (call) => bridge.readFolder(this.#request, call, path, unread));
     } catch (error) {
       // The position at which the folder ends in the snapshot is now unknown.
       this.destroy(error as Error);

@@ -4,7 +4,7 @@
  * @internal
  */
 
-import { fromNative, isNativeError, type LibraftError } from './error';
+import { asResult, fromNative, isNativeError, type LibraftError } from './error';
 import type { MachineHost } from './host';
 import type { Leader } from './interface/error';
 import type { Member } from './interface/status';
@@ -25,11 +25,11 @@ export function toStatus<S extends { failure?: LibraftError }>(
   };
   if (leader !== undefined) withJson(leader);
   if (failure !== undefined) {
-    Object.assign(answer, { failure: host?.errorOf(failure) ?? fromNative(failure) });
+    Object.assign(answer, { failure: asResult(host?.errorOf(failure) ?? fromNative(failure)) });
   }
-  if (warning !== undefined) Object.assign(answer, { warning: fromNative(warning) });
+  if (warning !== undefined) Object.assign(answer, { warning: asResult(fromNative(warning)) });
   if (backupFailure !== undefined) {
-    Object.assign(answer, { backupFailure: fromNative(backupFailure) });
+    Object.assign(answer, { backupFailure: asResult(fromNative(backupFailure)) });
   }
   return withJson(answer) as S;
 }

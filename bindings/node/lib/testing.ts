@@ -2,12 +2,15 @@
 
 /** `libraft/testing`: a cluster of real nodes in one process, for the tests of your program. */
 
+/** @internal First, so that under a bundler its error comes before any other. */
+import './native';
 import { once } from 'node:events';
 import { mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { connect, createServer, type AddressInfo, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { throwIfAborted, untilAborted, type CallOptions } from './abort';
 import type { Catalog, GroupFactory } from './catalog';
 import { generateClusterKey } from './credentials';
 import { invalidArgument, LibraftError } from './error';
@@ -15,13 +18,18 @@ import type { Group } from './group';
 import type { GroupOptions, InitialMember, NodeOptions } from './interface/options';
 import type { Awaitable, StateMachine } from './machine';
 import { Node } from './node';
-import { toId, toInteger, type Id } from './options';
+import { checked, signalOf, toId, toInteger, type Id, type Shape } from './options';
 import type { Store } from './store/store';
 
 /** With the default of ten ticks, an election begins after 0.2 to 0.4 s. */
 const TICK_MS = 20;
 const POLL_MS = 10;
 const OWN_OPTIONS = ['nodeId', 'listenAddress', 'logDirectory', 'snapshotDirectory'] as const;
+
+const START: Shape<{ wait?: boolean } & CallOptions> = {
+  types: { wait: 'flag', signal: 'signal' },
+  required: [],
+};
 
 /** The options of a {@link Cluster}. All others are passed to `Node.open`, for every node. */
 export interface ClusterOptions
@@ -34,6 +42,8 @@ export interface ClusterOptions
   directory?: string;
   /** How long each wait may take before it rejects with `TIMEOUT`. By default 60 s. */
   timeoutMs?: number;
+  /** Ends `Cluster.open`, which then closes the nodes. It has no effect on an open cluster. */
+  signal?: AbortSignal | undefined;
 }
 
 /** One run of a node, from its start to its stop. The cluster's `start` function gets it. */
@@ -62,18 +72,22 @@ export class ClusterNode {
   }
 
   /** Like `Node.startGroup`, with all nodes as the initial members. Registers the group. */
-  async startGroup(options: GroupOptions, machine: StateMachine): Promise<Group> {
-    const { initialMembers } = this;
-    return this.register(await this.node.startGroup({ initialMembers, ...options }, machine));
+  async startGroup(
+    options: GroupOptions,
+    machine: StateMachine,
+    callOptions?: CallOptions,
+  ): Promise<Group> {
+    const all = { initialMembers: this.initialMembers, ...options };
+    return this.register(await this.node.startGroup(all, machine, callOptions));
   }
 
   /**
    * Like `Node.startStore`, with all nodes as the initial members, and by default as group 1.
    * Registers the store's group.
    */
-  async startStore(options: Partial<GroupOptions> = {}): Promise<Store> {
-    const { initialMembers } = this;
-    const store = await this.node.startStore({ groupId: 1, initialMembers, ...options });
+  async startStore(options: Partial<GroupOptions> = {}, callOptions?: CallOptions): Promise<Store> {
+    const all = { groupId: 1, initialMembers: this.initialMembers, ...options };
+    const store = await this.node.startStore(all, callOptions);
     this.register(store.group);
     return store;
   }
@@ -82,9 +96,13 @@ export class ClusterNode {
    * Like `Node.startCatalog`, with all nodes as its voters. From then on, `waitReady` and `leader`
    * include all groups of the node.
    */
-  async startCatalog(options: GroupOptions, factory: GroupFactory): Promise<Catalog> {
-    const { initialMembers } = this;
-    this.catalog = await this.node.startCatalog({ initialMembers, ...options }, factory);
+  async startCatalog(
+    options: GroupOptions,
+    factory: GroupFactory,
+    callOptions?: CallOptions,
+  ): Promise<Catalog> {
+    const all = { initialMembers: this.initialMembers, ...options };
+    this.catalog = await this.node.startCatalog(all, factory, callOptions);
     this.register(this.catalog.group);
     return this.catalog;
   }
@@ -111,6 +129,9 @@ export class ClusterNode {
  * Nodes that can be stopped, emptied and restarted, with real logs and loopback connections.
  * {@link Cluster.open} creates one. Await each call before you make the next. A wrong node id, or a
  * node in the wrong state, is reported as `INVALID_ARGUMENT`.
+ *
+ * An aborted `signal` ends the wait for groups at once. A node that is starting or stopping does so
+ * first, so that the next call finds it running or stopped.
  */
 export class Cluster<T> implements AsyncDisposable {
   /** The ids of all nodes. */
@@ -148,7 +169,7 @@ export class Cluster<T> implements AsyncDisposable {
    */
   static async open<T>(
     start: (node: ClusterNode) => Awaitable<T>,
-    options: ClusterOptions = {},
+    { signal, ...options }: ClusterOptions = {},
   ): Promise<Cluster<T>> {
     if (typeof start !== 'function') {
       throw invalidArgument('`start` must be a function that starts what runs on a node');
@@ -158,13 +179,14 @@ export class Cluster<T> implements AsyncDisposable {
     if (size < 1) throw invalidArgument(`\`size\` is ${size}: a cluster needs at least one node`);
     const own = OWN_OPTIONS.find((name) => name in options);
     if (own) throw invalidArgument(`\`${own}\` differs from node to node: the cluster chooses it`);
+    throwIfAborted(signalOf('Cluster.open', { signal }));
     const folder = await mkdtemp(join(options.directory ?? tmpdir(), 'libraft-'));
     const cluster = new Cluster(start, folder, { ...options, size, timeoutMs });
     try {
       for (const nodeId of cluster.nodeIds) {
         cluster.#members.push({ nodeId, address: await reserveAddress(cluster.#portHolders) });
       }
-      await cluster.start(cluster.nodeIds);
+      await cluster.start(cluster.nodeIds, { signal });
     } catch (error) {
       await cluster.close().catch(() => undefined); // it would hide the cause
       throw error;
@@ -192,7 +214,8 @@ export class Cluster<T> implements AsyncDisposable {
    * Closes running nodes. They keep their data and their addresses. Rejects with the failure of a
    * state machine that no call has reported, as `Node.close` does.
    */
-  async stop(nodeIds: Id | readonly Id[]): Promise<void> {
+  async stop(nodeIds: Id | readonly Id[], options?: CallOptions): Promise<void> {
+    const signal = signalOf('stop', options);
     const errors: unknown[] = [];
     const ids = this.#checked(nodeIds, true);
     const nodes = ids.map((id) => this.node(id));
@@ -210,25 +233,39 @@ export class Cluster<T> implements AsyncDisposable {
       }
     }
     if (errors.length > 0) throw errors[0];
+    throwIfAborted(signal, 'unknown');
   }
 
   /** Deletes all data of nodes, as if their disks were lost. Stops those that run. */
-  async empty(nodeIds: Id | readonly Id[]): Promise<void> {
+  async empty(nodeIds: Id | readonly Id[], options?: CallOptions): Promise<void> {
+    throwIfAborted(signalOf('empty', options));
     const ids = this.#checked(nodeIds);
-    await this.stop(ids.filter((id) => this.#nodes.has(id)));
+    await this.stop(ids.filter((id) => this.#nodes.has(id)), options);
     for (const id of ids) await rm(this.#folderOf(id), { recursive: true, force: true });
   }
 
   /** Starts stopped nodes. If a majority then runs, awaits `waitReady`, unless `wait` is false. */
-  async start(nodeIds: Id | readonly Id[], { wait = true } = {}): Promise<void> {
-    for (const id of this.#checked(nodeIds, false)) await this.#startNode(id);
-    if (wait && 2 * this.#nodes.size > this.nodeIds.length) await this.waitReady();
+  async start(
+    nodeIds: Id | readonly Id[],
+    options: { wait?: boolean } & CallOptions = {},
+  ): Promise<void> {
+    const { wait = true, signal }: typeof options = checked('the options of start', options, START);
+    throwIfAborted(signal);
+    for (const id of this.#checked(nodeIds, false)) {
+      await this.#startNode(id);
+      throwIfAborted(signal, 'unknown');
+    }
+    if (wait && 2 * this.#nodes.size > this.nodeIds.length) {
+      await untilAborted(this.waitReady({ signal }), signal);
+    }
   }
 
   /** Stops running nodes, and starts them again. */
-  async restart(nodeIds: Id | readonly Id[]): Promise<void> {
-    await this.stop(nodeIds);
-    await this.start(nodeIds);
+  async restart(nodeIds: Id | readonly Id[], options?: CallOptions): Promise<void> {
+    const signal = signalOf('restart', options);
+    throwIfAborted(signal);
+    await this.stop(nodeIds, { signal });
+    await this.start(nodeIds, { signal });
   }
 
   /**
@@ -236,16 +273,17 @@ export class Cluster<T> implements AsyncDisposable {
    * until emptied nodes have replaced their old members, so that another node may be stopped next.
    * Rejects with the failure of a group, if it has one.
    */
-  async waitReady(): Promise<void> {
+  async waitReady(options?: CallOptions): Promise<void> {
+    const signal = signalOf('waitReady', options);
     const deadline = performance.now() + this.#timeoutMs;
     for (const node of this.#nodes.values()) {
       const waitFor = (group: Group) => {
         const what = `group ${group.groupId} on node ${node.nodeId}`;
-        return this.#wait(what, deadline, () => isReady(node, group, deadline));
+        return this.#wait(what, deadline, signal, () => isReady(node, group, deadline, signal));
       };
       if (node.catalog) {
         await waitFor(node.catalog.group);
-        await node.catalog.waitReady(timeLeftMs(deadline)).catch((error: unknown) => {
+        await node.catalog.waitReady(timeLeftMs(deadline), { signal }).catch((error: unknown) => {
           if (!hasEnded(error)) throw error;
         });
       }
@@ -257,7 +295,8 @@ export class Cluster<T> implements AsyncDisposable {
    * Waits until a running node leads a group, and resolves to the node's id. `groupId` may be
    * omitted if there is only one group. On a busy host, the leadership can move at any time.
    */
-  async leader(groupId?: Id): Promise<bigint> {
+  async leader(groupId?: Id, options?: CallOptions): Promise<bigint> {
+    const signal = signalOf('leader', options);
     const nodes = [...this.#nodes.values()];
     const known = [...new Set(nodes.flatMap((node) => [...node.knownGroups().keys()]))];
     const only = known.length === 1 ? known[0] : undefined;
@@ -266,7 +305,8 @@ export class Cluster<T> implements AsyncDisposable {
       const choice = known.join(', ');
       throw invalidArgument(`\`groupId\` must be a group of the running nodes: [${choice}]`);
     }
-    return this.#wait(`a leader of group ${id}`, performance.now() + this.#timeoutMs, () => {
+    const deadline = performance.now() + this.#timeoutMs;
+    return this.#wait(`a leader of group ${id}`, deadline, signal, () => {
       const all = nodes.flatMap((node) => {
         const status = node.knownGroups().get(id)?.status();
         return status ? [{ nodeId: node.nodeId, role: status.role, term: status.term }] : [];
@@ -277,10 +317,11 @@ export class Cluster<T> implements AsyncDisposable {
   }
 
   /** Stops all nodes, and deletes their data. Rejects as `stop` does, but closes anyway. */
-  async close(): Promise<void> {
+  async close(options?: CallOptions): Promise<void> {
+    const signal = signalOf('close', options);
     if (this.#closed) return;
     try {
-      await this.stop(this.running);
+      await this.stop(this.running, { signal });
     } finally {
       this.#closed = true;
       for (const socket of this.#portHolders) socket.destroy();
@@ -316,9 +357,11 @@ export class Cluster<T> implements AsyncDisposable {
   async #wait<Found>(
     what: string,
     deadline: number,
+    signal: AbortSignal | undefined,
     find: () => Awaitable<Found | undefined>,
   ): Promise<Found> {
     for (;;) {
+      throwIfAborted(signal);
       const found = await find();
       if (found) return found;
       if (performance.now() >= deadline) break;
@@ -350,9 +393,14 @@ export class Cluster<T> implements AsyncDisposable {
   }
 }
 
-async function isReady(on: ClusterNode, group: Group, deadline: number): Promise<boolean> {
+async function isReady(
+  on: ClusterNode,
+  group: Group,
+  deadline: number,
+  signal: AbortSignal | undefined,
+): Promise<boolean> {
   try {
-    await group.waitReady(timeLeftMs(deadline));
+    await group.waitReady(timeLeftMs(deadline), { signal });
   } catch (error) {
     if (!(error instanceof LibraftError)) throw error;
     if (hasEnded(error)) return true;

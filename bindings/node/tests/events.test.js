@@ -121,6 +121,17 @@ test('a logger hears the library, until it is unset', async (t) => {
   assert.equal(records.length, count);
 });
 
+test('a log record has its fields, also those whose values contain spaces', async (t) => {
+  const records = [];
+  setLogger((record) => records.push(record));
+  t.after(() => setLogger(null));
+  const directory = `${folder(t)}/with two spaces`;
+  const node = await openNode(folder(t), 7n, { directory });
+  const { fields } = await eventually('it is logged', () => records.find((it) => it.fields.cluster));
+  await node.close();
+  assert.deepEqual([fields.node, fields.cluster, fields.directory], ['7', 'tests', directory]);
+});
+
 test('a logger that throws is warned about, and nothing else', async (t) => {
   const warned = new Promise((resolve) => process.once('warning', resolve));
   setLogger(() => {

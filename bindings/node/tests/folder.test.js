@@ -138,3 +138,19 @@ test('closing does not wait for a folder that takes long', async (t) => {
   await eventually('no thread is busy with it', () => libraryThreads() === 0);
   rmSync(path, { recursive: true, force: true });
 });
+
+test('an aborted signal fails the snapshot or the restore that copies a folder', async (t) => {
+  const [source, signal] = [folder(t), AbortSignal.abort()];
+  let options = { signal };
+  const machine = Object.assign(new Recorder(), {
+    saveSnapshot: (writable) => writable.writeFolder(source, options),
+    restoreSnapshot: (readable) => readable.readFolder(join(source, 'restored'), { signal }),
+  });
+  const { path, node, group } = await alone(t, machine);
+  await group.propose('x');
+  assert.match((await errorOf(group.takeSnapshot())).message, /aborted/);
+  options = {};
+  await group.takeSnapshot();
+  await node.close();
+  assert.match((await errorOf(startAlone(await openNode(path), machine))).message, /aborted/);
+});

@@ -5,7 +5,7 @@
 
 const assert = require('node:assert/strict');
 const { execFile } = require('node:child_process');
-const { existsSync, readFileSync, writeFileSync } = require('node:fs');
+const { existsSync, mkdirSync, readFileSync, writeFileSync } = require('node:fs');
 const { join } = require('node:path');
 const test = require('node:test');
 const { promisify } = require('node:util');
@@ -27,7 +27,8 @@ test('npm installs the package, and a program uses it at once', async (t) => {
     assert.ok(existsSync(join(installed, name)), `the package lacks ${name}`);
   }
   assert.match(readFileSync(join(installed, 'THIRD-PARTY-LICENSES'), 'utf8'), /^ +napi \d/m);
-  const { dependencies, devDependencies } = require(join(installed, 'package.json'));
+  const { dependencies, devDependencies, os, cpu } = require(join(installed, 'package.json'));
+  assert.deepEqual([os, cpu], [[process.platform], [process.arch]]);
   assert.deepEqual([dependencies, devDependencies], [undefined, undefined]);
 
   const [, program] = /```js\n(import [^]*?)```/.exec(readFileSync(join(installed, 'README.md'), 'utf8'));
@@ -40,10 +41,23 @@ test('npm installs the package, and a program uses it at once', async (t) => {
   assert.equal(required.stdout, `${require('../package.json').version}\n`);
 });
 
-test('a platform without a binary gets a clear error', async (t) => {
-  const program = `
-    Object.defineProperty(process, 'arch', { value: 'mips' });
-    try { require(${JSON.stringify(join(ROOT, 'bindings/node'))}) } catch (error) { console.log(error.message) }`;
-  const { stdout } = await run(process.execPath, ['-e', program], { cwd: folder(t) });
-  assert.match(stdout, /no binary that works here \(linux on mips\)/);
+test('the package has each binary that is found, and names only their systems', async (t) => {
+  const path = folder(t);
+  const pack = () => run(join(ROOT, 'bindings/node/package'), ['native', 'out'], { cwd: path });
+  await assert.rejects(pack(), /has no binary for Node.js/);
+  const binaries = {
+    'linux-x64-glibc': 'x86_64-unknown-linux-gnu/liblibraft_node.so',
+    'linux-arm64-musl': 'aarch64-unknown-linux-musl/liblibraft_node.so',
+    'win32-x64': 'x86_64-pc-windows-gnu/libraft_node.dll',
+  };
+  for (const file of Object.values(binaries)) {
+    mkdirSync(join(path, 'native', file, '..'), { recursive: true });
+    writeFileSync(join(path, 'native', file), file);
+  }
+  await run('tar', ['xf', (await pack()).stdout.trim()], { cwd: path });
+  for (const [platform, file] of Object.entries(binaries)) {
+    assert.equal(readFileSync(join(path, `package/dist/libraft.${platform}.node`), 'utf8'), file);
+  }
+  const { os, cpu, libc } = require(join(path, 'package/package.json'));
+  assert.deepEqual([os, cpu, libc], [['linux', 'win32'], ['arm64', 'x64'], undefined]);
 });

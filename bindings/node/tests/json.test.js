@@ -3,8 +3,9 @@
 const assert = require('node:assert/strict');
 const test = require('node:test');
 const { inspect } = require('node:util');
-const { LibraftError } = require('libraft');
-const { Recorder, alone, errorOf, eventually, folder, openNode } = require('./support.js');
+const { MessageChannel, receiveMessageOnPort } = require('node:worker_threads');
+const { LibraftError, Operation, listBackups } = require('libraft');
+const { MemoryStorage, Recorder, alone, errorOf, eventually, folder, openNode, openStore } = require('./support.js');
 
 /** The value as it is in a log or an HTTP answer: a part of a larger JSON text. */
 const written = (value) => JSON.parse(JSON.stringify({ time: 'now', value })).value;
@@ -72,4 +73,63 @@ test('to print, compare, copy and clone a status shows its data alone', async (t
   assert.equal(inspect(member), inspect(plain));
   assert.deepStrictEqual({ ...member }, plain);
   assert.deepStrictEqual(structuredClone(member), plain);
+});
+
+/** The value after spreading, after `structuredClone`, and after `postMessage`. */
+function copiesOf(value) {
+  const { port1, port2 } = new MessageChannel();
+  port1.postMessage(value);
+  const posted = receiveMessageOnPort(port2).message;
+  port1.close();
+  return [{ ...value }, structuredClone(value), posted];
+}
+
+/** Asserts that `copy` has all that a program can read from `value`, also through getters. */
+function assertSameData(copy, value) {
+  if (value instanceof Uint8Array) return assert.deepEqual([...copy], [...value]);
+  if (typeof value !== 'object' || value === null) return assert.equal(copy, value);
+  const inherited = Object.entries(Object.getOwnPropertyDescriptors(Object.getPrototypeOf(value)));
+  const getters = inherited.filter(([name, { get }]) => get && name !== '__proto__');
+  for (const name of [...Object.keys(value), ...getters.map(([name]) => name)]) {
+    assertSameData(copy[name], value[name]);
+  }
+}
+
+test('results survive spreading, structuredClone and postMessage', async (t) => {
+  const entries = [];
+  const apply = (batch) => batch.map((entry) => String(entries.push(entry)));
+  const { node, group } = await alone(t, Object.assign(new Recorder(), { apply }));
+  const [store, archive] = [await openStore(t), new MemoryStorage()];
+  const lease = await store.lease(60_000);
+  await store.put('k', 'v', { lease });
+  const results = [
+    await group.propose('x'),
+    await group.proposeBatch(['y', 'z']),
+    ...entries,
+    ...[group.status(), group.members(), node.status(), node.health()],
+    await group.backup(archive),
+    await listBackups(archive),
+    await store.get('k'),
+    await store.txn({ then: [Operation.range({ prefix: '' }), Operation.increment('n')] }),
+    await store.changes({ key: 'k', after: 1 }),
+    await store.leaseInfo(lease),
+    await store.status(),
+  ];
+  for (const result of results) for (const copy of copiesOf(result)) assertSameData(copy, result);
+  assert.deepEqual({ ...results[0] }.result, Buffer.from('1'));
+});
+
+test('an error within a result keeps its code and outcome in a copy, whatever its cause', async (t) => {
+  const thrown = { cannotBeCloned() {} };
+  const apply = () => Promise.reject(thrown);
+  const { group } = await alone(t, Object.assign(new Recorder(), { apply }));
+  const [failed] = await group.proposeBatch(['x']);
+  const { failure } = group.status();
+  assert.ok(failed instanceof LibraftError && failure.cause === thrown);
+  assert.match(inspect(failure), /^LibraftError: [^]*APPLY_FAILED/);
+  for (const copy of copiesOf({ failed, status: group.status() })) {
+    assert.deepEqual([copy.failed.code, copy.failed.outcome], ['APPLY_FAILED', 'unknown']);
+    const { code, message } = copy.status.failure;
+    assert.deepEqual([code, message], ['APPLY_FAILED', failure.message]);
+  }
 });

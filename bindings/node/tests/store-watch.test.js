@@ -89,10 +89,10 @@ test('a signal ends a watch and `changes` with its reason, and keeps no listener
   const waits = [watch.next(), store.changes({ key: 'k', after: 2, signal })].map(errorOf);
   await watchers(store, 2);
   controller.abort(new Error('enough'));
-  for (const error of await Promise.all(waits)) assert.equal(error, signal.reason);
+  for (const error of await Promise.all(waits)) assert.equal(error.cause, signal.reason);
   await watchers(store, 0);
   assert.deepEqual(await watch.next(), DONE);
-  assert.equal(await errorOf(store.watch({ key: 'k', signal })), signal.reason);
+  assert.equal((await errorOf(store.watch({ key: 'k', signal }))).cause, signal.reason);
 });
 
 test('changes returns the history, or nothing after its timeout', async (t) => {

@@ -1,8 +1,10 @@
 /** A lease, as its holder sees it. */
 
-import { ask, askInBackground, keepAlive, letEnd } from '../bridge';
+import { untilAborted, type CallOptions } from '../abort';
+import { ask, askInBackground, keepAliveFor } from '../bridge';
 import { LibraftError } from '../error';
 import { jsonOf } from '../json';
+import { signalOf } from '../options';
 import type { NativeLease, NativeLock } from './native';
 
 /**
@@ -42,22 +44,24 @@ export class Lease implements AsyncDisposable {
   }
 
   /** Resolves when the lease is lost or revoked. Unlike `signal`, it keeps the process alive. */
-  lost(): Promise<void> {
-    return this.#loss.wait();
+  async lost(options?: CallOptions): Promise<void> {
+    await this.#loss.wait(signalOf('lost', options));
   }
 
   /** Renews the lease. Rejects with `LEASE_LOST`, also if the renewal came too late. */
-  async renew(): Promise<void> {
-    await ask((call) => this.#native.renew(call));
+  async renew(options?: CallOptions): Promise<void> {
+    const signal = signalOf('renew', options);
+    await ask((call) => this.#native.renew(call), { signal });
   }
 
   /**
    * Ends the lease, and deletes its keys. It counts as lost from the start of the call. Revoking a
    * lease that has ended does nothing. After `TIMEOUT` or `CLOSED`, the lease expires.
    */
-  async revoke(): Promise<void> {
+  async revoke(options?: CallOptions): Promise<void> {
+    const signal = signalOf('revoke', options);
     this.#loss.report();
-    await ask((call) => this.#native.revoke(call));
+    await untilAborted(ask((call) => this.#native.revoke(call)), signal);
   }
 
   /** Revokes the lease at the end of its scope. Never rejects: if that fails, the lease expires. */
@@ -94,10 +98,8 @@ export class Loss {
     return this.#controller.signal;
   }
 
-  async wait(): Promise<void> {
-    keepAlive();
-    await this.#lost;
-    letEnd();
+  wait(signal: AbortSignal | undefined): Promise<void> {
+    return keepAliveFor(untilAborted(this.#lost, signal, 'rejected'));
   }
 
   /** Called before a release, so that the holder's work stops before the next holder's begins. */

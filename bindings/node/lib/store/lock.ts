@@ -1,7 +1,9 @@
 /** A lock with a fencing token. */
 
+import { untilAborted, type CallOptions } from '../abort';
 import { ask } from '../bridge';
 import { jsonOf } from '../json';
+import { signalOf } from '../options';
 import { Loss } from './lease';
 import type { NativeLock } from './native';
 import { Compare } from './txn';
@@ -57,17 +59,18 @@ export class Lock implements AsyncDisposable {
   }
 
   /** Resolves when the lock is lost or unlocked. Unlike `signal`, it keeps the process alive. */
-  lost(): Promise<void> {
-    return this.#loss.wait();
+  async lost(options?: CallOptions): Promise<void> {
+    await this.#loss.wait(signalOf('lost', options));
   }
 
   /**
    * Releases the lock; never that of a later holder. Resolves to whether it was still valid when
    * the call began. After `TIMEOUT` or `CLOSED`, the lock expires.
    */
-  async unlock(): Promise<boolean> {
+  async unlock(options?: CallOptions): Promise<boolean> {
+    const signal = signalOf('unlock', options);
     this.#loss.report();
-    return ask((call) => this.#native.unlock(call));
+    return untilAborted(ask((call) => this.#native.unlock(call)), signal);
   }
 
   /** Unlocks at the end of the scope. Never rejects: if that fails, the lock expires. */

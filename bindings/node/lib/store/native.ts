@@ -4,6 +4,7 @@
  * @internal
  */
 
+import { onAbort, throwIfAborted } from '../abort';
 import { ask } from '../bridge';
 import type { NativeError, NativeGroup } from '../native';
 import type { Item } from './item';
@@ -62,8 +63,8 @@ export interface NativeChanges {
 }
 
 /**
- * Makes a call that each of `signals` can end. It then rejects with the reason of the signal,
- * unless the call has succeeded first.
+ * Makes a call that each of `signals` can end. The native half then withdraws the call, so that it
+ * has no effect, unless it has succeeded first.
  */
 export async function askCancellable<T>(
   begin: (call: number) => NativeCanceller,
@@ -72,15 +73,15 @@ export async function askCancellable<T>(
 ): Promise<T> {
   let canceller: NativeCanceller | undefined;
   const cancel = (): void => canceller?.cancel();
-  for (const signal of signals) signal?.throwIfAborted();
-  for (const signal of signals) signal?.addEventListener('abort', cancel);
+  for (const signal of signals) throwIfAborted(signal);
+  const subscriptions = signals.map((signal) => signal && onAbort(signal, cancel));
   try {
     return await asking((call) => (canceller = begin(call)));
   } catch (error) {
-    for (const signal of signals) signal?.throwIfAborted();
+    for (const signal of signals) throwIfAborted(signal);
     throw error;
   } finally {
-    for (const signal of signals) signal?.removeEventListener('abort', cancel);
+    for (const unsubscribe of subscriptions) unsubscribe?.();
     // This use keeps the canceller from being collected during the wait, which would end it.
     cancel();
   }

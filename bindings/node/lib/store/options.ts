@@ -1,5 +1,6 @@
 /** The arguments of a store's calls, and the checks of their names and types. */
 
+import type { CallOptions } from '../abort';
 import { invalidArgument } from '../error';
 import { GROUP_OPTIONS, NODE_OPTIONS } from '../interface/options';
 import type { GroupOptions, InitialMember, NodeOptions } from '../interface/options';
@@ -66,7 +67,7 @@ export interface ReadOptions {
 }
 
 /** The options of every write. */
-export interface WriteOptions {
+export interface WriteOptions extends CallOptions {
   /**
    * With a key, the write is applied at most once: a repetition through any member returns the
    * first result, within `idempotencyWindowMs`. The store then retries by itself when the outcome
@@ -85,22 +86,20 @@ export interface PutOptions {
 export interface WatchOptions {
   /** Begins after this revision, such as that of a `Page`. By default the current one. */
   after?: Id | undefined;
-  /** Ends the watch: `next` then rejects with the reason of the signal. */
+  /** Ends the watch: `next` then rejects with an `AbortError`. */
   signal?: AbortSignal | undefined;
 }
 
 /** The options of `Store.changes`. */
-export interface ChangesOptions {
+export interface ChangesOptions extends CallOptions {
   /** Returns the changes after this revision. */
   after: Id;
   /** How long to wait if there are none. By default there is no limit. */
   timeoutMs?: number | undefined;
-  /** Ends the wait: the call then rejects with the reason of the signal. */
-  signal?: AbortSignal | undefined;
 }
 
 /** The options of a lease. */
-export interface LeaseOptions {
+export interface LeaseOptions extends CallOptions {
   /**
    * By default the library renews the lease on its own thread, also while the event loop is
    * blocked. With `false` the program must call `renew`, and loses the lease if it hangs.
@@ -109,7 +108,7 @@ export interface LeaseOptions {
 }
 
 /** How to take a lock without waiting. */
-export interface TryLockOptions {
+export interface TryLockOptions extends CallOptions {
   /**
    * How long the lock outlives a holder that has crashed or is cut off. By default 10 s; at most
    * `lockTtlMsMax`.
@@ -124,8 +123,8 @@ export interface LockOptions extends TryLockOptions {
   /** How long to wait. By default there is no limit. */
   timeoutMs?: number | undefined;
   /**
-   * Ends the wait: the call then leaves the queue, and rejects with the reason of the signal. It
-   * has no effect on a lock that the call has returned.
+   * Ends the wait: the call then leaves the queue, and rejects with an `AbortError`. It has no
+   * effect on a lock that the call has returned.
    */
   signal?: AbortSignal | undefined;
 }
@@ -133,22 +132,25 @@ export interface LockOptions extends TryLockOptions {
 type Types = Shape<Record<string, unknown>>['types'];
 
 const RANGE: Types = { key: 'bytes', prefix: 'bytes', start: 'bytes', end: 'bytes' };
-const TRY_LOCK: Types = { ttlMs: 'size', value: 'bytes' };
+const READ: Types = { revision: 'id', limit: 'size', keysOnly: 'flag', local: 'flag' };
+const WRITE: Types = { idempotencyKey: 'bytes', signal: 'signal' };
+const TRY_LOCK: Types = { ttlMs: 'size', value: 'bytes', signal: 'signal' };
 const { initialMembers: _, ...GROUP } = GROUP_OPTIONS.types;
 
 /** @internal The properties that the argument of each call may have, besides those of a range. */
 export const TYPES = {
   none: {},
-  read: { revision: 'id', limit: 'size', keysOnly: 'flag', local: 'flag' },
-  write: { idempotencyKey: 'bytes' },
+  read: READ,
+  range: { ...READ, signal: 'signal' },
+  write: WRITE,
   put: { lease: 'any' },
-  keyedPut: { lease: 'any', idempotencyKey: 'bytes' },
-  txn: { compares: 'list', then: 'list', otherwise: 'list', idempotencyKey: 'bytes' },
+  keyedPut: { lease: 'any', ...WRITE },
+  txn: { compares: 'list', then: 'list', otherwise: 'list', ...WRITE },
   watch: { after: 'id', signal: 'signal' },
   changes: { after: 'id', timeoutMs: 'size', signal: 'signal' },
-  lease: { autoRenew: 'flag' },
+  lease: { autoRenew: 'flag', signal: 'signal' },
   tryLock: TRY_LOCK,
-  lock: { ...TRY_LOCK, timeoutMs: 'size', signal: 'signal' },
+  lock: { ...TRY_LOCK, timeoutMs: 'size' },
   limits: {
     quotaBytes: 'size',
     historyMs: 'size',

@@ -1,11 +1,13 @@
 /** The store: keys, transactions, watches, leases and locks. */
 
-import { ask, bridge } from '../bridge';
+import { throwIfAborted, untilAborted, type CallOptions, type WaitOptions } from '../abort';
+import { ask, bridge, query } from '../bridge';
 import { invalidArgument } from '../error';
 import type { Group } from '../group';
 import type { Health } from '../health';
 import { withJson } from '../json';
 import type { Awaitable } from '../machine';
+import { checkWait, refuseSurplus, signalOf } from '../options';
 import { toBytes, toFunction, toId, toSize, toText, type Id } from '../options';
 import { toChanges, toPage, type Changes, type Item, type Page, type WatchEvent } from './item';
 import { Lease } from './lease';
@@ -59,11 +61,12 @@ export class Store implements AsyncDisposable {
    *
    * Rejects as `Node.open` and `Node.startGroup` do.
    */
-  static async open(options: StoreOptions): Promise<Store> {
+  static async open(options: StoreOptions, callOptions?: CallOptions): Promise<Store> {
+    const signal = signalOf('open', callOptions);
     const checked = checkStoreOptions(options);
     const lifetime = new Lifetime(checked);
     const given = { ...checked, ...lifetime.natives() };
-    return new Store(await ask((call) => bridge.openStore(call, given)), lifetime);
+    return Store.#open((call) => bridge.openStore(call, given), lifetime, signal);
   }
 
   /**
@@ -72,16 +75,22 @@ export class Store implements AsyncDisposable {
    *
    * Rejects with `UNREACHABLE`, `GROUP_NOT_FOUND` and `PERMISSION_DENIED`.
    */
-  static async attach(directory: string, groupId: Id = 1): Promise<Store> {
+  static async attach(directory: string, groupId: Id = 1, options?: CallOptions): Promise<Store> {
+    const signal = signalOf('attach', options);
     const [path, id] = [toText('the directory', directory), toId('groupId', groupId)];
-    const native = await ask<NativeStore>((call) => bridge.attachStore(call, path, id));
-    return new Store(native, new Lifetime({ groupId: id }));
+    const lifetime = new Lifetime({ groupId: id });
+    return Store.#open((call) => bridge.attachStore(call, path, id), lifetime, signal);
+  }
+
+  static async #open(begin: (call: number) => void, lifetime: Lifetime, signal?: AbortSignal) {
+    const release = (late: NativeStore) => lifetime.close(late);
+    return new Store(await ask(begin, { signal, release }), lifetime);
   }
 
   /** Resolves when this member has caught up with the leader. Rejects with `TIMEOUT`. */
-  async waitReady(timeoutMs = 30_000): Promise<void> {
-    const milliseconds = toSize('timeoutMs', timeoutMs);
-    await ask((call) => this.#native.waitReady(call, milliseconds));
+  async waitReady(timeoutMs?: number | WaitOptions, options?: CallOptions): Promise<void> {
+    const { milliseconds, signal } = checkWait('waitReady', timeoutMs, options, toSize);
+    await query((call) => this.#native.waitReady(call, milliseconds), signal);
   }
 
   /**
@@ -89,8 +98,9 @@ export class Store implements AsyncDisposable {
    * Watches and waits for locks reject with `CLOSED`. Leases and locks that are still held count as
    * lost, and expire: release them first if others should not wait. You may close a store again.
    */
-  async close(): Promise<void> {
-    await this.#lifetime.close(this.#native);
+  async close(options?: CallOptions): Promise<void> {
+    const signal = signalOf('close', options);
+    await untilAborted(this.#lifetime.close(this.#native), signal);
   }
 
   /** Closes the store at the end of its scope: `await using store = await Store.open(...)`. */
@@ -111,9 +121,10 @@ export class Store implements AsyncDisposable {
   }
 
   /** A linearizable read of one key. Resolves to `undefined` if it does not exist. */
-  async get(key: Bytes): Promise<Item | undefined> {
-    const query = { key: toBytes('the key', key) };
-    const [item] = (await ask<Page>((call) => this.#native.range(call, query))).items;
+  async get(key: Bytes, options?: CallOptions): Promise<Item | undefined> {
+    const signal = signalOf('get', options);
+    const keys = { key: toBytes('the key', key) };
+    const [item] = (await query<Page>((call) => this.#native.range(call, keys), signal)).items;
     return item && withJson(item);
   }
 
@@ -121,16 +132,17 @@ export class Store implements AsyncDisposable {
    * Reads a range, such as `{ prefix: 'flags/', limit: 100 }`. All items belong to one revision.
    * Rejects with `COMPACTED` and `FUTURE_REVISION`.
    */
-  async range(query: KeyRange & ReadOptions): Promise<Page> {
-    const checked = checkRange('a read', query, TYPES.read);
-    return toPage(await ask((call) => this.#native.range(call, checked)));
+  async range(range: KeyRange & ReadOptions & CallOptions): Promise<Page> {
+    refuseSurplus('range', arguments[1]);
+    const { signal, ...checked } = checkRange('a read', range, TYPES.range);
+    return toPage(await query((call) => this.#native.range(call, checked), signal));
   }
 
   /** Creates or replaces a key. Resolves to the revision of the change. Rejects as `txn` does. */
   async put(key: Bytes, value: Bytes, options: PutOptions & WriteOptions = {}): Promise<bigint> {
-    const { lease, idempotencyKey } = checkOptions('put', options, TYPES.keyedPut);
+    const { lease, ...write } = checkOptions('put', options, TYPES.keyedPut);
     const then = [Operation.put(key, value, { lease })];
-    return (await this.#txn({ then, idempotencyKey })).revision;
+    return (await this.#txn({ then, ...write })).revision;
   }
 
   /** Deletes a key. Resolves to whether it existed. */
@@ -140,8 +152,10 @@ export class Store implements AsyncDisposable {
 
   /** Deletes a range. Resolves to how many keys it had. */
   async deleteRange(range: KeyRange & WriteOptions): Promise<number> {
-    const { idempotencyKey, ...keys } = checkRange('deleteRange', range, TYPES.write);
-    return (await this.#write('delete', Operation.deleteRange(keys), { idempotencyKey })).count;
+    refuseSurplus('deleteRange', arguments[1]);
+    const { idempotencyKey, signal, ...keys } = checkRange('deleteRange', range, TYPES.write);
+    const operation = Operation.deleteRange(keys);
+    return (await this.#write('delete', operation, { idempotencyKey, signal })).count;
   }
 
   /**
@@ -176,12 +190,14 @@ export class Store implements AsyncDisposable {
    * `IDEMPOTENCY_CONFLICT`; `COMPACTED` and `FUTURE_REVISION` for its reads. Then nothing changes.
    */
   async txn(txn: Txn): Promise<TxnResult> {
+    refuseSurplus('txn', arguments[1]);
     return toTxnResult(await this.#txn(txn));
   }
 
   /** The current revision, read linearizably. An empty store has revision 1. */
-  revision(): Promise<bigint> {
-    return ask((call) => this.#native.revision(call));
+  async revision(options?: CallOptions): Promise<bigint> {
+    const signal = signalOf('revision', options);
+    return query((call) => this.#native.revision(call), signal);
   }
 
   /**
@@ -190,7 +206,7 @@ export class Store implements AsyncDisposable {
    * `for await (const event of store.watch({ prefix: 'flags/' }))`.
    */
   watch(range: KeyRange & WatchOptions): Promise<Watch> & AsyncIterable<WatchEvent> {
-    const opening = this.#watch(range);
+    const opening = this.#watch(range, arguments[1]);
     return Object.assign(opening, {
       async *[Symbol.asyncIterator]() {
         yield* await opening;
@@ -204,6 +220,7 @@ export class Store implements AsyncDisposable {
    * Rejects with `COMPACTED`, and with `NO_LEADER` if this member has lost contact with its group.
    */
   async changes(range: KeyRange & ChangesOptions): Promise<Changes> {
+    refuseSurplus('changes', arguments[1]);
     const { after, timeoutMs, signal, ...keys } = checkRange('changes', range, TYPES.changes);
     const revision = toId('`after`', after);
     const begin = (call: number) =>
@@ -215,9 +232,10 @@ export class Store implements AsyncDisposable {
    * Drops the history before `revision`. This also happens automatically: see {@link Limits}.
    * Rejects with `COMPACTED` if it has already happened, and with `FUTURE_REVISION`.
    */
-  async compact(revision: Id): Promise<void> {
+  async compact(revision: Id, options?: CallOptions): Promise<void> {
+    const signal = signalOf('compact', options);
     const checked = toId('the revision', revision);
-    await ask((call) => this.#native.compact(call, checked));
+    await ask((call) => this.#native.compact(call, checked), { signal });
   }
 
   /**
@@ -226,38 +244,44 @@ export class Store implements AsyncDisposable {
    */
   async lease(ttlMs: number, options: LeaseOptions = {}): Promise<Lease> {
     const ttl = toSize('ttlMs', ttlMs);
-    const { autoRenew = true } = checkOptions('lease', options, TYPES.lease);
-    return new Lease(await ask<NativeLease>((call) => this.#native.lease(call, ttl, autoRenew)));
+    const { autoRenew = true, signal } = checkOptions('lease', options, TYPES.lease);
+    const begin = (call: number) => this.#native.lease(call, ttl, autoRenew);
+    const release = (late: NativeLease) => new Lease(late).revoke();
+    return new Lease(await ask(begin, { signal, release }));
   }
 
   /**
    * Renews a lease for a holder elsewhere, such as a client of this program. Resolves to its TTL in
    * milliseconds. Rejects with `LEASE_LOST`.
    */
-  async renewLease(lease: Lease | Lock | Id): Promise<number> {
+  async renewLease(lease: Lease | Lock | Id, options?: CallOptions): Promise<number> {
+    const signal = signalOf('renewLease', options);
     const id = toLeaseId(lease);
-    return ask((call) => this.#native.renewLease(call, id));
+    return ask((call) => this.#native.renewLease(call, id), { signal });
   }
 
   /**
    * Ends any lease, and deletes its keys. Resolves to the revision afterwards. Its holder may count
    * it as valid until its next renewal. Rejects with `LEASE_LOST`.
    */
-  async revokeLease(lease: Lease | Lock | Id): Promise<bigint> {
+  async revokeLease(lease: Lease | Lock | Id, options?: CallOptions): Promise<bigint> {
+    const signal = signalOf('revokeLease', options);
     const id = toLeaseId(lease);
-    return ask((call) => this.#native.revokeLease(call, id));
+    return ask((call) => this.#native.revokeLease(call, id), { signal });
   }
 
   /** The status of a lease, read linearizably; `undefined` if it has ended. */
-  async leaseInfo(lease: Lease | Lock | Id): Promise<LeaseInfo | undefined> {
+  async leaseInfo(lease: Lease | Lock | Id, options?: CallOptions): Promise<LeaseInfo | undefined> {
+    const signal = signalOf('leaseInfo', options);
     const id = toLeaseId(lease);
-    const info = await ask<LeaseInfo | null>((call) => this.#native.leaseInfo(call, id));
+    const info = await query<LeaseInfo | null>((call) => this.#native.leaseInfo(call, id), signal);
     return info === null ? undefined : withJson(info);
   }
 
   /** The ids of all leases in ascending order, read linearizably. */
-  leases(): Promise<bigint[]> {
-    return ask((call) => this.#native.leases(call));
+  async leases(options?: CallOptions): Promise<bigint[]> {
+    const signal = signalOf('leases', options);
+    return query((call) => this.#native.leases(call), signal);
   }
 
   /**
@@ -274,7 +298,7 @@ export class Store implements AsyncDisposable {
     const lock = new Lock(await askCancellable<NativeLock>(begin, [signal]));
     // The signal was aborted while the lock was being delivered.
     if (signal?.aborted) void lock[Symbol.asyncDispose]();
-    signal?.throwIfAborted();
+    throwIfAborted(signal);
     return lock;
   }
 
@@ -302,8 +326,10 @@ export class Store implements AsyncDisposable {
    */
   async tryLock(name: Bytes, options: TryLockOptions = {}): Promise<Lock | undefined> {
     const bytes = toBytes('the name', name);
-    const checked = checkOptions('tryLock', options, TYPES.tryLock);
-    const lock = await ask<NativeLock | null>((call) => this.#native.tryLock(call, bytes, checked));
+    const { signal, ...checked } = checkOptions('tryLock', options, TYPES.tryLock);
+    const release = (late: NativeLock | null) => (late ? new Lock(late).unlock() : undefined);
+    const begin = (call: number) => this.#native.tryLock(call, bytes, checked);
+    const lock = await ask(begin, { signal, release });
     return lock === null ? undefined : new Lock(lock);
   }
 
@@ -311,9 +337,10 @@ export class Store implements AsyncDisposable {
    * The key that holds the lock `name`, read linearizably; `undefined` if the lock is free. Its
    * value is the holder's option `value`, and its `createRevision` the token.
    */
-  async holder(name: Bytes): Promise<Item | undefined> {
+  async holder(name: Bytes, options?: CallOptions): Promise<Item | undefined> {
+    const signal = signalOf('holder', options);
     const bytes = toBytes('the name', name);
-    const item = await ask<Item | null>((call) => this.#native.holder(call, bytes));
+    const item = await query<Item | null>((call) => this.#native.holder(call, bytes), signal);
     return item === null ? undefined : withJson(item);
   }
 
@@ -326,35 +353,39 @@ export class Store implements AsyncDisposable {
   }
 
   /** The status of the store, as this member has applied it. */
-  async status(): Promise<StoreStatus> {
-    return withJson(await ask<StoreStatus>((call) => this.#native.status(call)));
+  async status(options?: CallOptions): Promise<StoreStatus> {
+    const signal = signalOf('status', options);
+    return withJson(await query<StoreStatus>((call) => this.#native.status(call), signal));
   }
 
   /**
    * Changes the given limits on all members. Keys, leases and locks that exceed them stay. It reads
    * the other limits first and writes them back, so do not make two such calls at a time.
    */
-  async setLimits(limits: Partial<Limits>): Promise<void> {
+  async setLimits(limits: Partial<Limits>, options?: CallOptions): Promise<void> {
+    const signal = signalOf('setLimits', options);
     const changed = checkOptions('setLimits', limits, TYPES.limits);
     // After a linearizable read, the status is current.
-    await this.revision();
-    const all = { ...(await this.status()).limits, ...changed };
-    await ask((call) => this.#native.setLimits(call, all));
+    await this.revision({ signal });
+    const all = { ...(await this.status({ signal })).limits, ...changed };
+    await ask((call) => this.#native.setLimits(call, all), { signal });
   }
 
   /** `Node.health`, from whichever process runs the node. */
-  health(): Promise<Health> {
-    return ask((call) => this.#native.health(call));
+  async health(options?: CallOptions): Promise<Health> {
+    const signal = signalOf('health', options);
+    return query((call) => this.#native.health(call), signal);
   }
 
   /** `Node.metrics`, from whichever process runs the node. */
-  metrics(): Promise<string> {
-    return ask((call) => this.#native.metrics(call));
+  async metrics(options?: CallOptions): Promise<string> {
+    const signal = signalOf('metrics', options);
+    return query((call) => this.#native.metrics(call), signal);
   }
 
   #txn(txn: Txn): Promise<TxnResult> {
-    const checked = checkTxn(txn);
-    return ask((call) => this.#native.txn(call, checked));
+    const { signal, ...checked } = checkTxn(txn);
+    return ask((call) => this.#native.txn(call, checked), { signal });
   }
 
   /** Executes one operation, whose result is of this kind. */
@@ -363,13 +394,15 @@ export class Store implements AsyncDisposable {
     return (await this.#txn(txn)).results[0] as Extract<OperationResult, { kind: Kind }>;
   }
 
-  async #watch(range: KeyRange & WatchOptions): Promise<Watch> {
+  async #watch(range: KeyRange & WatchOptions, surplus: unknown): Promise<Watch> {
+    refuseSurplus('watch', surplus);
     const { after, signal, ...keys } = checkRange('watch', range, TYPES.watch);
     // The watch reads them at each wait, and the program may reuse its arrays.
     const copies = Object.entries(keys).map(([name, bound]) => [name, Buffer.from(bound!)]);
     const copied = Object.fromEntries(copies) as object;
-    signal?.throwIfAborted();
-    const revision = after ?? (await ask<bigint>((call) => this.#native.watch(call, copied)));
+    throwIfAborted(signal);
+    const revision =
+      after ?? (await query<bigint>((call) => this.#native.watch(call, copied), signal));
     const begin = (call: number, at: bigint) => this.#native.changes(call, copied, at, Infinity);
     return new Watch(begin, BigInt(revision), signal);
   }

@@ -1,5 +1,6 @@
 /** The parts of a transaction, and its result. */
 
+import type { CallOptions } from '../abort';
 import { invalidArgument } from '../error';
 import { withJson } from '../json';
 import { toBytes, toId, type Id } from '../options';
@@ -176,8 +177,8 @@ export class Operation {
   }
 }
 
-/** @internal What the native half gets. */
-export function checkTxn(given: Txn): object {
+/** @internal What the native half gets, and the signal. */
+export function checkTxn(given: Txn): CallOptions & Record<string, unknown> {
   const txn = checkOptions('txn', given, TYPES.txn);
   // Unlike `map`, `Array.from` visits the holes of an array.
   return {
@@ -185,6 +186,7 @@ export function checkTxn(given: Txn): object {
     then: Array.from(txn.then ?? [], Operation.native),
     otherwise: Array.from(txn.otherwise ?? [], Operation.native),
     idempotencyKey: txn.idempotencyKey,
+    signal: txn.signal,
   };
 }
 

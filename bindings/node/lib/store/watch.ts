@@ -1,5 +1,6 @@
 /** A cursor over the changes of a range, as an async iterator. */
 
+import { throwIfAborted } from '../abort';
 import { askInBackground, keepAlive, letEnd } from '../bridge';
 import { LibraftError } from '../error';
 import { toChanges, type WatchEvent } from './item';
@@ -95,7 +96,7 @@ export class Watch implements AsyncIterableIterator<WatchEvent>, AsyncDisposable
     const closing = this.#closing.signal;
     try {
       while (!closing.aborted) {
-        this.#signal?.throwIfAborted();
+        throwIfAborted(this.#signal);
         const value = this.#events.pop();
         if (value !== undefined) return { value, done: false };
         await this.#receive();

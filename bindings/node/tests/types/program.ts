@@ -167,3 +167,10 @@ export async function mistakes(node: libraft.Node, group: libraft.Group): Promis
   new libraft.Node();
   console.log(index, code);
 }
+
+export async function abortable(group: libraft.Group, signal: AbortSignal): Promise<bigint> {
+  await group.waitReady({ timeoutMs: 1000, signal });
+  // @ts-expect-error: the signal belongs in an object.
+  await group.readIndex(signal);
+  return (await group.propose('x', { signal })).index;
+}
