@@ -165,10 +165,11 @@ final class VirtualThreadProgram {
                 };
         try {
             virtual(caller).get(TIMEOUT_SECONDS, TimeUnit.SECONDS);
+            report(name, interrupted.get());
         } catch (TimeoutException e) {
+            report(name, false);
             release.run();
         }
-        report(name, interrupted.get());
     }
 
     private static void yields(String name, Trial trial) throws Exception {
