@@ -313,6 +313,8 @@ class Stuck(libraft.GroupFactory):
         pass
 
 async def main():
+    # Otherwise the development mode prints warnings on a busy host.
+    asyncio.get_running_loop().slow_callback_duration = float("inf")
     catalog = node.start_catalog(2, Stuck(), initial_members={{1: "127.0.0.1:0"}})
     catalog.create_group(7, [1])
     await asyncio.to_thread(entered.wait)

@@ -152,6 +152,6 @@ def test_pip_builds_the_sdist(wheel: Path, tmp_path: Path) -> None:
     options = ("-q", "--no-build-isolation", "--no-deps", "--no-cache-dir", *QUICK)
     # Its module would replace that of the checkout in a shared folder.
     target = TOP / "target/python-sdist"
-    command = (sys.executable, "-m", "pip", "install", *options, "--target", place, sdist)
-    run("env", f"CARGO_TARGET_DIR={target}", *command, cwd=tmp_path)
+    command = (sys.executable, "-m", "pip", "install", *options, "--target", str(place))
+    run("env", f"CARGO_TARGET_DIR={target}", *command, sdist, cwd=tmp_path)
     try_it(place, tmp_path / "empty")

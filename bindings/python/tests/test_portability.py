@@ -21,6 +21,7 @@ del os.fork, os.register_at_fork, os.pread, os.pwrite, os.fdatasync, select.poll
 for name in ("selectors", "threading", "random"):
     sys.modules.pop(name, None)
 import asyncio, concurrent.futures, runpy, shutil, sqlite3, tempfile, uuid
+asyncio.new_event_loop().close()
 sys.modules["fcntl"] = None
 sys.platform = "win32"
 shutil._use_fd_functions = False
@@ -52,7 +53,7 @@ class WithoutReaders(asyncio.SelectorEventLoop):
 def run_like_windows(program: str, folder: Path) -> str:
     command = [sys.executable, "-c", LIKE_WINDOWS + program]
     done = subprocess.run(command, cwd=folder, capture_output=True, text=True, check=False)
-    assert (done.returncode, done.stderr) == (0, "")
+    assert (done.returncode, done.stderr) == (0, ""), done.stderr
     return done.stdout
 
 

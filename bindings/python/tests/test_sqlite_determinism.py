@@ -349,7 +349,7 @@ def test_deleting_rows_of_an_open_search_fails_only_the_command(machine: Machine
 
     machine.run("CREATE VIRTUAL TABLE p USING FTS5(a)")
     machine.run("INSERT INTO p VALUES ('spam'), ('spam too'), ('more more spam')")
-    with pytest.raises(CommandError, match="malformed"):
+    with pytest.raises(CommandError, match="malformed|missing row"):  # by SQLite's version
         machine.run(delete_while_searching)
 
 

@@ -3,11 +3,14 @@
 import os
 import subprocess
 import sys
+import sysconfig
 from pathlib import Path
 
 import pytest
 from conftest import TIMEOUT_S, open_store
 
+# A free-threaded build works only with its own allocator.
+ALLOCATOR = {} if sysconfig.get_config_var("Py_GIL_DISABLED") else {"PYTHONMALLOC": "malloc"}
 PREAMBLE = """
 import gc, logging, os, sys, threading, time
 import libraft
@@ -31,7 +34,7 @@ def run(program: str, directory: Path) -> str:
     path = [str(Path(__file__).resolve().parents[3] / "tests"), str(Path(__file__).parent)]
     done = subprocess.run(
         [sys.executable, "-u", "-W", "ignore", "-c", PREAMBLE + program, str(directory)],
-        env={**os.environ, "PYTHONPATH": ":".join([*path, *sys.path]), "PYTHONMALLOC": "malloc"},
+        env={**os.environ, "PYTHONPATH": ":".join([*path, *sys.path]), **ALLOCATOR},
         capture_output=True,
         text=True,
         timeout=3 * TIMEOUT_S,

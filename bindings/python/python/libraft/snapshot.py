@@ -229,6 +229,8 @@ async def _unless_cancelled(
     """A blocking call sees its cancellation only once the storage or the network has answered."""
     future = asyncio.wrap_future(running)
     try:
+        # Always suspend, so that a callback that does not await the call fails every time.
+        await asyncio.sleep(0)
         while not future.done() and not stream.cancelled:
             await asyncio.wait([future], timeout=_CHECK_INTERVAL_S)
         if stream.cancelled:
