@@ -14,6 +14,8 @@ import java.util.Arrays;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CountDownLatch;
+import java.util.logging.Level;
+import java.util.logging.Logger;
 
 /** Stores in processes of their own: how these end, and what a small heap can take. */
 @Timeout(120)
@@ -89,7 +91,13 @@ class StoreExitTest {
 
         private static volatile boolean isFull;
 
+        private static final Logger LOGGER = Logger.getLogger("io.libraft");
+
         public static void main(String[] arguments) throws Exception {
+            if (arguments[0].equals("orphans")) {
+                // A record that is logged while the heap fills would leave room afterwards.
+                LOGGER.setLevel(Level.OFF);
+            }
             NodeOptions node =
                     new NodeOptions("test", 1, Path.of("data")).tick(Duration.ofMillis(20));
             Store store = Store.open(node, new GroupOptions(1).initialMember(1, "127.0.0.1:0"));
@@ -247,6 +255,7 @@ class StoreExitTest {
             Pending<Lock> next = store.lock("x");
             Group group = store.group();
             group.status();
+            awaitIdleDelivery();
             fillHeap();
             try {
                 // The native half cannot allocate its answer.
@@ -262,6 +271,16 @@ class StoreExitTest {
             ballast = null;
             store.lock("x").await().close();
             System.out.println("free");
+        }
+
+        /** A delivery that ended after the heap was filled would leave room too. */
+        private static void awaitIdleDelivery() {
+            for (Thread thread : Thread.getAllStackTraces().keySet()) {
+                while (thread.getName().startsWith("libraft-delivery")
+                        && !thread.getStackTrace()[0].getMethodName().equals("take")) {
+                    Thread.yield();
+                }
+            }
         }
 
         private static void fillHeap() {
