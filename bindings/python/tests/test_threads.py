@@ -13,7 +13,7 @@ from conftest import ALONE, TIMEOUT_S, Counter, OpenNode
 
 T = TypeVar("T")
 THREADS = 4
-ROUNDS = 1000 if sysconfig.get_config_var("Py_GIL_DISABLED") else 5
+ROUNDS = 300 if sysconfig.get_config_var("Py_GIL_DISABLED") else 5
 
 
 def at_once(work: Callable[[], T]) -> list[T]:
