@@ -2428,7 +2428,7 @@ typedef struct {
  * Connects to the node `node_id`: sets `*descriptor` to a connected TCP or Unix stream socket, and
  * returns LIBRAFT_OK. `address` is the address that the node is listed with, or that it
  * advertises; the library does not resolve it. The next byte that is read from the socket must
- * come from that node.
+ * come from that node. On Windows a descriptor is a SOCKET, cast to int.
  *
  * **Threads**: threads of the library, several at once, and at most four for one node. The call
  * may block, but needs a timeout of its own. The library gives up on it after an election timeout,
@@ -6140,7 +6140,8 @@ int32_t libraft_queue_open(const libraft_queue_options *options,
 /**
  * Gets the queue's file descriptor, which is readable while the queue holds events. Use it with
  * poll, epoll, libuv, libevent and the like. When it is readable, call libraft_queue_poll. Never
- * read from it, and never close it.
+ * read from it, and never close it. On Windows it is a SOCKET, for select, WSAPoll or
+ * uv_poll_init_socket: only 32 bits of a handle are significant.
  *
  * **Threads**: any thread; never blocks.
  * **Ownership**: the descriptor belongs to the queue, and is valid until libraft_queue_free.

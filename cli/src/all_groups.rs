@@ -7,9 +7,9 @@ use serde_json::{json, Value};
 
 use crate::arguments::Target;
 use crate::ask::{ask, lines};
-use crate::bench::Outcome;
 use crate::members::members_of;
 use crate::text::{number, print_table, text};
+use crate::Outcome;
 
 /// How long `drain` waits without `--timeout`.
 pub const DRAIN_TIMEOUT: Duration = Duration::from_secs(60);

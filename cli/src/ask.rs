@@ -7,9 +7,9 @@ use libraft::control::{self, Answer};
 use serde_json::Value;
 
 use crate::arguments::GroupTarget;
-use crate::bench::Outcome;
 use crate::status::groups;
 use crate::text::{listed, number, shown, text};
+use crate::Outcome;
 
 /// Sends a request with a single answer. [`libraft::control`] defines the requests and answers.
 pub fn ask(directory: &Path, words: &[&str]) -> Outcome<Value> {

@@ -1,15 +1,14 @@
 //! `raftctl check-disk`: checks whether a disk is suitable for a log.
 
-use std::ffi::CString;
 use std::fs::{self, OpenOptions};
-use std::os::unix::ffi::OsStrExt;
-use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
+use libraft::os::file::write_all_at;
 use serde_json::json;
 
-use crate::bench::Outcome;
+use crate::os::{file_system, write_cache};
+use crate::Outcome;
 
 /// How many writes are measured. Each is one block, as most writes of a log are.
 const WRITES: usize = 400;
@@ -19,22 +18,21 @@ const QUICKEST: Duration = Duration::from_micros(8);
 /// Slower syncs make every client write slow.
 const SLOW: Duration = Duration::from_millis(10);
 
-/// Unsuitable file systems, by their magic number in `statfs(2)`, and the reason for each.
-const UNFIT: [(i64, &str, &str); 8] = [
-    (0x6969, "NFS", "a network file system"),
-    (0xff53_4d42, "CIFS", "a network file system"),
-    (0xfe53_4d42, "SMB2", "a network file system"),
-    (0x517b, "SMB", "a network file system"),
-    (0x00c3_6400, "Ceph", "a network file system"),
-    (0x6573_5546, "FUSE", "a user-space file system, which may not honor fdatasync"),
-    (0x0102_1994, "tmpfs", "memory, which is lost when the host restarts"),
-    (0x0102_1997, "9P", "a file system of another host"),
+/// Unsuitable file systems, and the reason for each.
+const UNFIT: [(&[&str], &str); 4] = [
+    (
+        &["NFS", "CIFS", "SMB2", "SMB", "Ceph", "nfs", "smbfs", "afpfs", "webdav"],
+        "a network file system",
+    ),
+    (&["FUSE", "macfuse"], "a user-space file system, which may not honor fdatasync"),
+    (&["tmpfs"], "memory, which is lost when the host restarts"),
+    (&["9P"], "a file system of another host"),
 ];
 
 pub fn check(directory: &Path, is_json: bool) -> Outcome<()> {
     let mut problems = Vec::new();
-    let kind = file_system(directory)?;
-    if let Some((_, name, what)) = UNFIT.iter().find(|(number, ..)| *number == kind) {
+    let name = file_system(directory)?;
+    if let Some((_, what)) = UNFIT.iter().find(|(names, _)| names.contains(&name.as_str())) {
         problems.push(format!("this is {name}, {what}: a log needs a local disk"));
     }
     let cache = write_cache(directory);
@@ -90,42 +88,15 @@ fn measure(directory: &Path) -> Outcome<Vec<Duration>> {
     // Unlinked now, so that nothing is left however this process exits.
     fs::remove_file(&path)?;
     // Preallocate the blocks, as a journal does.
-    file.write_all_at(&vec![0; BLOCK.len() * WRITES], 0)?;
+    write_all_at(&file, &vec![0; BLOCK.len() * WRITES], 0)?;
     file.sync_all()?;
     let mut times = Vec::with_capacity(WRITES);
     for number in 0..WRITES {
         let begun = Instant::now();
-        file.write_all_at(&BLOCK, (number * BLOCK.len()) as u64)?;
+        write_all_at(&file, &BLOCK, (number * BLOCK.len()) as u64)?;
         file.sync_data()?;
         times.push(begun.elapsed());
     }
     times.sort_unstable();
     Ok(times)
-}
-
-/// The magic number of a directory's file system.
-pub fn file_system(directory: &Path) -> Outcome<i64> {
-    let path = CString::new(directory.as_os_str().as_bytes())?;
-    let mut found = std::mem::MaybeUninit::<libc::statfs>::uninit();
-    // SAFETY: the path ends with a zero byte and `found` is valid for writing.
-    if unsafe { libc::statfs(path.as_ptr(), found.as_mut_ptr()) } != 0 {
-        let error = std::io::Error::last_os_error();
-        return Err(format!("cannot inspect {}: {error}", directory.display()).into());
-    }
-    // SAFETY: `statfs` succeeded and filled it in.
-    let found = unsafe { found.assume_init() };
-    #[allow(clippy::unnecessary_cast)] // The type differs between systems.
-    let number = found.f_type as i64;
-    Ok(number)
-}
-
-/// The disk's cache mode according to the system: `write back` or `write through`.
-fn write_cache(directory: &Path) -> Option<String> {
-    let device = fs::metadata(directory).ok()?.dev();
-    let (major, minor) = (libc::major(device), libc::minor(device));
-    let block = format!("/sys/dev/block/{major}:{minor}");
-    // A partition has no queue of its own, but its disk has.
-    let places = [format!("{block}/queue/write_cache"), format!("{block}/../queue/write_cache")];
-    let found = places.iter().find_map(|place| fs::read_to_string(place).ok())?;
-    Some(found.trim().to_string())
 }

@@ -6,17 +6,17 @@ use std::time::Duration;
 use clap::{CommandFactory, Parser};
 
 use arguments::{Arguments, Command, GroupTarget, ManagedSnapshot, Target};
-use bench::Outcome;
 use timeout::Timeout;
 
 mod all_groups;
 mod arguments;
 mod ask;
+#[cfg(target_os = "linux")]
 mod bench;
 mod catalog;
 mod disk;
 mod members;
-mod owner;
+mod os;
 mod replace;
 mod snapshot;
 mod status;
@@ -26,13 +26,14 @@ mod text;
 mod timeout;
 mod top;
 
+type Outcome<T> = Result<T, Box<dyn std::error::Error>>;
+
 fn main() -> ExitCode {
     let Arguments { command, timeout } = Arguments::parse();
     // Rust ignores SIGPIPE, so printing into `| head` would panic. `bench` writes to pipes of its
     // own, and must be able to report their errors.
     if !matches!(command, Command::Bench(_)) {
-        // SAFETY: no handler is installed, and no other thread runs yet.
-        unsafe { libc::signal(libc::SIGPIPE, libc::SIG_DFL) };
+        os::end_at_broken_pipe();
     }
     match run(command, timeout) {
         Ok(code) => code,
@@ -88,18 +89,19 @@ fn run(command: Command, timeout: Option<Duration>) -> Outcome<ExitCode> {
             println!("{}", libraft::generate_cluster_key()?);
             Ok(())
         }
-        Command::Bench(options) => bench::run(&options),
-        Command::BenchSnapshots { directory, state_mib } => {
-            bench::snapshots::run(&directory, state_mib)
+        Command::Bench(_)
+        | Command::BenchSnapshots { .. }
+        | Command::BenchGroups { .. }
+        | Command::BenchGroupsNode { .. }
+        | Command::BenchMember { .. }
+        | Command::BenchFloorPeer { .. } => {
+            #[cfg(target_os = "linux")]
+            let result = bench::run_command(command);
+            #[cfg(not(target_os = "linux"))]
+            let result =
+                Err("the benchmarks read the counters of Linux, and run only there".into());
+            result
         }
-        Command::BenchGroups { directory, groups, rows } => {
-            bench::groups::run(&directory, groups, &rows)
-        }
-        Command::BenchGroupsNode { node_id, listen_address, directory } => {
-            bench::groups::node::run_node(node_id, listen_address, &directory)
-        }
-        Command::BenchMember { arguments } => bench::member::run(&arguments),
-        Command::BenchFloorPeer { arguments } => bench::floor::run_peer(&arguments),
         Command::Completions { shell } => {
             let mut command = Arguments::command();
             clap_complete::generate(shell, &mut command, "raftctl", &mut std::io::stdout());

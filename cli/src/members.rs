@@ -10,8 +10,8 @@ use serde_json::Value;
 use crate::all_groups;
 use crate::arguments::GroupTarget;
 use crate::ask::{ask, group_id, runs_several_groups};
-use crate::bench::Outcome;
 use crate::text::{confirm, explain, number, print_table, size, text};
+use crate::Outcome;
 
 /// How long `set-address` tries to connect to the new address.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);

@@ -16,10 +16,10 @@ use serde_json::{json, Value};
 
 use crate::arguments::{GroupTarget, Replacement};
 use crate::ask::{ask, lines, runs_several_groups, NodeError};
-use crate::bench::Outcome;
 use crate::catalog::{is_on, Catalog};
 use crate::members::{self, members_of, replacement, step, submit, Step};
 use crate::text::{number, some_of, text};
+use crate::Outcome;
 
 /// The old node is left behind once it has deleted no replica for this long.
 const DELETION_PATIENCE: Duration = Duration::from_secs(5);

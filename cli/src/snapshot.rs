@@ -13,10 +13,10 @@ use serde_json::{json, Value};
 
 use crate::arguments::GroupTarget;
 use crate::ask::{ask, group_id};
-use crate::bench::Outcome;
-use crate::owner::become_owner_of;
+use crate::os::become_owner_of;
 use crate::status::absolute;
 use crate::text::{number, shown, size, utc};
+use crate::Outcome;
 
 pub fn take(group: &GroupTarget) -> Outcome<()> {
     let taken = ask(&group.target.directory, &["snapshot", &group_id(group)?])?;

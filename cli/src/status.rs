@@ -9,9 +9,9 @@ use serde_json::{json, Value};
 
 use crate::arguments::Target;
 use crate::ask::{ask, group_count, is_unknown_request, lines, summary};
-use crate::bench::Outcome;
 use crate::members;
 use crate::text::{number, print_table, size, text, utc};
+use crate::Outcome;
 
 /// The total time limit for querying leaders. A node may have thousands of groups.
 const LEADERS_TIME_MAX: Duration = Duration::from_secs(2);

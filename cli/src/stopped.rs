@@ -8,9 +8,9 @@ use libraft::NodeOptions;
 use serde_json::{json, Value};
 
 use crate::arguments::StoppedTarget;
-use crate::bench::Outcome;
-use crate::owner::become_owner_of;
+use crate::os::become_owner_of;
 use crate::text::{confirm, explain, print_table, shown, size, some_of};
+use crate::Outcome;
 
 fn open(target: &StoppedTarget) -> Outcome<StoppedNode> {
     become_owner_of(&target.directory.join("identity"))?;

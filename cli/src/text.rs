@@ -4,7 +4,7 @@ use std::io::BufRead;
 
 use serde_json::Value;
 
-use crate::bench::Outcome;
+use crate::Outcome;
 
 /// Prints rows with aligned columns. The first row is the header.
 pub fn print_table(rows: &[Vec<String>]) {

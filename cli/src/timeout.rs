@@ -7,11 +7,11 @@ use std::time::Duration;
 
 use crate::all_groups::DRAIN_TIMEOUT;
 use crate::arguments::{Command, GroupTarget, Replacement, Target};
-use crate::bench::Outcome;
 use crate::catalog::CatalogCommand;
 use crate::members::of_group;
 use crate::store::StoreCommand;
 use crate::text::text;
+use crate::Outcome;
 
 /// For commands that only query a node.
 pub const OF_QUESTIONS: Duration = Duration::from_secs(10);

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use crate::arguments::Target;
 use crate::ask::{ask, summary};
-use crate::bench::Outcome;
 use crate::timeout::{Timeout, NO_ANSWER, OF_QUESTIONS};
+use crate::Outcome;
 use crate::{members, status};
 
 /// Moves to the upper left corner, and clears what is below.

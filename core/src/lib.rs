@@ -14,7 +14,6 @@ mod deliberate;
 mod diagnostics;
 pub mod machine;
 mod options;
-mod os;
 pub mod stopped;
 pub mod store;
 mod types;
@@ -32,6 +31,7 @@ pub use diagnostics::logging;
 pub use diagnostics::metrics::Metric;
 pub use machine::{ConcurrentStateMachine, Machine, OnDiskStateMachine, StateMachine};
 pub use options::{GroupOptions, InitialMember, NodeOptions};
+pub use os::socket::OwnedSocket;
 pub use security::{generate_cluster_key, Credentials};
 pub use snapshot::DirectoryStorage;
 pub use store::Store;
@@ -63,6 +63,11 @@ mod disk;
 pub mod log;
 #[cfg(not(feature = "internals"))]
 mod log;
+#[cfg(feature = "internals")]
+#[doc(hidden)]
+pub mod os;
+#[cfg(not(feature = "internals"))]
+mod os;
 #[cfg(feature = "internals")]
 #[doc(hidden)]
 pub mod replica;

@@ -1,7 +1,6 @@
 //! The boundary between C and Rust: panics, pointers, strings, and structs that grow.
 
-use std::ffi::{c_char, CStr, OsStr};
-use std::os::unix::ffi::OsStrExt;
+use std::ffi::{c_char, CStr};
 use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::path::PathBuf;
 
@@ -207,7 +206,7 @@ pub unsafe fn path(pointer: *const c_char) -> Option<PathBuf> {
     }
     // SAFETY: not NULL; the caller guarantees the NUL at its end.
     let bytes = unsafe { CStr::from_ptr(pointer) };
-    Some(PathBuf::from(OsStr::from_bytes(bytes.to_bytes())))
+    Some(libraft::os::file::path_from_bytes(bytes.to_bytes()))
 }
 
 /// Checks a flag of the caller: 0 or 1.

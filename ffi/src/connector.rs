@@ -2,10 +2,9 @@
 
 use std::ffi::{c_char, c_int, c_void, CString};
 use std::io;
-use std::os::fd::{FromRawFd, OwnedFd};
 use std::sync::Arc;
 
-use libraft::{Connector, NodeId, Result};
+use libraft::{Connector, NodeId, OwnedSocket, Result};
 
 use crate::boundary::{self, Out};
 use crate::callback::{libraft_destroy_callback, OwnedUserData};
@@ -23,7 +22,7 @@ pub struct libraft_connector {
 /// Connects to the node `node_id`: sets `*descriptor` to a connected TCP or Unix stream socket, and
 /// returns LIBRAFT_OK. `address` is the address that the node is listed with, or that it
 /// advertises; the library does not resolve it. The next byte that is read from the socket must
-/// come from that node.
+/// come from that node. On Windows a descriptor is a SOCKET, cast to int.
 ///
 /// **Threads**: threads of the library, several at once, and at most four for one node. The call
 /// may block, but needs a timeout of its own. The library gives up on it after an election timeout,
@@ -118,13 +117,10 @@ pub unsafe extern "C" fn libraft_node_accept(
 /// # Safety
 ///
 /// If the descriptor is open, nothing else may use or close it from now on.
-unsafe fn own(descriptor: c_int) -> std::result::Result<OwnedFd, String> {
-    // SAFETY: F_GETFD takes no argument, and accepts any number.
-    if unsafe { libc::fcntl(descriptor, libc::F_GETFD) } < 0 {
-        return Err(format!("{descriptor} is not an open descriptor"));
-    }
-    // SAFETY: it is open, and the caller gives it up.
-    Ok(unsafe { OwnedFd::from_raw_fd(descriptor) })
+unsafe fn own(descriptor: c_int) -> std::result::Result<OwnedSocket, String> {
+    // SAFETY: the caller gives it up.
+    let socket = unsafe { libraft::os::socket::from_number(descriptor) };
+    socket.ok_or_else(|| format!("{descriptor} is not an open descriptor"))
 }
 
 /// The program's connector.
@@ -153,7 +149,7 @@ pub fn read_connector(connector: *const libraft_connector) -> Result<Option<Arc<
 }
 
 impl Connector for ForeignConnector {
-    fn connect(&self, node_id: NodeId, address: &str) -> io::Result<OwnedFd> {
+    fn connect(&self, node_id: NodeId, address: &str) -> io::Result<OwnedSocket> {
         let (user_data, address) = (self.user_data.pointer().get(), CString::new(address)?);
         let mut descriptor = -1;
         with_request(|request| {

@@ -53,7 +53,7 @@ fn register() {
     // SAFETY: the handler only stores to atomics, which is allowed between fork and exec. If there
     // is no memory to register it, a child goes without the check; there is no way to report that
     // here.
-    unsafe { libc::pthread_atfork(None, None, Some(in_child)) };
+    unsafe { libraft::fork::at_fork(None, None, Some(in_child)) };
 }
 
 extern "C" fn in_child() {

@@ -1,7 +1,6 @@
 //! Queues: deliver completions, and requests to state machines, to programs that have an event loop
 //! of their own.
 
-use std::os::fd::AsRawFd;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -158,7 +157,8 @@ pub unsafe extern "C" fn libraft_queue_open(
 
 /// Gets the queue's file descriptor, which is readable while the queue holds events. Use it with
 /// poll, epoll, libuv, libevent and the like. When it is readable, call libraft_queue_poll. Never
-/// read from it, and never close it.
+/// read from it, and never close it. On Windows it is a SOCKET, for select, WSAPoll or
+/// uv_poll_init_socket: only 32 bits of a handle are significant.
 ///
 /// **Threads**: any thread; never blocks.
 /// **Ownership**: the descriptor belongs to the queue, and is valid until libraft_queue_free.
@@ -173,7 +173,7 @@ pub unsafe extern "C" fn libraft_queue_fd(
     unsafe {
         boundary::run(error, || {
             let fd = Out::required(fd, "fd")?;
-            fd.set(handle::get(queue)?.events.waker().as_raw_fd());
+            fd.set(handle::get(queue)?.events.waker().number());
             Ok(())
         })
     }
@@ -403,10 +403,7 @@ mod tests {
     }
 
     fn is_readable(queue: &QueueObject) -> bool {
-        let mut poll =
-            libc::pollfd { fd: queue.events.waker().as_raw_fd(), events: libc::POLLIN, revents: 0 };
-        // SAFETY: one descriptor of ours, no waiting.
-        unsafe { libc::poll(&mut poll, 1, 0) == 1 }
+        queue.events.waker().is_readable()
     }
 
     fn deliver(queue: &Arc<QueueObject>, tag: usize) {

@@ -52,8 +52,7 @@ fn sanitizer() -> Option<&'static Sanitizer> {
 }
 
 fn find(name: &CStr) -> Option<Annotate> {
-    // SAFETY: the name ends with a NUL.
-    let address = unsafe { libc::dlsym(libc::RTLD_DEFAULT, name.as_ptr()) };
+    let address = libraft::os::process::find_symbol(name);
     // SAFETY: the functions of these names take an address and return nothing.
     (!address.is_null()).then(|| unsafe { std::mem::transmute::<*mut c_void, Annotate>(address) })
 }

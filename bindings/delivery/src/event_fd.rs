@@ -1,43 +1,38 @@
 //! Wakes an event loop through a file descriptor.
 
-use std::fs::File;
-use std::io::{self, Read, Write};
-use std::os::fd::{AsRawFd, FromRawFd, RawFd};
+use std::io;
+
+use libraft::os::event::PollableFlag;
 
 use crate::Wake;
 
 /// A descriptor that is readable from `wake` until `reset`. The program polls it, but never reads
-/// or closes it.
-pub struct EventFd(File);
+/// or closes it. On Windows it is a socket.
+pub struct EventFd(PollableFlag);
 
 impl EventFd {
     /// Fails if the process has no free file descriptor.
     pub fn new() -> io::Result<EventFd> {
-        // SAFETY: no pointers are passed.
-        let descriptor = unsafe { libc::eventfd(0, libc::EFD_CLOEXEC | libc::EFD_NONBLOCK) };
-        if descriptor < 0 {
-            return Err(io::Error::last_os_error());
-        }
-        // SAFETY: the descriptor was just opened, and has no other owner.
-        Ok(EventFd(unsafe { File::from_raw_fd(descriptor) }))
+        PollableFlag::new().map(EventFd)
+    }
+
+    pub fn number(&self) -> i32 {
+        self.0.number()
+    }
+
+    /// What a poll would report now.
+    pub fn is_readable(&self) -> bool {
+        self.0.is_readable()
     }
 }
 
 impl Wake for EventFd {
     fn wake(&self) {
-        // This cannot fail, because the counter never exceeds 1.
-        let _ = (&self.0).write(&1u64.to_ne_bytes());
+        self.0.set();
     }
 
     fn reset(&self) {
-        // This fails only if the counter is 0 already.
-        let _ = (&self.0).read(&mut [0; 8]);
-    }
-}
-
-impl AsRawFd for EventFd {
-    fn as_raw_fd(&self) -> RawFd {
-        self.0.as_raw_fd()
+        self.0.reset();
     }
 }
 
@@ -47,10 +42,7 @@ mod tests {
     use crate::Queue;
 
     fn is_readable(queue: &Queue<u32, EventFd>) -> bool {
-        let fd = queue.waker().as_raw_fd();
-        let mut poll = libc::pollfd { fd, events: libc::POLLIN, revents: 0 };
-        // SAFETY: the pointer refers to one `pollfd`.
-        unsafe { libc::poll(&mut poll, 1, 0) == 1 }
+        queue.waker().is_readable()
     }
 
     #[test]

@@ -7,6 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use libraft::logging::LogLevel;
 use libraft::machine::{AnyReply, MachineError, Opened};
+use libraft::os::socket::duplicate;
 use libraft::{Code, Error, Node, Store};
 use libraft_delivery::{LogQueue, Requests};
 use napi::bindgen_prelude::{BigInt, Function, Object};
@@ -14,7 +15,7 @@ use napi::{Env, Result};
 use napi_derive::napi;
 
 use crate::catalog::FactoryReply;
-use crate::connector::{duplicate, JsConnector, NativeConnector};
+use crate::connector::{JsConnector, NativeConnector};
 use crate::delivery::deliver;
 use crate::directory::LazyDirectory;
 use crate::error::NativeError;

@@ -2,11 +2,10 @@
 
 use std::io::{self, ErrorKind};
 use std::net::TcpStream;
-use std::os::fd::{BorrowedFd, OwnedFd, RawFd};
 use std::sync::mpsc::{self, SyncSender};
 use std::sync::Arc;
 
-use libraft::{Connector, Node, NodeId, Result};
+use libraft::{Connector, Node, NodeId, OwnedSocket, Result};
 use napi_derive::napi;
 
 use crate::mailbox::{Item, Mailbox};
@@ -15,7 +14,7 @@ use crate::mailbox::{Item, Mailbox};
 pub type ConnectorId = u32;
 
 /// Answers a call of a connector. If it is dropped, the call fails.
-pub type ConnectorReply = SyncSender<io::Result<OwnedFd>>;
+pub type ConnectorReply = SyncSender<io::Result<OwnedSocket>>;
 
 /// A connector as JavaScript passes it to the library.
 #[napi]
@@ -30,7 +29,7 @@ pub struct JsConnector {
 }
 
 impl Connector for JsConnector {
-    fn connect(&self, node_id: NodeId, address: &str) -> io::Result<OwnedFd> {
+    fn connect(&self, node_id: NodeId, address: &str) -> io::Result<OwnedSocket> {
         let (reply, answer) = mpsc::sync_channel(1);
         let (connector, address) = (self.id, address.to_owned());
         self.mailbox.post(Item::ConnectorCalled { connector, node_id, address, reply });
@@ -44,22 +43,10 @@ impl Drop for JsConnector {
     }
 }
 
-/// Duplicates the descriptor of a `net.Socket`, which cannot give up its own.
-///
-/// # Safety
-/// A socket of this thread owns `descriptor`. It cannot be closed until JavaScript continues.
-pub unsafe fn duplicate(descriptor: RawFd) -> io::Result<OwnedFd> {
-    if descriptor < 0 {
-        return Err(io::Error::other("the socket is closed"));
-    }
-    // SAFETY: the caller guarantees that it is open.
-    unsafe { BorrowedFd::borrow_raw(descriptor) }.try_clone_to_owned()
-}
-
 /// Like [`Node::accept`], but drops the connection without an error if the peer has reset it, or if
 /// descriptors have run out. An exception in a server's listener ends the process, and any stranger
 /// could cause these.
-pub fn accept(node: &Node, socket: io::Result<OwnedFd>, already_read: &[u8]) -> Result<()> {
+pub fn accept(node: &Node, socket: io::Result<OwnedSocket>, already_read: &[u8]) -> Result<()> {
     let Ok((handed, kept)) = socket.and_then(|it| Ok((it.try_clone()?, it))) else { return Ok(()) };
     let peer = || TcpStream::from(kept).peer_addr();
     node.accept(handed, already_read).or_else(|error| match peer() {

@@ -3,12 +3,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use libraft::os::socket::duplicate;
 use libraft::{Catalog, Credentials, Health, Node, Result, Store};
 use napi::bindgen_prelude::{BigInt, Either, Object};
 use napi_derive::napi;
 
 use crate::catalog::{JsFactory, NativeCatalog};
-use crate::connector::{accept, duplicate};
+use crate::connector::accept;
 use crate::error::NativeError;
 use crate::group::NativeGroup;
 use crate::interface::options::group_options;

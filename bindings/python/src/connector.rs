@@ -1,10 +1,9 @@
 //! Connections that the program supplies.
 
 use std::io;
-use std::os::fd::{FromRawFd, OwnedFd, RawFd};
 use std::sync::Arc;
 
-use libraft::{Connector, NodeId};
+use libraft::{Connector, NodeId, OwnedSocket};
 use pyo3::prelude::*;
 use pyo3::types::PyTuple;
 
@@ -34,7 +33,7 @@ pub fn optional_connector(
 }
 
 /// Takes the descriptor out of a `socket.socket`, which is closed for the program afterwards.
-pub fn detach_socket(value: &Bound<'_, PyAny>, what: &str) -> PyResult<OwnedFd> {
+pub fn detach_socket(value: &Bound<'_, PyAny>, what: &str) -> PyResult<OwnedSocket> {
     let py = value.py();
     let class = py.import("socket")?.getattr("socket")?;
     if !value.is_instance(&class)? {
@@ -46,19 +45,17 @@ pub fn detach_socket(value: &Bound<'_, PyAny>, what: &str) -> PyResult<OwnedFd> 
         let message = format!("{what} has a TLS session, which cannot be handed over with it");
         return Err(invalid(py, message));
     }
-    let descriptor: RawFd = class.call_method1("detach", (value,))?.extract()?;
-    if descriptor < 0 {
-        return Err(invalid(py, format!("{what} is closed")));
-    }
+    let descriptor: i32 = class.call_method1("detach", (value,))?.extract()?;
     // SAFETY: the socket object owned the descriptor, and `detach` has made it forget it.
-    Ok(unsafe { OwnedFd::from_raw_fd(descriptor) })
+    let socket = unsafe { libraft::os::socket::from_number(descriptor) };
+    socket.ok_or_else(|| invalid(py, format!("{what} is closed")))
 }
 
 /// The program's function; `None` once it is dropped.
 struct PythonConnector(Option<Py<PyAny>>);
 
 impl PythonConnector {
-    fn call(&self, py: Python<'_>, node_id: NodeId, address: &str) -> PyResult<OwnedFd> {
+    fn call(&self, py: Python<'_>, node_id: NodeId, address: &str) -> PyResult<OwnedSocket> {
         let arguments: Bound<'_, PyTuple> = (node_id, address).into_pyobject(py)?;
         let function = self.0.as_ref().map(|function| function.bind(py));
         let returned = call(function.unwrap_or(py.None().bind(py)), &arguments)?;
@@ -67,7 +64,7 @@ impl PythonConnector {
 }
 
 impl Connector for PythonConnector {
-    fn connect(&self, node_id: NodeId, address: &str) -> io::Result<OwnedFd> {
+    fn connect(&self, node_id: NodeId, address: &str) -> io::Result<OwnedSocket> {
         // Without the traceback: a peer that is down is no defect of the program.
         let answer =
             try_attach(|py| self.call(py, node_id, address).map_err(|error| error.to_string()));

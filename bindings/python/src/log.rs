@@ -9,8 +9,8 @@ use std::time::Instant;
 
 use libraft::lock::Mutex;
 use libraft::logging::LogLevel;
+use libraft::os::process::with_signals_blocked;
 use libraft::process_local::ProcessLocal;
-use libraft::runtime::with_signals_blocked;
 use libraft_delivery::LogQueue;
 use pyo3::prelude::*;
 use pyo3::sync::PyOnceLock;

@@ -5,7 +5,6 @@
 
 use std::cell::RefCell;
 use std::io;
-use std::os::fd::AsRawFd;
 use std::sync::Arc;
 
 use libraft_delivery::{EventFd, Queue};
@@ -78,7 +77,7 @@ impl Mailbox {
 
     /// Readable while completions are waiting.
     fn descriptor(&self) -> i32 {
-        self.0.waker().as_raw_fd()
+        self.0.waker().number()
     }
 }
 

@@ -3,7 +3,6 @@
 //! They come from several threads at once: from those of the library, and from those of the program
 //! while they write or read a snapshot, or open a node.
 
-use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -140,7 +139,7 @@ fn code_of(py: Python<'_>, error: &PyErr) -> Code {
         return number("code").and_then(Code::from_number).unwrap_or(Code::Io);
     }
     match number("errno").filter(|_| error.is_instance_of::<PyOSError>(py)) {
-        Some(errno) => Error::from_io("", "", &io::Error::from_raw_os_error(errno)).code,
+        Some(errno) => Error::from_io("", "", &libraft::os::error::from_errno(errno)).code,
         None => Code::Io,
     }
 }

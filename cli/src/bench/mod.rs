@@ -1,7 +1,6 @@
 //! `raftctl bench`: measures three replicas on one host, and compares them with what the host can
 //! do without Raft (the *floor*).
 
-use std::error::Error;
 use std::path::{Path, PathBuf};
 
 pub mod checksum;
@@ -21,12 +20,11 @@ pub mod sustained;
 pub mod turns;
 pub mod usage;
 
-use crate::arguments::{BenchOptions, BenchRows};
-use crate::disk::file_system;
+use crate::arguments::{BenchOptions, BenchRows, Command};
+use crate::os::file_system;
+use crate::Outcome;
 use folder::Folder;
 use report::Report;
-
-pub type Outcome<T> = Result<T, Box<dyn Error>>;
 
 /// What all rows of a run share.
 pub struct Bench<'a> {
@@ -36,7 +34,22 @@ pub struct Bench<'a> {
     programs: Vec<PathBuf>,
 }
 
-pub fn run(options: &BenchOptions) -> Outcome<()> {
+/// Runs one of the commands whose names begin with `bench`.
+pub fn run_command(command: Command) -> Outcome<()> {
+    match command {
+        Command::Bench(options) => run(&options),
+        Command::BenchSnapshots { directory, state_mib } => snapshots::run(&directory, state_mib),
+        Command::BenchGroups { directory, groups, rows } => groups::run(&directory, groups, &rows),
+        Command::BenchGroupsNode { node_id, listen_address, directory } => {
+            groups::node::run_node(node_id, listen_address, &directory)
+        }
+        Command::BenchMember { arguments } => member::run(&arguments),
+        Command::BenchFloorPeer { arguments } => floor::run_peer(&arguments),
+        _ => Err("this command is no benchmark".into()),
+    }
+}
+
+fn run(options: &BenchOptions) -> Outcome<()> {
     let mut programs = vec![std::env::current_exe()?];
     if let Some(base) = &options.base {
         let missing = |error| format!("--base {}: {error}", base.display());
@@ -65,7 +78,7 @@ pub fn run(options: &BenchOptions) -> Outcome<()> {
 /// Refuses an in-memory file system (tmpfs), where a sync costs nothing and the results
 /// would be meaningless.
 fn refuse_memory(directory: &Path) -> Outcome<()> {
-    if file_system(directory)? == libc::TMPFS_MAGIC {
+    if file_system(directory)? == "tmpfs" {
         return Err(format!(
             "{} lies in memory (tmpfs): name a folder on a disk with --directory",
             directory.display()

@@ -6,9 +6,9 @@ use libraft::catalog::{CatalogGroup, Request, HANDLER_NAME};
 use libraft::{Code, ControlClient, Scheduler};
 
 use crate::ask::ask;
-use crate::bench::Outcome;
 use crate::text::{shown, text};
 use crate::timeout::OF_QUESTIONS;
+use crate::Outcome;
 
 /// Any number of threads may make calls at once.
 pub struct Catalog {

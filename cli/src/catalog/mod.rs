@@ -3,8 +3,6 @@
 mod arguments;
 mod client;
 
-use std::os::unix::ffi::OsStringExt;
-
 use libraft::catalog::{CatalogGroup, GroupSpec, Request};
 use serde_json::{json, Value};
 
@@ -12,8 +10,8 @@ pub use self::arguments::CatalogCommand;
 pub use self::client::Catalog;
 
 use crate::arguments::Target;
-use crate::bench::Outcome;
 use crate::text::{confirm, escaped, explain, listed, print_table, shown};
+use crate::Outcome;
 
 /// How much of a group's `data` a table shows.
 const DATA_CHARS_MAX: usize = 40;
@@ -22,7 +20,8 @@ pub fn run(command: CatalogCommand) -> Outcome<()> {
     match command {
         CatalogCommand::Groups { target, node, unsettled } => list(&target, node, unsettled),
         CatalogCommand::Create { target, group, nodes, data, machine_version } => {
-            let spec = GroupSpec::new(group, nodes).with_data(data.unwrap_or_default().into_vec());
+            let spec = GroupSpec::new(group, nodes)
+                .with_data(data.unwrap_or_default().into_encoded_bytes());
             place(&target, &Request::Create(GroupSpec { machine_version, ..spec }))
         }
         CatalogCommand::Move { target, group, from, to } => {

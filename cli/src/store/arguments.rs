@@ -1,7 +1,6 @@
 //! The arguments of the commands for a store, and their help texts.
 
 use std::ffi::OsString;
-use std::os::unix::ffi::OsStrExt;
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
@@ -104,8 +103,8 @@ pub struct Keys {
 impl Keys {
     pub fn range(&self) -> KeyRange {
         match self.prefix {
-            true => KeyRange::prefix(self.key.as_bytes()),
-            false => KeyRange::key(self.key.as_bytes()),
+            true => KeyRange::prefix(self.key.as_encoded_bytes()),
+            false => KeyRange::key(self.key.as_encoded_bytes()),
         }
     }
 }

@@ -5,7 +5,6 @@ mod lock;
 
 use std::ffi::OsString;
 use std::io::{IsTerminal, Read, Write};
-use std::os::unix::ffi::{OsStrExt, OsStringExt};
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -19,8 +18,8 @@ pub use self::arguments::StoreCommand;
 use self::arguments::{Keys, NewLimits};
 use crate::arguments::GroupTarget;
 use crate::ask::group_id;
-use crate::bench::Outcome;
 use crate::text::{confirm, escaped, size};
+use crate::Outcome;
 
 const OUTAGE_PAUSE: Duration = Duration::from_millis(200);
 
@@ -32,7 +31,7 @@ pub fn run(command: StoreCommand, timeout: Option<Duration>) -> Outcome<ExitCode
             return get(&group, &keys, query.with_keys_only(keys_only).with_local(local));
         }
         StoreCommand::Lock(arguments) => return lock::run(&arguments, timeout),
-        StoreCommand::LockWatchdog => lock::run_watchdog(),
+        StoreCommand::LockWatchdog => crate::os::run_watchdog(),
         StoreCommand::Put { group, key, value } => put(&group, &key, value),
         StoreCommand::Delete { group, keys, yes } => delete(&group, &keys, yes),
         StoreCommand::Watch { group, keys, after } => watch(&group, &keys, after),
@@ -70,7 +69,7 @@ fn get(group: &GroupTarget, keys: &Keys, query: Query) -> Outcome<ExitCode> {
             false => out.write_all(&item.value)?,
         }
     } else {
-        eprintln!("raftctl: there is no key '{}'", escaped(keys.key.as_bytes()));
+        eprintln!("raftctl: there is no key '{}'", escaped(keys.key.as_encoded_bytes()));
     }
     out.flush()?;
     Ok(if page.count == 0 && !keys.prefix { ExitCode::FAILURE } else { ExitCode::SUCCESS })
@@ -84,7 +83,8 @@ fn put(group: &GroupTarget, key: &OsString, value: Option<OsString>) -> Outcome<
             return Err(format!("the input exceeds the {VALUE_BYTES_MAX} bytes of a value").into());
         }
     }
-    let put = Operation::put(key.as_bytes(), value.map_or(input, OsString::into_vec));
+    let put =
+        Operation::put(key.as_encoded_bytes(), value.map_or(input, OsString::into_encoded_bytes));
     let revision = write(&store, put)?.revision;
     match group.target.json {
         true => println!("{}", json!({ "revision": revision })),

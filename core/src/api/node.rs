@@ -1,6 +1,5 @@
 //! A node: the membership of one process in a cluster.
 
-use std::os::fd::OwnedFd;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -12,6 +11,7 @@ use crate::api::scheduler::Scheduler;
 use crate::diagnostics::metrics::Metric;
 use crate::machine::Machine;
 use crate::options::{GroupOptions, NodeOptions};
+use crate::os::socket::OwnedSocket;
 use crate::runtime::{Command, GroupHandle, Handler, NodeHandle, SteppedNode};
 use crate::security::Credentials;
 use crate::types::error::{Code, Error, Result};
@@ -147,7 +147,7 @@ impl Node {
     ///
     /// **Errors**: `InvalidArgument` if the node has neither a key nor a certificate, for any other
     /// kind of socket, or if the peer has already reset the connection; `Closed`; `Forked`.
-    pub fn accept(&self, socket: impl Into<OwnedFd>, already_read: &[u8]) -> Result<()> {
+    pub fn accept(&self, socket: impl Into<OwnedSocket>, already_read: &[u8]) -> Result<()> {
         self.inner.handle.accept(socket.into(), already_read)
     }
 

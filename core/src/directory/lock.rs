@@ -1,16 +1,15 @@
 //! Locks a directory against a second node, in this process or another.
 //!
-//! The lock is `flock(2)` on the file `lock`. The kernel releases it when the process dies, and it
+//! The system locks the file `lock`. The kernel releases it when the process dies, and it
 //! also works between two nodes in one process. The file is never deleted: otherwise one node could
 //! lock the deleted file while another locks a new file of the same name.
 
 use std::fs::{self, OpenOptions};
 use std::io::{self, Read, Write};
-use std::os::fd::AsRawFd;
-use std::os::unix::fs::{MetadataExt, OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
 use crate::disk::open_regular;
+use crate::os;
 use crate::os::fork::CloseOnFork;
 use crate::types::error::{Code, Error, Result};
 
@@ -29,15 +28,15 @@ impl DirectoryLock {
     pub(super) fn acquire(folder: &Path) -> Result<DirectoryLock> {
         let path = folder.join(FILE);
         let failed = |error: io::Error| Error::from_io("lock", path.display(), &error);
-        let mut options = OpenOptions::new();
-        options.read(true).write(true).create(true).truncate(false).mode(0o600);
+        let mut options = os::file::private_options();
+        options.read(true).write(true).create(true).truncate(false);
         // The process id is written into this file, so it must not be a link to another one.
         let mut file =
             CloseOnFork::open_file(|| open_regular(&mut options, &path)).map_err(failed)?;
-        try_lock(&mut file, folder, libc::LOCK_EX)?;
+        try_lock(&mut file, folder, false)?;
         // Any user who can read the file can lock it and keep the node from starting, and earlier
-        // versions made it world-readable. This fails on file systems without permissions.
-        let _ = file.set_permissions(fs::Permissions::from_mode(0o600));
+        // versions made it world-readable.
+        os::file::make_private(&path, false);
         // The process id is only used in the error message of a second node. It need not be
         // durable, and writing it may fail on a full disk.
         let process_id = std::process::id();
@@ -54,7 +53,7 @@ impl DirectoryLock {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
             opened => opened.map_err(|error| Error::from_io("lock", path.display(), &error))?,
         };
-        try_lock(&mut file, folder, libc::LOCK_SH)?;
+        try_lock(&mut file, folder, true)?;
         Ok(Some(DirectoryLock { file, path, is_shared: true }))
     }
 
@@ -70,7 +69,7 @@ impl DirectoryLock {
         if !self.is_shared {
             let _ = self.file.set_len(0);
         }
-        flock(&self.file, libc::LOCK_UN)
+        os::file::unlock(&self.file)
     }
 }
 
@@ -80,36 +79,19 @@ impl Drop for DirectoryLock {
     }
 }
 
-fn try_lock(file: &mut fs::File, folder: &Path, kind: libc::c_int) -> Result<()> {
-    flock(file, kind | libc::LOCK_NB).map_err(|error| match error.kind() {
+fn try_lock(file: &mut fs::File, folder: &Path, is_shared: bool) -> Result<()> {
+    os::file::try_lock(file, is_shared).map_err(|error| match error.kind() {
         io::ErrorKind::WouldBlock => in_use(folder, file),
         _ => Error::from_io("lock", folder.join(FILE).display(), &error),
     })
-}
-
-fn flock(file: &fs::File, operation: libc::c_int) -> io::Result<()> {
-    loop {
-        // SAFETY: takes no pointers, and the descriptor is open as long as `file` is borrowed.
-        if unsafe { libc::flock(file.as_raw_fd(), operation) } == 0 {
-            return Ok(());
-        }
-        let error = io::Error::last_os_error();
-        if error.kind() != io::ErrorKind::Interrupted {
-            return Err(error);
-        }
-    }
 }
 
 /// The process that holds the lock of `folder`, if the kernel shows that. The lock is not tried,
 /// since that could fail a node that is starting.
 pub(crate) fn holder(folder: &Path) -> Option<u32> {
     let mut file = open_regular(OpenOptions::new().read(true), &folder.join(FILE)).ok()?;
-    let process_id = read_process_id(&mut file)?;
     // A copy of the file names the same process.
-    let (process, inode) =
-        (format!(" {process_id} "), format!(":{} ", file.metadata().ok()?.ino()));
-    let locks = fs::read_to_string("/proc/locks").ok()?;
-    locks.lines().any(|lock| lock.contains(&process) && lock.contains(&inode)).then_some(process_id)
+    read_process_id(&mut file).filter(|process_id| os::file::is_locked_by(&file, *process_id))
 }
 
 fn read_process_id(file: &mut fs::File) -> Option<u32> {

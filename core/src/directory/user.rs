@@ -1,18 +1,15 @@
 //! Keeps root from leaving files that the directory's own user cannot read.
 
-use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
+use crate::os;
 use crate::types::error::{Code, Error, Result};
 
 /// Rejects root if the node last ran as another user. Every start rewrites the identity, so that
 /// user owns it.
 pub(crate) fn check_user(path: &Path) -> Result<()> {
-    let owner = path.join("identity").symlink_metadata().map_or(0, |metadata| metadata.uid());
-    // SAFETY: takes no arguments, and cannot fail.
-    if owner == 0 || unsafe { libc::geteuid() } != 0 {
-        return Ok(());
-    }
+    let owner = os::file::unprivileged_owner(&path.join("identity"));
+    let Some(owner) = owner.filter(|_| os::process::is_root()) else { return Ok(()) };
     let message = format!(
         "{} belongs to user {owner}, who could not read the files that root would create there: \
          open it as that user, or give it to root with `chown -R`",

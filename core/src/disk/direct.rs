@@ -6,12 +6,13 @@ use std::path::Path;
 use std::sync::Arc;
 
 use super::{Disk, File, OpenMode};
+use crate::os::memory::{Pages, HUGE_PAGE_BYTES};
 
 /// Direct I/O needs offsets, lengths and addresses that are multiples of this.
 pub const BLOCK_BYTES: usize = 4096;
-/// The most bytes in one write. This is the size of a huge page, whose memory is contiguous, so
-/// that the device gets a few large requests instead of many small ones.
-const BUFFER_BYTES_MAX: usize = 2 << 20;
+/// The most bytes in one write. From a huge page, the device gets a few large requests instead of
+/// many small ones.
+const BUFFER_BYTES_MAX: usize = HUGE_PAGE_BYTES;
 
 /// Writes to one file at a time, through an aligned buffer. If the file cannot be opened for direct
 /// I/O, it is written through the page cache. Either way, the data is durable only after
@@ -42,7 +43,7 @@ impl DirectWriter {
         debug_assert!(bytes % BLOCK_BYTES == 0 && offset % BLOCK_BYTES as u64 == 0);
         let capacity = bytes.next_power_of_two().clamp(BLOCK_BYTES, BUFFER_BYTES_MAX);
         // The buffer grows on demand, so that a node that writes little holds little memory.
-        if self.buffer.as_ref().is_none_or(|buffer| buffer.bytes < capacity) {
+        if self.buffer.as_ref().is_none_or(|buffer| buffer.bytes() < capacity) {
             self.buffer = Pages::map(capacity).or(self.buffer.take());
         }
         let Some(buffer) = self.buffer.as_mut().map(Pages::as_mut_slice) else {
@@ -82,49 +83,6 @@ fn flush(
         None => {}
     }
     file.write_at(blocks, offset)
-}
-
-/// Memory that is aligned to its size. It is mapped, because the allocator would keep it resident
-/// after it is freed.
-struct Pages {
-    /// The mapping is twice as large, so that it contains an aligned part.
-    mapping: *mut libc::c_void,
-    bytes: usize,
-}
-
-// SAFETY: the mapping is owned by this value alone.
-unsafe impl Send for Pages {}
-
-impl Pages {
-    /// `bytes` is a power of two.
-    fn map(bytes: usize) -> Option<Pages> {
-        let access = libc::PROT_READ | libc::PROT_WRITE;
-        let flags = libc::MAP_PRIVATE | libc::MAP_ANONYMOUS;
-        // SAFETY: a new anonymous mapping overlaps no existing memory.
-        let mapping = unsafe { libc::mmap(std::ptr::null_mut(), 2 * bytes, access, flags, -1, 0) };
-        if mapping == libc::MAP_FAILED {
-            return None;
-        }
-        if bytes == BUFFER_BYTES_MAX {
-            // SAFETY: the range is this mapping, and the advice changes only the size of its pages.
-            unsafe { libc::madvise(mapping, 2 * bytes, libc::MADV_HUGEPAGE) };
-        }
-        Some(Pages { mapping, bytes })
-    }
-
-    fn as_mut_slice(&mut self) -> &mut [u8] {
-        let skip = self.mapping.addr().next_multiple_of(self.bytes) - self.mapping.addr();
-        // SAFETY: `skip` is less than `bytes`, so the slice lies within the mapping, which is
-        // initialized, and borrowed exclusively for as long as the slice lives.
-        unsafe { std::slice::from_raw_parts_mut(self.mapping.cast::<u8>().add(skip), self.bytes) }
-    }
-}
-
-impl Drop for Pages {
-    fn drop(&mut self) {
-        // SAFETY: this is the whole mapping, and no slice of it is borrowed any more.
-        unsafe { libc::munmap(self.mapping, 2 * self.bytes) };
-    }
 }
 
 #[cfg(test)]

@@ -1,15 +1,12 @@
 //! The real file system.
 
-use std::ffi::CString;
 use std::fs;
 use std::io;
-use std::os::fd::AsRawFd;
-use std::os::unix::ffi::OsStrExt;
-use std::os::unix::fs::{DirBuilderExt, FileExt, OpenOptionsExt};
 use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
 
 use super::{Disk, File, OpenMode};
+use crate::os::file::{self, Folder};
 
 /// The size of each part that `write_steadily` submits, and how many parts may be in flight. A
 /// concurrent sync has to wait for them.
@@ -17,7 +14,7 @@ const STEADY_BYTES: usize = 512 << 10;
 const STEADY_PARTS: usize = 8;
 
 /// A directory tree on the real file system. Only the owner can read the files and folders that it
-/// creates. Linux only.
+/// creates.
 #[derive(Clone, Debug)]
 pub struct FileSystem {
     root: PathBuf,
@@ -41,8 +38,8 @@ impl FileSystem {
 
 impl Disk for FileSystem {
     fn open(&self, path: &Path, mode: OpenMode) -> io::Result<Arc<dyn File>> {
-        let mut options = fs::OpenOptions::new();
-        options.read(true).mode(0o600);
+        let mut options = file::private_options();
+        options.read(true);
         match mode {
             OpenMode::Read => {}
             OpenMode::ReadWrite | OpenMode::Direct => {
@@ -52,8 +49,8 @@ impl Disk for FileSystem {
                 options.write(true).create_new(true);
             }
         }
-        let flags = if mode == OpenMode::Direct { libc::O_DIRECT } else { 0 };
-        Ok(Arc::new(SystemFile(open_with(&mut options, flags, &self.resolve(path)?)?)))
+        let is_direct = mode == OpenMode::Direct;
+        Ok(Arc::new(SystemFile(open_with(&mut options, is_direct, &self.resolve(path)?)?)))
     }
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
@@ -80,7 +77,7 @@ impl Disk for FileSystem {
 
     fn list(&self, path: &Path) -> io::Result<Vec<String>> {
         let mut names = Vec::new();
-        for entry in fs::read_dir(self.resolve(path)?)? {
+        for entry in file::list(&self.resolve(path)?)? {
             names.push(entry?.file_name().to_string_lossy().into_owned());
         }
         names.sort();
@@ -99,20 +96,11 @@ impl Disk for FileSystem {
     }
 
     fn inode(&self, path: &Path) -> io::Result<Option<(u64, u64)>> {
-        use std::os::unix::fs::MetadataExt;
-        fs::metadata(self.resolve(path)?).map(|metadata| Some((metadata.dev(), metadata.ino())))
+        file::id_at(&self.resolve(path)?).map(Some)
     }
 
     fn available_bytes(&self) -> io::Result<u64> {
-        let path = CString::new(self.root.as_os_str().as_bytes())?;
-        let mut answer = std::mem::MaybeUninit::<libc::statvfs>::uninit();
-        // SAFETY: `path` is a C string and `answer` is large enough for what statvfs writes.
-        if unsafe { libc::statvfs(path.as_ptr(), answer.as_mut_ptr()) } != 0 {
-            return Err(io::Error::last_os_error());
-        }
-        // SAFETY: statvfs returned success, so it has filled in the struct.
-        let answer = unsafe { answer.assume_init() };
-        Ok(answer.f_bavail.saturating_mul(answer.f_frsize))
+        file::available_bytes(&self.root)
     }
 
     fn display(&self, path: &Path) -> String {
@@ -123,16 +111,13 @@ impl Disk for FileSystem {
 /// Opens a regular file, and rejects anything else. A symbolic link could point to a file that is
 /// not ours, and opening a pipe could block forever.
 pub fn open_regular(options: &mut fs::OpenOptions, path: &Path) -> io::Result<fs::File> {
-    open_with(options, 0, path)
+    open_with(options, false, path)
 }
 
-fn open_with(options: &mut fs::OpenOptions, flags: i32, path: &Path) -> io::Result<fs::File> {
+fn open_with(options: &mut fs::OpenOptions, is_direct: bool, path: &Path) -> io::Result<fs::File> {
     let no_file = |what| Err(io::Error::new(io::ErrorKind::InvalidInput, what));
-    let file = match options.custom_flags(flags | libc::O_NOFOLLOW | libc::O_NONBLOCK).open(path) {
-        Err(error) if error.raw_os_error() == Some(libc::ELOOP) => {
-            return no_file("it is a symbolic link, where a file should be");
-        }
-        opened => opened?,
+    let Some(file) = file::open_in_place(options, path, is_direct)? else {
+        return no_file("it is a symbolic link, where a file should be");
     };
     if !file.metadata()?.is_file() {
         return no_file("it is not a regular file");
@@ -163,9 +148,10 @@ fn create_durably(folder: &Path, root: &Path) -> io::Result<()> {
     };
     create_durably(parent, root)?;
     // Opened first: a later call would find the folder, and not sync its name.
-    let parent = fs::File::open(parent)?;
-    let mode = if folder.starts_with(root) { 0o700 } else { 0o777 };
-    match fs::DirBuilder::new().mode(mode).create(folder) {
+    let parent = Folder::open(parent)?;
+    let builder =
+        if folder.starts_with(root) { file::private_folders() } else { fs::DirBuilder::new() };
+    match builder.create(folder) {
         // Another thread may have created it meanwhile.
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists && is_folder(folder)? => {}
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
@@ -174,7 +160,7 @@ fn create_durably(folder: &Path, root: &Path) -> io::Result<()> {
         }
         result => result?,
     }
-    parent.sync_all().inspect_err(|_| drop(fs::remove_dir(folder)))
+    parent.sync().inspect_err(|_| drop(fs::remove_dir(folder)))
 }
 
 fn is_folder(path: &Path) -> io::Result<bool> {
@@ -184,48 +170,22 @@ fn is_folder(path: &Path) -> io::Result<bool> {
     }
 }
 
-fn sync_folder(folder: &Path) -> io::Result<()> {
-    fs::File::open(folder)?.sync_all()
+/// Makes the names in a folder durable.
+pub fn sync_folder(folder: &Path) -> io::Result<()> {
+    Folder::open(folder)?.sync()
 }
 
 struct SystemFile(fs::File);
 
-impl SystemFile {
-    /// Starts or waits for write-back of a range. The kernel reports a disk error only once, so a
-    /// later `sync` may not see it.
-    fn write_back(&self, offset: u64, length: usize, what: libc::c_uint) -> io::Result<()> {
-        let (offset, length) = (offset as libc::off64_t, length as libc::off64_t);
-        // SAFETY: the descriptor is open as long as `self.0` lives; the call touches no
-        // memory of ours.
-        if unsafe { libc::sync_file_range(self.0.as_raw_fd(), offset, length, what) } == 0 {
-            return Ok(());
-        }
-        match io::Error::last_os_error() {
-            // Some file systems and sandboxes do not support this call, and it is only an
-            // optimization.
-            error
-                if matches!(
-                    error.raw_os_error(),
-                    Some(libc::EIO | libc::ENOSPC | libc::EDQUOT)
-                ) =>
-            {
-                Err(error)
-            }
-            _ => Ok(()),
-        }
-    }
-}
-
 impl File for SystemFile {
     fn inode(&self) -> io::Result<Option<(u64, u64)>> {
-        use std::os::unix::fs::MetadataExt;
-        self.0.metadata().map(|metadata| Some((metadata.dev(), metadata.ino())))
+        file::id_of(&self.0).map(Some)
     }
 
     fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<usize> {
         let mut filled = 0;
         while filled < buffer.len() {
-            match self.0.read_at(&mut buffer[filled..], offset + filled as u64) {
+            match file::read_at(&self.0, &mut buffer[filled..], offset + filled as u64) {
                 Ok(0) => break,
                 Ok(count) => filled += count,
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
@@ -236,16 +196,16 @@ impl File for SystemFile {
     }
 
     fn write_at(&self, buffer: &[u8], offset: u64) -> io::Result<()> {
-        self.0.write_all_at(buffer, offset)
+        file::write_all_at(&self.0, buffer, offset)
     }
 
     fn write_steadily(&self, buffer: &[u8]) -> io::Result<()> {
         for (number, part) in buffer.chunks(STEADY_BYTES).enumerate() {
             let offset = (number * STEADY_BYTES) as u64;
             self.write_at(part, offset)?;
-            self.write_back(offset, STEADY_BYTES, libc::SYNC_FILE_RANGE_WRITE)?;
+            file::write_back(&self.0, offset, STEADY_BYTES, false)?;
             if let Some(before) = offset.checked_sub((STEADY_PARTS * STEADY_BYTES) as u64) {
-                self.write_back(before, STEADY_BYTES, libc::SYNC_FILE_RANGE_WAIT_BEFORE)?;
+                file::write_back(&self.0, before, STEADY_BYTES, true)?;
             }
         }
         Ok(())
@@ -256,22 +216,7 @@ impl File for SystemFile {
     }
 
     fn allocate(&self, offset: u64, length: u64) -> io::Result<()> {
-        let out_of_range = |_| io::Error::from(io::ErrorKind::InvalidInput);
-        let offset = libc::off64_t::try_from(offset).map_err(out_of_range)?;
-        let length = libc::off64_t::try_from(length).map_err(out_of_range)?;
-        loop {
-            // Not `posix_fallocate`, which falls back to writing if the file system
-            // cannot allocate.
-            // SAFETY: the descriptor is open as long as `self.0` lives; the call touches no
-            // memory of ours.
-            if unsafe { libc::fallocate64(self.0.as_raw_fd(), 0, offset, length) } == 0 {
-                return Ok(());
-            }
-            let error = io::Error::last_os_error();
-            if error.kind() != io::ErrorKind::Interrupted {
-                return Err(error);
-            }
-        }
+        file::allocate(&self.0, offset, length)
     }
 
     fn set_len(&self, length: u64) -> io::Result<()> {
@@ -320,15 +265,18 @@ mod tests {
     }
 
     #[test]
+    #[cfg(unix)]
     fn what_is_no_regular_file_is_refused_and_left_alone() {
         let root = folder("irregular");
         let disk = FileSystem::new(root.clone());
         disk.create_dir(Path::new("folder")).unwrap();
         fs::write(root.join("victim"), "precious").unwrap();
         std::os::unix::fs::symlink(root.join("victim"), root.join("link")).unwrap();
-        let pipe = CString::new(root.join("pipe").as_os_str().as_bytes()).unwrap();
-        // SAFETY: `pipe` is a C string.
-        assert_eq!(unsafe { libc::mkfifo(pipe.as_ptr(), 0o600) }, 0);
+        assert!(std::process::Command::new("mkfifo")
+            .arg(root.join("pipe"))
+            .status()
+            .unwrap()
+            .success());
         for (name, reason) in [("link", "symbolic link"), ("pipe", "not a regular file")] {
             for mode in [OpenMode::Read, OpenMode::ReadWrite] {
                 let error = disk.open(Path::new(name), mode).err().unwrap();

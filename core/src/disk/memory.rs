@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use super::{Disk, File, OpenMode};
+use crate::os;
 use crate::os::lock::{Mutex, MutexGuard};
 
 /// Sector writes are atomic: a power cut leaves either the old or the new content.
@@ -167,7 +168,7 @@ impl State {
     fn file(&self, path: &Path) -> io::Result<u64> {
         match self.names.get(path) {
             Some(Name::File(number)) => Ok(*number),
-            Some(Name::Folder) => Err(io::Error::from_raw_os_error(libc::EISDIR)),
+            Some(Name::Folder) => Err(io::Error::from_raw_os_error(os::error::IS_FOLDER)),
             None => Err(io::ErrorKind::NotFound.into()),
         }
     }
@@ -176,7 +177,9 @@ impl State {
     fn change(&mut self) -> io::Result<()> {
         self.operations += 1;
         match self.cut_after {
-            Some(last) if self.operations > last => Err(io::Error::from_raw_os_error(libc::EIO)),
+            Some(last) if self.operations > last => {
+                Err(io::Error::from_raw_os_error(os::error::IO))
+            }
             _ => Ok(()),
         }
     }
@@ -233,7 +236,7 @@ impl State {
         }
         let more = (length - content.current.len()) as u64;
         if used + more > capacity {
-            return Err(io::Error::from_raw_os_error(libc::ENOSPC));
+            return Err(io::Error::from_raw_os_error(os::error::NO_SPACE));
         }
         content.resize(length);
         Ok(())
@@ -336,7 +339,7 @@ impl Disk for MemoryDisk {
         state.require_folder(path)?;
         state.change()?;
         if state.fail_syncs {
-            return Err(io::Error::from_raw_os_error(libc::EIO));
+            return Err(io::Error::from_raw_os_error(os::error::IO));
         }
         let names = state.names.clone();
         let mut durable = State { names: state.durable_names.clone(), ..State::default() };
@@ -398,7 +401,7 @@ impl MemoryFile {
         }
         state.change()?;
         if state.fail_writes {
-            return Err(io::Error::from_raw_os_error(libc::EIO));
+            return Err(io::Error::from_raw_os_error(os::error::IO));
         }
         Ok(state)
     }
@@ -432,7 +435,7 @@ impl File for MemoryFile {
         let dirty = std::mem::take(&mut content.dirty_sectors);
         if fail {
             // Linux marks the pages clean: no later sync will write them.
-            return Err(io::Error::from_raw_os_error(libc::EIO));
+            return Err(io::Error::from_raw_os_error(os::error::IO));
         }
         content.durable.resize(content.current.len(), 0);
         for sector in dirty {

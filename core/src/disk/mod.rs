@@ -15,7 +15,7 @@ mod overlay;
 
 pub use direct::{DirectWriter, BLOCK_BYTES};
 pub use file_system::FileSystem;
-pub(crate) use file_system::{open_regular, sync_name};
+pub(crate) use file_system::{open_regular, sync_folder, sync_name};
 pub use memory::MemoryDisk;
 pub(crate) use overlay::Overlay;
 
@@ -98,7 +98,7 @@ pub trait File: Send + Sync {
     /// much of it is durable.
     fn sync(&self) -> io::Result<()>;
     /// Preallocates a range, so that writing to it needs no more space. Extends the file to
-    /// cover the range.
+    /// cover the range. Fails with `Unsupported` if the file system cannot do that.
     fn allocate(&self, offset: u64, length: u64) -> io::Result<()>;
     /// The device and inode number, if the disk has them. They are unique among open files.
     fn inode(&self) -> io::Result<Option<(u64, u64)>> {

@@ -12,6 +12,7 @@ use super::newest::{Newest, NewestFile};
 use super::summary::Summary;
 use super::Lsn;
 use crate::disk::{DirectWriter, Disk, File, OpenMode};
+use crate::os::file::SYNCS_IN_PIECES;
 use crate::os::lock::{Mutex, MutexGuard};
 use crate::types::error::{Code, Error, Result};
 
@@ -226,7 +227,7 @@ impl SegmentFiles {
         let file = self.disk.open(path, OpenMode::CreateNew)?;
         let written = match file.allocate(0, bytes) {
             // This file system cannot allocate blocks, so the whole file must be written.
-            Err(error) if error.raw_os_error() == Some(libc::EOPNOTSUPP) => bytes,
+            Err(error) if error.kind() == io::ErrorKind::Unsupported => bytes,
             result => result.map(|()| written)?,
         };
         let mut direct = DirectWriter::default();
@@ -235,7 +236,9 @@ impl SegmentFiles {
             let bytes = FILL_BYTES.min((written - offset) as usize);
             let zeros = std::iter::repeat_n(&[0; BLOCK_BYTES][..], bytes / BLOCK_BYTES);
             direct.write(&*file, zeros, bytes, offset)?;
-            file.sync()?;
+            if SYNCS_IN_PIECES {
+                file.sync()?;
+            }
         }
         let header = SegmentHeader { bytes, ..SegmentHeader::default() };
         file.write_at(&header.encode(), 0)?;

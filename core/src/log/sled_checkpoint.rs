@@ -5,8 +5,6 @@
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io;
-use std::os::fd::AsRawFd;
-use std::os::unix::fs::{FileExt, MetadataExt, PermissionsExt};
 use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -19,7 +17,8 @@ use super::checkpoint::{
 use super::generation::CheckpointFolder;
 use super::sled_process::claim_sled;
 use super::Lsn;
-use crate::disk::{is_missing, Disk, FileSystem, OpenMode};
+use crate::disk::{is_missing, sync_folder, Disk, FileSystem, OpenMode};
+use crate::os;
 use crate::os::fork::CloseOnFork;
 use crate::os::lock::{Mutex, RwLock};
 use crate::types::error::{Code, Error, Result};
@@ -344,17 +343,12 @@ fn delete_files(folder: &Path, which: fn(&str) -> bool) -> io::Result<()> {
 
 /// Restricts sled's files to their owner. sled creates all of them when it opens a database.
 fn make_private(folder: &Path) -> io::Result<()> {
-    let set_mode = |path: &Path, mode| {
-        // This fails on file systems without permissions.
-        let _ = fs::set_permissions(path, fs::Permissions::from_mode(mode));
-    };
-    set_mode(folder, 0o700);
+    os::file::make_private(folder, true);
     for entry in fs::read_dir(folder)? {
         let entry = entry?;
-        match entry.file_type()? {
-            kind if kind.is_dir() => set_mode(&entry.path(), 0o700),
-            kind if kind.is_file() => set_mode(&entry.path(), 0o600),
-            _ => {}
+        let kind = entry.file_type()?;
+        if kind.is_dir() || kind.is_file() {
+            os::file::make_private(&entry.path(), kind.is_dir());
         }
     }
     Ok(())
@@ -362,10 +356,10 @@ fn make_private(folder: &Path) -> io::Result<()> {
 
 /// Syncs what sled itself never syncs: its settings, and the names of its files.
 fn sync_all(folder: &Path, file: &File) -> io::Result<()> {
-    File::open(folder.join("conf"))?.sync_all()?;
+    File::options().write(true).open(folder.join("conf"))?.sync_all()?;
     file.sync_all()?;
-    File::open(folder.join("blobs"))?.sync_all()?;
-    File::open(folder)?.sync_all()
+    sync_folder(&folder.join("blobs"))?;
+    sync_folder(folder)
 }
 
 /// The path of sled's data, for messages.
@@ -478,11 +472,9 @@ impl SledCheckpoint {
     #[expect(clippy::disallowed_methods, reason = "simulations have a checkpoint without sled")]
     fn wait_unlocked(&self, file: &File) -> Result<()> {
         for _ in 0..UNLOCK_TIMEOUT.as_millis() / UNLOCK_POLL.as_millis() {
-            // SAFETY: takes no pointers; the descriptor is open as long as `file` is borrowed.
-            if unsafe { libc::flock(file.as_raw_fd(), libc::LOCK_EX | libc::LOCK_NB) } == 0 {
+            if os::file::try_lock(file, false).is_ok() {
                 // A child that has not run yet shares the descriptor, so closing is not enough.
-                // SAFETY: as above.
-                unsafe { libc::flock(file.as_raw_fd(), libc::LOCK_UN) };
+                let _ = os::file::unlock(file);
                 return Ok(());
             }
             std::thread::sleep(UNLOCK_POLL);
@@ -593,7 +585,7 @@ impl KeyValueStore for SledCheckpoint {
             })?;
             self.bytes_min.fetch_max(length_min(&open.file), Ordering::Relaxed);
             // If this fails, the file has an earlier position, or none.
-            let _ = open.synced.write_all_at(&progress, 0);
+            let _ = os::file::write_all_at(&open.synced, &progress, 0);
             Ok(())
         })
     }
@@ -603,14 +595,15 @@ impl KeyValueStore for SledCheckpoint {
     }
 
     fn check_files(&self) -> Result<()> {
-        let Some(Ok(held)) = self.open.read().as_ref().map(|open| open.file.metadata()) else {
+        let look = |file: &File| io::Result::Ok((os::file::id_of(file)?, file.metadata()?.len()));
+        let Some(Ok((held, bytes))) = self.open.read().as_ref().map(|open| look(&open.file)) else {
             return Ok(());
         };
-        let is_replaced = match fs::metadata(self.folder.join(DATABASE)) {
-            Ok(found) => (found.dev(), found.ino()) != (held.dev(), held.ino()),
+        let is_replaced = match os::file::id_at(&self.folder.join(DATABASE)) {
+            Ok(found) => found != held,
             Err(error) => is_missing(&error),
         };
-        let is_cut = held.len() < self.bytes_min.load(Ordering::Relaxed);
+        let is_cut = bytes < self.bytes_min.load(Ordering::Relaxed);
         match is_replaced || is_cut {
             true => Err(Error::file_replaced(self.display())),
             false => Ok(()),

@@ -4,14 +4,13 @@
 //! `docs/format.md` describes the bytes. They are self-delimiting, so a snapshot may have other
 //! data before and after them.
 
-use std::ffi::OsStr;
-use std::fs::{self, DirBuilder, File, OpenOptions};
+use std::fs::{self, File};
 use std::io::{self, Read, Write};
-use std::os::unix::ffi::OsStrExt;
-use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
-use std::path::{Component, Path, PathBuf};
+use std::path::{Path, PathBuf};
 
 use crate::diagnostics::printable::printable;
+use crate::disk::sync_folder;
+use crate::os::file::{private_folders, private_options, RESERVED_CHARACTERS};
 use crate::types::order::Order;
 
 /// The first bytes, with the version of the format.
@@ -28,32 +27,35 @@ const COPY_BYTES: usize = 256 << 10;
 /// folder may change meanwhile.
 ///
 /// **Errors**: those of the disk and of `writer`; `Unsupported` for what is neither a file nor a
-/// folder, such as a symbolic link.
+/// folder, such as a symbolic link, and for a name that is not Unicode.
 pub fn write_folder(writer: &mut (impl Write + ?Sized), folder: &Path) -> io::Result<()> {
     writer.write_all(MAGIC)?;
-    write_entries(writer, folder, Path::new(""), &mut vec![0; COPY_BYTES])?;
+    write_entries(writer, folder, "", &mut vec![0; COPY_BYTES])?;
     writer.write_all(&[END])
 }
 
 fn write_entries(
     writer: &mut (impl Write + ?Sized),
-    root: &Path,
-    inside: &Path,
+    folder: &Path,
+    prefix: &str,
     buffer: &mut [u8],
 ) -> io::Result<()> {
-    let folder = root.join(inside);
-    let listed = at(&folder, "list", fs::read_dir(&folder))?;
+    let listed = at(folder, "list", fs::read_dir(folder))?;
     let mut names = Vec::new();
     for entry in listed {
-        names.push(at(&folder, "list", entry)?.file_name());
+        let name = at(folder, "list", entry)?.file_name().into_string().map_err(|name| {
+            let message = format!("the name {name:?} in {} is not Unicode", folder.display());
+            io::Error::new(io::ErrorKind::Unsupported, message)
+        });
+        names.push(name?);
     }
     names.order();
     for name in names {
-        let (name, path) = (inside.join(&name), folder.join(&name));
+        let (name, path) = (format!("{prefix}{name}"), folder.join(&name));
         let metadata = at(&path, "read", fs::symlink_metadata(&path))?;
         if metadata.is_dir() {
             write_head(writer, FOLDER, &name)?;
-            write_entries(writer, root, &name, buffer)?;
+            write_entries(writer, &path, &format!("{name}/"), buffer)?;
         } else if metadata.is_file() {
             write_head(writer, FILE, &name)?;
             writer.write_all(&metadata.len().to_le_bytes())?;
@@ -66,16 +68,14 @@ fn write_entries(
     Ok(())
 }
 
-fn write_head(writer: &mut (impl Write + ?Sized), kind: u8, name: &Path) -> io::Result<()> {
-    let name = name.as_os_str().as_bytes();
+fn write_head(writer: &mut (impl Write + ?Sized), kind: u8, name: &str) -> io::Result<()> {
     if name.len() > NAME_BYTES_MAX {
-        let message =
-            format!("a name of {} bytes is too long: {:?}", name.len(), OsStr::from_bytes(name));
+        let message = format!("a name of {} bytes is too long: {name:?}", name.len());
         return Err(io::Error::new(io::ErrorKind::InvalidInput, message));
     }
     writer.write_all(&[kind])?;
     writer.write_all(&(name.len() as u16).to_le_bytes())?;
-    writer.write_all(name)
+    writer.write_all(name.as_bytes())
 }
 
 fn write_content(
@@ -110,7 +110,7 @@ fn write_content(
 /// folder, or if a name would escape it.
 pub fn read_folder(reader: &mut (impl Read + ?Sized), folder: &Path) -> io::Result<()> {
     let created = missing_folders(folder);
-    at(folder, "create", DirBuilder::new().recursive(true).mode(0o700).create(folder))?;
+    at(folder, "create", private_folders().recursive(true).create(folder))?;
     if at(folder, "list", fs::read_dir(folder))?.next().is_some() {
         let message =
             format!("{} is not empty: a snapshot needs a folder of its own", folder.display());
@@ -129,7 +129,7 @@ pub fn read_folder(reader: &mut (impl Read + ?Sized), folder: &Path) -> io::Resu
             END => break,
             FOLDER => {
                 let path = folder.join(read_name(reader)?);
-                at(&path, "create", DirBuilder::new().mode(0o700).create(&path))?;
+                at(&path, "create", private_folders().create(&path))?;
                 folders.push(path);
             }
             FILE => {
@@ -144,7 +144,7 @@ pub fn read_folder(reader: &mut (impl Read + ?Sized), folder: &Path) -> io::Resu
     for folder in folders.iter().rev().map(PathBuf::as_path).chain(parents) {
         // The parent of a relative path of one name.
         let folder = if folder.as_os_str().is_empty() { Path::new(".") } else { folder };
-        at(folder, "sync", File::open(folder).and_then(|file| file.sync_all()))?;
+        at(folder, "sync", sync_folder(folder))?;
     }
     Ok(())
 }
@@ -164,13 +164,15 @@ fn read_name(reader: &mut (impl Read + ?Sized)) -> io::Result<PathBuf> {
     }
     let mut name = vec![0; length];
     reader.read_exact(&mut name)?;
-    let name = Path::new(OsStr::from_bytes(&name));
-    let stays_inside = name.components().all(|part| matches!(part, Component::Normal(_)));
-    if length == 0 || !stays_inside {
-        let name = printable(&name.to_string_lossy(), NAME_BYTES_MAX);
-        return Err(invalid(format!("the name {name:?} leads out of the folder")));
+    let name = String::from_utf8(name).map_err(|_| invalid("a name is not UTF-8"))?;
+    let shown = || printable(&name, NAME_BYTES_MAX);
+    if name.split('/').any(|part| matches!(part, "" | "." | "..")) {
+        return Err(invalid(format!("the name {:?} leads out of the folder", shown())));
     }
-    Ok(name.to_path_buf())
+    if name.contains(RESERVED_CHARACTERS) {
+        return Err(invalid(format!("this system does not allow the name {:?}", shown())));
+    }
+    Ok(name.split('/').collect())
 }
 
 fn read_content(
@@ -181,8 +183,7 @@ fn read_content(
     let mut length = [0; 8];
     reader.read_exact(&mut length)?;
     let mut left = u64::from_le_bytes(length);
-    let mut file =
-        at(path, "create", OpenOptions::new().write(true).create_new(true).mode(0o600).open(path))?;
+    let mut file = at(path, "create", private_options().write(true).create_new(true).open(path))?;
     while left > 0 {
         let wanted = buffer.len().min(usize::try_from(left).unwrap_or(usize::MAX));
         reader.read_exact(&mut buffer[..wanted])?;
@@ -207,8 +208,6 @@ fn at<T>(path: &Path, action: &str, result: io::Result<T>) -> io::Result<T> {
 
 #[cfg(test)]
 mod tests {
-    use std::os::unix::fs::symlink;
-
     use super::*;
 
     fn scratch(name: &str) -> PathBuf {
@@ -258,6 +257,14 @@ mod tests {
     }
 
     #[test]
+    fn the_bytes_are_the_same_on_every_system() {
+        let root = scratch("portable");
+        fs::create_dir_all(root.join("a/\u{fc}")).unwrap();
+        assert_eq!(written(&root), b"lrfold\0\x01\x01\x01\0a\x01\x04\0a/\xc3\xbc\0");
+        fs::remove_dir_all(root).unwrap();
+    }
+
+    #[test]
     fn a_name_that_leaves_the_folder_is_refused_and_nothing_is_written_outside() {
         let root = scratch("names");
         let absolute = root.join("outside").display().to_string();
@@ -271,9 +278,10 @@ mod tests {
     }
 
     #[test]
+    #[cfg(unix)]
     fn what_is_neither_file_nor_folder_is_refused_by_name() {
         let root = scratch("link");
-        symlink("/etc/passwd", root.join("link")).unwrap();
+        std::os::unix::fs::symlink("/etc/passwd", root.join("link")).unwrap();
         let error = write_folder(&mut io::sink(), &root).unwrap_err();
         assert!(error.to_string().contains("link is neither a file nor a folder"), "{error}");
         fs::remove_dir_all(root).unwrap();

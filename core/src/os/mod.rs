@@ -1,8 +1,22 @@
-//! Thin wrappers around the operating system's locks, blocking sockets, forks and heap.
+//! All calls that differ between operating systems, and thin wrappers around their locks.
+//!
+//! `unix/` (Linux and macOS) and `windows/` have the same modules with the same items. `unix/`
+//! documents what each promises, and `windows/` only what differs. `make lint` refuses `libc` and
+//! its like in the rest of the core.
 
-pub mod fork;
-pub(crate) mod heap;
 pub mod lock;
 pub mod process_local;
 pub(crate) mod spin;
 pub mod stream;
+#[cfg(unix)]
+mod unix;
+#[cfg(windows)]
+mod windows;
+
+pub mod event;
+pub(crate) mod memory;
+
+#[cfg(unix)]
+pub use unix::{error, file, fork, local, process, socket};
+#[cfg(windows)]
+pub use windows::{error, file, fork, local, process, socket};

@@ -4,14 +4,14 @@
 //! [`crate::disk`], each method is one system call and returns the OS error.
 
 use std::fmt;
-use std::io::{self, Read, Write};
+use std::io;
 use std::net::{Shutdown, TcpStream};
-use std::os::unix::net::UnixStream;
 use std::time::{Duration, Instant};
 
-use socket2::{SockRef, TcpKeepalive};
+use socket2::{Socket, TcpKeepalive};
 
 use super::fork::CloseOnFork;
+use super::socket::Blocking;
 
 /// A state machine may send nothing while it is busy, so idle connections are not closed. Keepalive
 /// detects a dead peer after about a minute.
@@ -61,17 +61,30 @@ pub fn is_transient(error: &io::Error) -> bool {
     matches!(error.kind(), Interrupted | TimedOut | WouldBlock)
 }
 
-/// A call that fails for another reason than a lost connection says nothing about the input. The
-/// caller would wait for data that never comes.
-fn has_input(socket: SockRef<'_>) -> bool {
-    use io::ErrorKind::{BrokenPipe, ConnectionReset, NotConnected, TimedOut};
-    let flags = libc::MSG_PEEK | libc::MSG_DONTWAIT;
-    match socket.recv_with_flags(&mut [std::mem::MaybeUninit::uninit()], flags) {
-        Ok(_) => true,
-        Err(error) => {
-            matches!(error.kind(), BrokenPipe | ConnectionReset | NotConnected | TimedOut)
-        }
+/// Whether a failed look at a connection's input means that a read would return at once. Any other
+/// error says nothing, and the caller would wait for data that never comes.
+pub(super) fn is_lost(error: &io::Error) -> bool {
+    use io::ErrorKind::{BrokenPipe, ConnectionAborted, ConnectionReset, NotConnected, TimedOut};
+    matches!(
+        error.kind(),
+        BrokenPipe | ConnectionAborted | ConnectionReset | NotConnected | TimedOut
+    )
+}
+
+/// [`Stream::prepare`] for a socket. A Unix socket needs no keepalive: the system notices at once
+/// when the other process exits.
+pub(super) fn prepare(socket: &Socket) -> io::Result<()> {
+    if socket.local_addr()?.as_socket().is_none() {
+        return Ok(());
     }
+    socket.set_tcp_nodelay(true)?;
+    let keepalive = TcpKeepalive::new().with_time(KEEPALIVE_AFTER);
+    socket.set_tcp_keepalive(&keepalive.with_interval(KEEPALIVE_INTERVAL))
+}
+
+/// The stream of a connected TCP or Unix socket.
+pub fn of_socket(socket: CloseOnFork<Socket>) -> Box<dyn Stream> {
+    Box::new(Blocking::new(socket))
 }
 
 impl fmt::Debug for dyn Stream {
@@ -82,78 +95,6 @@ impl fmt::Debug for dyn Stream {
 
 impl From<TcpStream> for Box<dyn Stream> {
     fn from(stream: TcpStream) -> Box<dyn Stream> {
-        Box::new(CloseOnFork::adopt(stream))
-    }
-}
-
-#[allow(clippy::disallowed_methods)] // A TCP connection uses the real clock.
-impl Stream for CloseOnFork<TcpStream> {
-    fn prepare(&self) -> io::Result<()> {
-        let keepalive =
-            TcpKeepalive::new().with_time(KEEPALIVE_AFTER).with_interval(KEEPALIVE_INTERVAL);
-        self.set_nonblocking(false)?;
-        self.set_nodelay(true)?;
-        SockRef::from(self).set_tcp_keepalive(&keepalive)
-    }
-
-    fn now(&self) -> Instant {
-        Instant::now()
-    }
-
-    fn read(&mut self, buffer: &mut [u8], timeout: Duration) -> io::Result<usize> {
-        self.set_read_timeout(Some(timeout))?;
-        Read::read(self, buffer)
-    }
-
-    fn write(&mut self, bytes: &[u8], timeout: Duration) -> io::Result<usize> {
-        self.set_write_timeout(Some(timeout))?;
-        Write::write(self, bytes)
-    }
-
-    fn has_input(&self) -> bool {
-        has_input(SockRef::from(self))
-    }
-
-    fn shut_down(&self, how: Shutdown) -> io::Result<()> {
-        self.shutdown(how)
-    }
-
-    fn try_clone(&self) -> io::Result<Box<dyn Stream>> {
-        Ok(Box::new(CloseOnFork::create(|| TcpStream::try_clone(self))?))
-    }
-}
-
-#[allow(clippy::disallowed_methods)] // As above.
-impl Stream for CloseOnFork<UnixStream> {
-    /// No keepalive is needed: the OS notices immediately when the other process exits.
-    fn prepare(&self) -> io::Result<()> {
-        Ok(())
-    }
-
-    fn now(&self) -> Instant {
-        Instant::now()
-    }
-
-    fn read(&mut self, buffer: &mut [u8], timeout: Duration) -> io::Result<usize> {
-        self.set_read_timeout(Some(timeout))?;
-        Read::read(self, buffer)
-    }
-
-    fn write(&mut self, bytes: &[u8], timeout: Duration) -> io::Result<usize> {
-        self.set_write_timeout(Some(timeout))?;
-        // Older versions of the standard library raise SIGPIPE here if the peer is gone.
-        SockRef::from(&*self).send_with_flags(bytes, libc::MSG_NOSIGNAL)
-    }
-
-    fn has_input(&self) -> bool {
-        has_input(SockRef::from(self))
-    }
-
-    fn shut_down(&self, how: Shutdown) -> io::Result<()> {
-        self.shutdown(how)
-    }
-
-    fn try_clone(&self) -> io::Result<Box<dyn Stream>> {
-        Ok(Box::new(CloseOnFork::create(|| UnixStream::try_clone(self))?))
+        of_socket(CloseOnFork::adopt(stream.into()))
     }
 }

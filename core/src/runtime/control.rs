@@ -3,18 +3,14 @@
 
 use std::fmt;
 use std::io;
-use std::net::Shutdown;
-use std::os::unix::net::UnixListener;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use socket2::SockRef;
-
 use super::background::{Background, Jobs};
 use super::system::System;
 use crate::directory::control_socket;
-use crate::os::fork::CloseOnFork;
+use crate::os::local::{Client, Listener};
 use crate::os::lock::Mutex;
 use crate::os::stream::Stream;
 use crate::types::error::{Code, Error};
@@ -27,7 +23,7 @@ type Serve = Arc<dyn Fn(Box<dyn Stream>, Origin) + Send + Sync>;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Origin {
     /// From a process on this host that may open the socket.
-    Socket { user_id: u32, process_id: i32 },
+    Socket(Client),
     /// From another node, which is not the leader.
     Peer(PeerIdentity),
 }
@@ -35,7 +31,7 @@ pub(crate) enum Origin {
 impl Origin {
     pub(crate) fn peer(self) -> Option<PeerIdentity> {
         match self {
-            Origin::Socket { .. } => None,
+            Origin::Socket(_) => None,
             Origin::Peer(peer) => Some(peer),
         }
     }
@@ -49,9 +45,10 @@ impl Origin {
 impl fmt::Display for Origin {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Origin::Socket { user_id, process_id } => {
+            Origin::Socket(Client { user_id: Some(user_id), process_id }) => {
                 write!(f, "user {user_id} (process {process_id})")
             }
+            Origin::Socket(Client { process_id, .. }) => write!(f, "process {process_id}"),
             Origin::Peer(peer) => write!(f, "node {}", peer.node_id),
         }
     }
@@ -77,7 +74,7 @@ pub(super) struct Control {
 
 #[derive(Default)]
 struct Socket {
-    open: Option<(Arc<CloseOnFork<UnixListener>>, PathBuf)>,
+    open: Option<(Arc<Listener>, PathBuf)>,
     is_closed: bool,
 }
 
@@ -117,7 +114,7 @@ impl Control {
         if socket.is_closed {
             return;
         }
-        let listening = control_socket::listen(directory, &directory.join("tmp"))
+        let listening = control_socket::listen(directory)
             .map_err(|error| Error::from_io("open a socket in", directory.display(), &error));
         let started = listening.and_then(|listener| {
             let listener = Arc::new(listener);
@@ -142,8 +139,8 @@ impl Control {
         let mut socket = self.socket.lock();
         socket.is_closed = true;
         let Some((listener, path)) = socket.open.take() else { return };
-        // These fail only if an operator has removed the socket, or the disk is gone.
-        let _ = SockRef::from(&*listener).shutdown(Shutdown::Both);
+        listener.close();
+        // This fails only if an operator has removed the socket, or the disk is gone.
         let _ = std::fs::remove_file(path);
     }
 
@@ -160,18 +157,14 @@ impl Control {
     }
 
     /// Accepts connections until the listener is shut down.
-    fn accept(&self, listener: &UnixListener) {
+    fn accept(&self, listener: &Listener) {
         loop {
             // Further clients wait in the backlog of the socket.
             while self.jobs.is_full() && !self.socket.lock().is_closed {
                 self.system.sleep(QUEUE_POLL_INTERVAL);
             }
-            let accepted = control_socket::accept(listener)
-                .and_then(|stream| Ok((control_socket::client_of(&stream)?, stream)));
-            match accepted {
-                Ok(((user_id, process_id), stream)) => {
-                    self.serve(Box::new(stream), Origin::Socket { user_id, process_id })
-                }
+            match listener.accept() {
+                Ok((stream, client)) => self.serve(stream, Origin::Socket(client)),
                 Err(_) if self.socket.lock().is_closed => return,
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
                 Err(_) => self.system.sleep(ACCEPT_AGAIN),

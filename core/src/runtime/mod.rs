@@ -53,7 +53,7 @@ pub use event_loop::{Observer, Turn};
 pub(crate) use handlers::Handler;
 pub(crate) use node::NodeHandle;
 pub(crate) use open::open;
-pub use system::spawn::{is_library_thread, with_signals_blocked};
+pub use system::spawn::is_library_thread;
 #[doc(hidden)]
 pub use system::{Signal, System, Wake};
 pub(crate) use timers::{TimerId, Timers};

@@ -51,13 +51,13 @@ fn refusal(dialing: &Security, accepting: &Security) -> String {
 
 #[test]
 fn a_part_of_a_record_is_reported_before_the_rest_arrives() {
-    use crate::os::stream::Stream;
+    use crate::os::{fork::CloseOnFork, socket, stream, stream::Stream};
     let key = generate_cluster_key().unwrap();
     let (one, two) = (security(&key, "orchard", 1), security(&key, "orchard", 2));
     let [mut dialed, accepted] = connect(&one, &two).unwrap();
-    let (near, far) = std::os::unix::net::UnixStream::pair().unwrap();
-    let [mut near, far] = [near, far].map(crate::os::fork::CloseOnFork::adopt);
-    let mut stream = TlsStream::new(Box::new(far), accepted, &two);
+    let (near, far) = socket::pair().unwrap();
+    let [mut near, far] = [near, far].map(CloseOnFork::adopt).map(stream::of_socket);
+    let mut stream = TlsStream::new(far, accepted, &two);
     dialed.write(&[IoSlice::new(b"a state")]).unwrap();
     let (first, rest) = dialed.to_send().split_at(10);
     let (mut buffer, timeout) = ([0; 16], std::time::Duration::from_secs(60));

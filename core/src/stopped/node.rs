@@ -9,8 +9,8 @@ use crate::log::{
     ProgramStore, RecoveredGroup, SLED_FOLDER,
 };
 use crate::options::NodeOptions;
+use crate::os::process::with_signals_blocked;
 use crate::replica::{is_tombstone, may_keep_skipped, recover_alone, tombstone, HeldGroup};
-use crate::runtime::with_signals_blocked;
 use crate::snapshot::{BlockSizes, DirectoryStorage, SnapshotStore};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{GroupId, Index, RawRaftId, Term, Uuid};

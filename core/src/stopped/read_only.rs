@@ -1,9 +1,8 @@
 //! Inspects the directory of a stopped node without writing to it: it may be the last copy, on a
 //! disk that is failing or mounted read-only.
 
-use std::fs::{self, DirBuilder, File, OpenOptions};
+use std::fs::{self, File, OpenOptions};
 use std::io;
-use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
 use super::node::{open_directory, program_store, StoppedGroup, StoppedNode};
@@ -11,6 +10,7 @@ use crate::directory::{Access, Identity, Mark};
 use crate::disk::open_regular;
 use crate::log::{CheckpointPlace, SLED_FOLDER};
 use crate::options::NodeOptions;
+use crate::os::file::private_folders;
 use crate::types::error::{Code, Error, Result};
 
 /// The directory of a stopped node, open for reading. No node can open it meanwhile, but other
@@ -80,7 +80,7 @@ impl SledCopy {
             error.message += ". TMPDIR says where the copy is made";
             error
         };
-        DirBuilder::new().mode(0o700).create(&path).map_err(failed)?;
+        private_folders().create(&path).map_err(failed)?;
         let copy = SledCopy { original: original.clone(), path: path.clone() };
         // If the folder is missing, log recovery determines whether it was needed.
         if original.try_exists().map_err(failed)? {

@@ -11,6 +11,7 @@ use super::keepalive::Keepalives;
 use super::outgoing::{Outgoing, Written};
 use super::rival::ConnectedOpening;
 use super::Socket;
+use crate::os::socket::SHORT_READ_DRAINS;
 use crate::security::Session;
 use crate::types::ids::NodeId;
 use crate::types::message::PeerIdentity;
@@ -173,7 +174,7 @@ impl Connection {
             Ok(0) => Ok(Read::End),
             Ok(bytes) => {
                 (self.moved, self.has_received) = (true, true);
-                Ok(Read::Some { bytes, more: bytes == asked || self.read_closed })
+                Ok(Read::Some { bytes, more: !self.has_drained(bytes, asked) })
             }
             Err(error) if error.kind() == ErrorKind::WouldBlock => Ok(Read::Blocked),
             Err(error) if error.kind() == ErrorKind::Interrupted => {
@@ -181,6 +182,11 @@ impl Connection {
             }
             Err(error) => Err(error),
         }
+    }
+
+    /// Whether a read of `bytes` has emptied the socket, so that further input is an event.
+    fn has_drained(&self, bytes: usize, asked: usize) -> bool {
+        SHORT_READ_DRAINS && bytes < asked && !self.read_closed
     }
 
     /// Starts a read round: the socket may be readable again.
@@ -224,7 +230,7 @@ impl Connection {
             Ok(bytes) => {
                 session.received(bytes);
                 (self.moved, self.has_received) = (true, true);
-                self.drained = bytes < asked && !self.read_closed;
+                self.drained = self.has_drained(bytes, asked);
                 Ok(None)
             }
             Err(error) if error.kind() == ErrorKind::WouldBlock => {

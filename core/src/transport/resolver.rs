@@ -11,6 +11,7 @@ use std::thread;
 
 use super::sockets::Resolved;
 use crate::options::address::{invalid, parse};
+use crate::os::process::with_signals_blocked;
 use crate::types::error::{Error, Result};
 
 /// Resolves an address. Blocks. The result is never empty.
@@ -35,10 +36,7 @@ pub fn resolve(address: &str) -> Result<Vec<SocketAddr>> {
 
 fn spawn_resolver(work: impl FnOnce() + Send + 'static) -> Result<()> {
     let builder = thread::Builder::new().name("libraft-resolve".to_string());
-    let spawned = builder.spawn(move || {
-        block_signals();
-        work();
-    });
+    let spawned = with_signals_blocked(|| builder.spawn(work));
     spawned.map(drop).map_err(|error| Error::of_system("cannot start a resolver thread", &error))
 }
 
@@ -72,18 +70,6 @@ impl Resolver {
     /// The next result that has arrived, if any. Never blocks.
     pub fn next(&mut self) -> Option<Resolved> {
         self.receiver.try_recv().ok()
-    }
-}
-
-/// Blocks all signals on this thread, so that the host program's signals are delivered to its own
-/// threads.
-fn block_signals() {
-    // SAFETY: `set` is filled by sigfillset before it is read, and both calls touch nothing but it
-    // and this thread's mask.
-    unsafe {
-        let mut set = std::mem::MaybeUninit::<libc::sigset_t>::uninit();
-        libc::sigfillset(set.as_mut_ptr());
-        libc::pthread_sigmask(libc::SIG_BLOCK, set.as_ptr(), std::ptr::null_mut());
     }
 }
 

@@ -2,8 +2,6 @@
 
 use std::io::{self, ErrorKind, IoSlice};
 use std::net::{Ipv4Addr, Shutdown, SocketAddr};
-use std::os::fd::OwnedFd;
-use std::os::unix::net::UnixStream;
 use std::time::Duration;
 
 use bytes::{Buf, Bytes, BytesMut};
@@ -11,14 +9,15 @@ use bytes::{Buf, Bytes, BytesMut};
 use super::sockets::Socket;
 use super::tcp::TcpSocket;
 use crate::os::fork::CloseOnFork;
-use crate::os::stream::Stream;
+use crate::os::socket::{self, OwnedSocket};
+use crate::os::stream::{self, Stream};
 
 /// Limit on the bytes that the program has read from a socket before it hands the socket over.
 const ALREADY_READ_BYTES_MAX: usize = 64 << 10;
 
 /// A connected, non-blocking TCP or Unix stream socket on its way to the event loop.
 pub struct SuppliedSocket {
-    socket: CloseOnFork<OwnedFd>,
+    socket: CloseOnFork<OwnedSocket>,
     /// `None` for a Unix socket.
     remote: Option<SocketAddr>,
     already_read: Bytes,
@@ -26,7 +25,7 @@ pub struct SuppliedSocket {
 
 impl SuppliedSocket {
     /// **Errors**: why the socket cannot be used. It is closed then.
-    pub fn new(socket: OwnedFd, already_read: &[u8]) -> Result<SuppliedSocket, String> {
+    pub fn new(socket: OwnedSocket, already_read: &[u8]) -> Result<SuppliedSocket, String> {
         const EXPECTED: &str = "expected a connected TCP or Unix stream socket";
         if already_read.len() > ALREADY_READ_BYTES_MAX {
             return Err(format!(
@@ -44,7 +43,7 @@ impl SuppliedSocket {
         if remote.is_none() && !peer.is_unix() {
             return Err(format!("it has the address family {}; {EXPECTED}", peer.family()));
         }
-        socket.set_nonblocking(true).and_then(|()| socket.set_cloexec(true)).map_err(failed)?;
+        socket.set_nonblocking(true).and_then(|()| socket::adopt(&socket)).map_err(failed)?;
         let already_read = Bytes::copy_from_slice(already_read);
         Ok(SuppliedSocket { socket: socket.convert(), remote, already_read })
     }
@@ -57,7 +56,7 @@ impl SuppliedSocket {
     /// `attach` ties the descriptor to an event queue.
     pub(super) fn adopt(
         self,
-        attach: impl FnOnce(CloseOnFork<OwnedFd>) -> TcpSocket,
+        attach: impl FnOnce(CloseOnFork<OwnedSocket>) -> TcpSocket,
     ) -> Box<dyn Socket> {
         let SuppliedSocket { socket, remote, already_read } = self;
         Box::new(AdoptedSocket { inner: attach(socket), is_tcp: remote.is_some(), already_read })
@@ -145,8 +144,6 @@ impl Socket for AdoptedSocket {
         if self.is_tcp {
             return Box::new(self.inner).into_stream();
         }
-        let stream = self.inner.into_descriptor().convert::<UnixStream>();
-        stream.set_nonblocking(false)?;
-        Ok(Box::new(stream))
+        Ok(stream::of_socket(self.inner.into_descriptor().convert()))
     }
 }

@@ -2,7 +2,6 @@
 
 use std::io::{self, ErrorKind, IoSlice, Read};
 use std::net::{Shutdown, SocketAddr};
-use std::os::fd::OwnedFd;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -16,8 +15,9 @@ use super::sockets::{Ready, Resolved, Socket, Sockets};
 use super::supplied::SuppliedSocket;
 use super::TransportOptions;
 use crate::os::fork::CloseOnFork;
+use crate::os::socket::{self, OwnedSocket, SEND_FLAGS};
 use crate::os::spin::AdaptiveSpin;
-use crate::os::stream::Stream;
+use crate::os::stream::{self, Stream};
 use crate::types::error::{Code, Error, Result};
 
 const WAKER: Token = Token(0);
@@ -39,7 +39,6 @@ const POLL_AGAIN: Duration = Duration::from_millis(10);
 
 /// Limit on unsent bytes in the kernel's socket buffer. More would delay heartbeats on a slow link,
 /// because they cannot overtake data in that buffer.
-#[cfg(target_os = "linux")]
 const UNSENT_BYTES_MAX: u32 = 256 << 10;
 
 pub struct TcpSockets {
@@ -269,7 +268,7 @@ pub(super) struct TcpSocket {
 }
 
 impl TcpSocket {
-    pub(super) fn into_descriptor(self) -> CloseOnFork<OwnedFd> {
+    pub(super) fn into_descriptor(self) -> CloseOnFork<OwnedSocket> {
         self.stream.convert()
     }
 }
@@ -327,12 +326,7 @@ impl Socket for TcpSocket {
         let after = dead_after.max(Duration::from_secs(1));
         let keepalive = socket2::TcpKeepalive::new().with_time(after);
         socket.set_tcp_keepalive(&keepalive.with_interval(Duration::from_secs(1)))?;
-        #[cfg(target_os = "linux")]
-        {
-            socket.set_tcp_user_timeout(Some(dead_after))?;
-            socket.set_tcp_notsent_lowat(UNSENT_BYTES_MAX)?;
-        }
-        Ok(())
+        socket::limit_backlog(&socket, Some((dead_after, UNSENT_BYTES_MAX)))
     }
 
     fn receive(&mut self, room: &mut [u8]) -> io::Result<usize> {
@@ -349,15 +343,12 @@ impl Socket for TcpSocket {
         Ok(bytes)
     }
 
-    /// The standard library's `write_vectored` is a `writev`: if the peer is gone, that raises
-    /// SIGPIPE, which kills a host program that has not disabled it. `send` and `sendmsg` with
-    /// MSG_NOSIGNAL do not raise it.
     fn send(&mut self, slices: &[IoSlice<'_>]) -> io::Result<usize> {
         self.stream.try_io(|| {
             let socket = SockRef::from(&self.stream);
             match slices {
-                [only] => socket.send_with_flags(only, libc::MSG_NOSIGNAL),
-                _ => socket.send_vectored_with_flags(slices, libc::MSG_NOSIGNAL),
+                [only] => socket.send_with_flags(only, SEND_FLAGS),
+                _ => socket.send_vectored_with_flags(slices, SEND_FLAGS),
             }
         })
     }
@@ -370,33 +361,15 @@ impl Socket for TcpSocket {
         self.stream.shutdown(how)
     }
 
-    #[cfg(target_os = "linux")]
     fn round_trip(&self) -> Option<Duration> {
-        use std::os::fd::AsRawFd;
-        let mut found = std::mem::MaybeUninit::<libc::tcp_info>::zeroed();
-        let mut length = size_of::<libc::tcp_info>() as libc::socklen_t;
-        let (socket, target) = (self.stream.as_raw_fd(), found.as_mut_ptr().cast());
-        // SAFETY: `found` is valid for writing `length` bytes, and the socket is open as long as
-        // `self` is borrowed.
-        let result = unsafe {
-            libc::getsockopt(socket, libc::IPPROTO_TCP, libc::TCP_INFO, target, &mut length)
-        };
-        // SAFETY: the struct has only integers, and each is either filled in or 0.
-        let found = unsafe { found.assume_init() };
-        (result == 0).then(|| Duration::from_micros(u64::from(found.tcpi_rtt)))
+        socket::round_trip(&SockRef::from(&self.stream))
     }
 
     fn into_stream(self: Box<Self>) -> io::Result<Box<dyn Stream>> {
-        let stream = self.into_descriptor().convert::<std::net::TcpStream>();
         // Snapshot transfers have their own deadlines, and the application may take long to produce
         // or take the data.
-        #[cfg(target_os = "linux")]
-        {
-            SockRef::from(&stream).set_tcp_user_timeout(None)?;
-            SockRef::from(&stream).set_tcp_notsent_lowat(0)?;
-        }
-        stream.set_nonblocking(false)?;
-        Ok(Box::new(stream))
+        socket::limit_backlog(&SockRef::from(&self.stream), None)?;
+        Ok(stream::of_socket(self.stream.convert()))
     }
 }
 

@@ -2,8 +2,8 @@
 
 use std::fmt;
 use std::io;
-use std::os::fd::OwnedFd;
 
+use crate::os::socket::OwnedSocket;
 use crate::types::ids::NodeId;
 
 /// Opens a node's connections to other nodes, for example through a proxy, a tunnel, or the port of
@@ -27,7 +27,7 @@ pub trait Connector: Send + Sync + 'static {
     ///
     /// **Errors**: the node counts as unreachable, with the error as the reason, and is dialed
     /// again later. A panic counts as an error.
-    fn connect(&self, node_id: NodeId, address: &str) -> io::Result<OwnedFd>;
+    fn connect(&self, node_id: NodeId, address: &str) -> io::Result<OwnedSocket>;
 }
 
 impl fmt::Debug for dyn Connector {

@@ -1,4 +1,4 @@
-//! The types that all parts share. They do no I/O, and import nothing from the other parts.
+//! The types that all parts share. They do no I/O, and import only from `os`.
 
 pub mod cancellation;
 pub mod chain;

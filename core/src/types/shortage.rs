@@ -1,26 +1,20 @@
 //! Temporary errors of the operating system: which ones they are, and when to retry.
 //!
-//! This is the only place that classifies them. A full disk is temporary too, but has its own code
+//! `os` has their numbers. A full disk is temporary too, but has its own code
 //! and its own handling: see "Space" in `docs/architecture.md`.
 
 use std::io;
 use std::time::Duration;
 
 use super::error::{Code, Error};
+use crate::os::error::advice_for_shortage;
 
 const DELAY_MIN: Duration = Duration::from_millis(100);
 const DELAY_MAX: Duration = Duration::from_secs(1);
 
 /// If a call failed for lack of a resource, or was interrupted, returns advice for an operator.
 fn advice(error: &io::Error) -> Option<&'static str> {
-    Some(match error_number(error)? {
-        libc::EMFILE => "the process has no free file descriptor: close some, or raise `ulimit -n`",
-        libc::ENFILE => "the host has no free file descriptor: see the sysctl fs.file-max",
-        libc::ENOMEM | libc::ENOBUFS | libc::ENOLCK => "the kernel is short of memory",
-        libc::EAGAIN => "the process is short of threads or memory: see `ulimit -u` and pids.max",
-        libc::EINTR => "the call was interrupted",
-        _ => return None,
-    })
+    advice_for_shortage(error_number(error)?)
 }
 
 /// The `errno` of an error. sled, and code that adds a path to an error, keep it only as text.
@@ -61,6 +55,7 @@ pub(crate) fn retry_delay(failures: u32) -> Duration {
 }
 
 #[cfg(test)]
+#[cfg(unix)]
 mod tests {
     use super::*;
 

@@ -2,7 +2,6 @@
 //! found, verified and removed.
 
 use std::path::Path;
-use std::process::Command;
 use std::sync::{mpsc, Arc, Mutex};
 
 use crate::support::file_machine::{records, FileMachine};
@@ -107,7 +106,10 @@ fn a_damaged_or_missing_block_is_found_and_the_next_backup_writes_it_again() {
     backup::find(&*archive, 1, 0, false).expect("only `verify` reads the blocks");
     let error = backup::find(&*archive, 1, 0, true).unwrap_err();
     assert_eq!(error.code, Code::Corrupted);
-    assert!(error.message.contains(block.to_str().unwrap()), "{error}");
+    assert!(
+        error.message.replace('\\', "/").contains(&block.to_str().unwrap().replace('\\', "/")),
+        "{error}"
+    );
 
     // After a disaster, there may be no group left to take another backup from.
     let node = Node::open(node_options(&folder, 2)).unwrap();
@@ -292,7 +294,8 @@ fn a_group_gets_its_backup_once_a_shortage_has_ended() {
     propose(&old.group, "kept").unwrap();
     let archive = open_archive(&folder.node(9));
     let backup = back_up(&old.group, &archive).unwrap();
-    let (running_short, shortage) = (Arc::new(()), std::io::Error::from_raw_os_error(libc::EMFILE));
+    let (running_short, shortage) =
+        (Arc::new(()), std::io::Error::from_raw_os_error(libraft::os::error::TOO_MANY_FILES));
     let lasts = Arc::downgrade(&running_short);
     let short = hooked(&archive, move |method, prefix| match method {
         "list" if lasts.strong_count() > 0 => Err(Error::from_io("list", prefix, &shortage)),
@@ -302,7 +305,8 @@ fn a_group_gets_its_backup_once_a_shortage_has_ended() {
     let options = group_options(&members_of(std::slice::from_ref(&node)));
     let options = restoring(&short, options);
     let group = node.start_group(options, recorder(Behaviour::default()).0).unwrap();
-    let names_cause = || node.health().unwrap().problems.concat().contains("file descriptor");
+    let cause = if cfg!(windows) { "no free handle" } else { "file descriptor" };
+    let names_cause = || node.health().unwrap().problems.concat().contains(cause);
     eventually("health names the cause", || names_cause().then_some(()));
     drop(running_short);
     group.wait_ready(TIMEOUT).wait().unwrap();
@@ -467,10 +471,7 @@ fn after_all_disks_were_set_back_the_new_history_is_backed_up_and_restored() {
     propose_many(&members[0].group, "old", 10);
     members[0].node.close().wait().unwrap();
     let (data, copy) = (folder.node(1), folder.node(1).with_extension("copy"));
-    let copied = |from: &Path, to: &Path| {
-        let copied = Command::new("cp").arg("-a").arg(from).arg(to).status().unwrap();
-        assert!(copied.success());
-    };
+    let copied = |from: &Path, to: &Path| crate::support::copy_tree(from, to).unwrap();
     copied(&data, &copy);
     let open = || reopen(&folder, 1, keeping_nothing(group_options(&[])), Behaviour::default());
     let again = open();
@@ -792,6 +793,7 @@ fn an_index_that_two_formations_have_is_removed_only_with_its_formation() {
 }
 
 #[test]
+#[cfg(unix)]
 fn links_to_folders_inside_an_archive_are_not_followed() {
     use std::os::unix::fs::symlink;
     let folder = Folder::new();

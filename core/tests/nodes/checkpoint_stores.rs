@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::path::Path;
-use std::process::Command;
 use std::sync::{mpsc, Arc, Condvar, Mutex, MutexGuard};
 
 use libraft::{
@@ -213,7 +212,7 @@ fn wait_until_healthy(node: &Node) {
 
 fn copy_folder(from: &Path, to: &Path) {
     let _ = std::fs::remove_dir_all(to);
-    assert!(Command::new("cp").arg("-a").args([from, to]).status().unwrap().success());
+    crate::support::copy_tree(from, to).unwrap();
 }
 
 /// Checks that a node and each call for a stopped node refuse `options`, and give safe advice.
@@ -296,8 +295,7 @@ fn an_older_copy_of_the_directory_is_refused_with_the_current_store() {
     // Maintenance may create and rename files meanwhile.
     eventually("a copy", || {
         let _ = std::fs::remove_dir_all(&running_copy);
-        let copy = Command::new("cp").arg("-a").args([&directory, &running_copy]).output();
-        copy.unwrap().status.success().then_some(())
+        crate::support::copy_tree(&directory, &running_copy).ok()
     });
     spill(&member, &store);
     close(member);

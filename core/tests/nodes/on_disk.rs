@@ -2,7 +2,6 @@
 //! how their log is compacted, and how their state is sent to a peer.
 
 use std::fs::File;
-use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::Receiver;
 use std::sync::{Arc, Mutex};
@@ -435,7 +434,7 @@ fn a_lost_state_is_resumed_from_the_next_leader_if_its_sender_freezes() {
     let (file, mut offset) = (File::options().write(true).open(&members[1].path).unwrap(), 0);
     for text in members[1].texts() {
         offset += 12 + text.len() as u64;
-        file.write_all_at(b"!", offset - 1).unwrap();
+        libraft::os::file::write_all_at(&file, b"!", offset - 1).unwrap();
     }
     let proxy = Proxy::holding(&folder.address(3), &folder.address(103), 40 << 20);
     let (listen_address, advertised_address) = (folder.address(103), proxy.address.clone());

@@ -2,9 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::io::{self, Read};
-use std::net::{TcpListener, TcpStream};
-use std::os::fd::OwnedFd;
-use std::os::unix::net::{UnixDatagram, UnixStream};
+use std::net::{TcpListener, TcpStream, UdpSocket};
 use std::sync::{mpsc, Arc, Mutex};
 
 use crate::support::membership::{same_everywhere, waiting};
@@ -12,21 +10,24 @@ use crate::support::{
     change, eventually, form_alone, large, node_options, propose, start, take_snapshot, Behaviour,
     Folder, Member, TIMEOUT,
 };
-use libraft::{Change, Code, Connector, Credentials, Node, NodeOptions};
+use libraft::os::socket;
+use libraft::{Change, Code, Connector, Credentials, Node, NodeOptions, OwnedSocket};
+use socket2::Socket;
 
 /// A name that does not resolve, so that only a connector can reach the node.
 fn address(node_id: u64) -> String {
     format!("node-{node_id}.invalid:1")
 }
 
-type Pair = fn() -> io::Result<(OwnedFd, OwnedFd)>;
-type Connect = Box<dyn Fn() -> io::Result<OwnedFd> + Send + Sync>;
+type Pair = fn() -> io::Result<(OwnedSocket, OwnedSocket)>;
+type Connect = Box<dyn Fn() -> io::Result<OwnedSocket> + Send + Sync>;
 
-fn unix_pair() -> io::Result<(OwnedFd, OwnedFd)> {
-    UnixStream::pair().map(|(near, far)| (near.into(), far.into()))
+/// On Windows it is TCP too.
+fn unix_pair() -> io::Result<(OwnedSocket, OwnedSocket)> {
+    socket::pair().map(|(near, far)| (near.into(), far.into()))
 }
 
-fn tcp_pair() -> io::Result<(OwnedFd, OwnedFd)> {
+fn tcp_pair() -> io::Result<(OwnedSocket, OwnedSocket)> {
     let listener = TcpListener::bind("127.0.0.1:0")?;
     let near = TcpStream::connect(listener.local_addr()?)?;
     Ok((near.into(), listener.accept()?.0.into()))
@@ -43,7 +44,7 @@ struct Switch {
 }
 
 impl Connector for Switch {
-    fn connect(&self, node_id: u64, given: &str) -> io::Result<OwnedFd> {
+    fn connect(&self, node_id: u64, given: &str) -> io::Result<OwnedSocket> {
         assert_eq!(given, address(node_id));
         let fault = self.faults.lock().unwrap().get(&node_id).cloned();
         if let Some(fault) = fault {
@@ -52,7 +53,7 @@ impl Connector for Switch {
         let node = self.nodes.lock().unwrap().get(&node_id).cloned();
         let node = node.ok_or(io::ErrorKind::ConnectionRefused)?;
         let (near, far) = (self.pair)()?;
-        let (mut far, mut first) = (std::fs::File::from(far), vec![0; self.read_bytes]);
+        let (mut far, mut first) = (Socket::from(far), vec![0; self.read_bytes]);
         std::thread::spawn(move || {
             let bytes = far.read(&mut first).unwrap_or(0);
             // This fails if the test has ended.
@@ -119,7 +120,7 @@ impl Drop for Cluster {
     }
 }
 
-fn assert_closed(socket: UnixStream) {
+fn assert_closed(socket: Socket) {
     socket.set_read_timeout(Some(TIMEOUT)).unwrap();
     assert_eq!((&socket).read(&mut [0]).unwrap(), 0);
 }
@@ -159,7 +160,7 @@ fn supplied_connections_require_a_key() {
     let switch = Arc::new(Switch { pair: unix_pair, read_bytes: 0, nodes, faults });
     let options = NodeOptions { insecure_transport: true, ..node_options(&folder, 1) };
     let with_connector = NodeOptions { connector: Some(switch), ..options.clone() };
-    let (node, (near, far)) = (Node::open(options).unwrap(), UnixStream::pair().unwrap());
+    let (node, (near, far)) = (Node::open(options).unwrap(), socket::pair().unwrap());
     for error in [Node::open(with_connector).unwrap_err(), node.accept(far, &[]).unwrap_err()] {
         assert_eq!(error.code, Code::InvalidArgument);
         assert!(error.message.contains("`cluster_key`"), "{error}");
@@ -172,10 +173,11 @@ fn supplied_connections_require_a_key() {
 fn a_socket_that_cannot_be_accepted_is_refused_with_the_reason_and_closed() {
     let folder = Folder::with_key();
     let node = Node::open(node_options(&folder, 1)).unwrap();
-    let (near, far) = UnixStream::pair().unwrap();
-    let refusals: [(OwnedFd, usize, &str); 4] = [
-        (UnixDatagram::pair().unwrap().0.into(), 0, "not a stream socket"),
+    let (near, far) = socket::pair().unwrap();
+    let refusals: Vec<(OwnedSocket, usize, &str)> = vec![
+        (UdpSocket::bind("127.0.0.1:0").unwrap().into(), 0, "not a stream socket"),
         (TcpListener::bind("127.0.0.1:0").unwrap().into(), 0, "expected a connected"),
+        #[cfg(unix)]
         (std::fs::File::open("/dev/null").unwrap().into(), 0, "expected a connected"),
         (far.into(), (64 << 10) + 1, "`already_read` has 65537 bytes"),
     ];
@@ -186,7 +188,7 @@ fn a_socket_that_cannot_be_accepted_is_refused_with_the_reason_and_closed() {
     }
     assert_closed(near);
     node.close().wait().unwrap();
-    let (near, far) = UnixStream::pair().unwrap();
+    let (near, far) = socket::pair().unwrap();
     assert_eq!(node.accept(far, &[]).unwrap_err().code, Code::Closed);
     assert_closed(near);
 }
@@ -197,7 +199,10 @@ fn the_failure_of_a_connector_is_the_reason_why_a_node_is_unreachable() {
     let faults: [(Connect, &str); 3] = [
         (Box::new(|| Err(io::Error::other("no tunnel"))), "the connector failed: no tunnel"),
         (Box::new(|| panic!("injected")), "the connector panicked"),
-        (Box::new(|| Ok(UnixDatagram::pair()?.0.into())), "the connector's socket cannot be used"),
+        (
+            Box::new(|| Ok(UdpSocket::bind("127.0.0.1:0")?.into())),
+            "the connector's socket cannot be used",
+        ),
     ];
     for (fault, reason) in faults {
         cluster.set_fault(2, fault);
@@ -222,7 +227,7 @@ fn a_connector_that_hangs_for_one_node_holds_up_neither_other_nodes_nor_close() 
     cluster.set_fault(
         9,
         Box::new(move || {
-            let (release, released) = mpsc::channel::<OwnedFd>();
+            let (release, released) = mpsc::channel::<OwnedSocket>();
             hung.send(release).unwrap();
             released.recv().map_err(io::Error::other)
         }),
@@ -235,8 +240,8 @@ fn a_connector_that_hangs_for_one_node_holds_up_neither_other_nodes_nor_close() 
     let calls: Vec<_> = (0..4).map(|_| calls.recv_timeout(TIMEOUT).unwrap()).collect();
     cluster.grow(2);
 
-    let return_late = |call: &mpsc::Sender<OwnedFd>| {
-        let (near, far) = UnixStream::pair().unwrap();
+    let return_late = |call: &mpsc::Sender<OwnedSocket>| {
+        let (near, far) = socket::pair().unwrap();
         call.send(near.into()).unwrap();
         assert_closed(far);
     };

@@ -539,3 +539,19 @@ pub fn freeze(node: &Node) -> mpsc::Sender<()> {
     group.propose(b"freeze").on_complete(callback().0).expect("it is proposed");
     thaw
 }
+
+/// Copies the regular files and the folders in a folder.
+pub fn copy_tree(from: &std::path::Path, to: &std::path::Path) -> std::io::Result<()> {
+    std::fs::create_dir_all(to)?;
+    for entry in std::fs::read_dir(from)? {
+        let entry = entry?;
+        match entry.file_type()? {
+            kind if kind.is_dir() => copy_tree(&entry.path(), &to.join(entry.file_name()))?,
+            kind if kind.is_file() => {
+                std::fs::copy(entry.path(), to.join(entry.file_name()))?;
+            }
+            _ => {}
+        }
+    }
+    Ok(())
+}

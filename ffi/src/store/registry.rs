@@ -119,9 +119,9 @@ fn stores() -> Guard {
     if !INSTALLED.load(Ordering::Acquire) {
         // SAFETY: the handler of the child does not allocate, and takes no lock. If there is no
         // memory for the handlers, the next call tries again.
-        let code =
-            unsafe { libc::pthread_atfork(Some(before_fork), Some(in_parent), Some(in_child)) };
-        INSTALLED.fetch_or(code == 0, Ordering::Release);
+        let is_installed =
+            unsafe { libraft::fork::at_fork(Some(before_fork), Some(in_parent), Some(in_child)) };
+        INSTALLED.fetch_or(is_installed, Ordering::Release);
     }
     STORES.lock()
 }

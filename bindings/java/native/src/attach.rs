@@ -9,10 +9,8 @@ use std::ptr;
 use std::sync::OnceLock;
 
 use jni::errors::{Error, JniError, Result};
-use jni::sys::{jint, JavaVM as RawVm, JavaVMAttachArgs, JNI_ERR, JNI_OK, JNI_VERSION_1_8};
+use jni::sys::{jint, JavaVM as RawVm, JavaVMAttachArgs, JNI_OK, JNI_VERSION_1_8};
 use jni::{Env, JavaVM};
-
-use crate::resident;
 
 static VM: OnceLock<JavaVM> = OnceLock::new();
 
@@ -25,9 +23,8 @@ const LOCAL_REFERENCES: usize = 16;
 /// `vm` is the running JVM.
 #[no_mangle]
 pub unsafe extern "system" fn JNI_OnLoad(vm: *mut RawVm, _reserved: *mut c_void) -> jint {
-    if !resident::stay_loaded() {
-        return JNI_ERR;
-    }
+    // The JVM unloads a library with its class loader, but sled's threads keep running.
+    libraft::os::process::keep_loaded();
     // SAFETY: the caller guarantees it.
     VM.get_or_init(|| unsafe { JavaVM::from_raw(vm) });
     JNI_VERSION_1_8

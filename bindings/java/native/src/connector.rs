@@ -1,13 +1,13 @@
 //! Connections that the program supplies: see `ConnectorBridge.java`.
 
 use std::io;
-use std::os::fd::{BorrowedFd, FromRawFd, IntoRawFd, OwnedFd};
 use std::sync::Arc;
 
 use jni::objects::{JByteArray, JClass, JObject};
 use jni::sys::jvalue;
 use jni::{jni_sig, jni_str, Env, EnvUnowned};
 use libraft::lock::Mutex;
+use libraft::os::socket::{self, OwnedSocket};
 use libraft::{Code, Connector, Error, NodeId};
 
 use crate::attach;
@@ -15,6 +15,8 @@ use crate::boundary::{self, answer, FAILED};
 use crate::flat::Reader;
 use crate::java_object::{new_array, JavaObject};
 use crate::node::JavaNode;
+
+const CLOSED: &str = "the channel is closed";
 
 /// The program's connector until it is released, for the reason that `OptionStorages` gives.
 pub struct JavaConnector(Mutex<Option<Arc<JavaObject>>>);
@@ -37,7 +39,7 @@ impl JavaConnector {
 }
 
 impl Connector for JavaConnector {
-    fn connect(&self, node_id: NodeId, address: &str) -> io::Result<OwnedFd> {
+    fn connect(&self, node_id: NodeId, address: &str) -> io::Result<OwnedSocket> {
         let bridge = self.0.lock().clone().ok_or_else(|| io::Error::other("the node is closed"))?;
         let answer = attach::with_env(|env| {
             let address = new_array(env, address.as_bytes())?;
@@ -52,7 +54,7 @@ impl Connector for JavaConnector {
         }
         let descriptor = reader.int().map_err(io::Error::other)?;
         // SAFETY: the bridge has it from `duplicate`, and gives it to nobody else.
-        Ok(unsafe { OwnedFd::from_raw_fd(descriptor) })
+        unsafe { socket::from_number(descriptor) }.ok_or_else(|| io::Error::other(CLOSED))
     }
 }
 
@@ -66,15 +68,15 @@ pub extern "system" fn Java_io_libraft_NativeNode_duplicate<'local>(
 ) -> JByteArray<'local> {
     answer(env, |env| {
         let own = env.call_method(&channel, jni_str!("getFDVal"), jni_sig!("()I"), &[])?.i()?;
-        // SAFETY: a channel never has -1 here. It counts as closed before it closes its descriptor,
-        // so the duplicate is used only if `own` was still the channel's.
-        let duplicate = unsafe { BorrowedFd::borrow_raw(own) }.try_clone_to_owned();
+        // SAFETY: a channel counts as closed before it closes its descriptor, so the duplicate is
+        // used only if `own` was still the channel's.
+        let duplicate = unsafe { socket::duplicate(own) };
         if !env.call_method(&channel, jni_str!("isOpen"), jni_sig!("()Z"), &[])?.z()? {
-            return Err(Error::rejected(Code::InvalidArgument, "the channel is closed").into());
+            return Err(Error::rejected(Code::InvalidArgument, CLOSED).into());
         }
         let failed = |error| Error::of_system("the channel cannot be taken over", &error);
         let mut data = boundary::data();
-        data.int(duplicate.map_err(failed)?.into_raw_fd());
+        data.int(socket::into_number(duplicate.map_err(failed)?));
         Ok(Some(data))
     })
 }
@@ -89,8 +91,9 @@ pub extern "system" fn Java_io_libraft_NativeNode_accept<'local>(
     already_read: JByteArray<'local>,
 ) -> JByteArray<'local> {
     // SAFETY: the caller has it from `duplicate`, and gives it to nobody else.
-    let socket = unsafe { OwnedFd::from_raw_fd(descriptor) };
+    let socket = unsafe { socket::from_number(descriptor) };
     answer(env, |env| {
+        let socket = socket.ok_or_else(|| Error::rejected(Code::InvalidArgument, CLOSED))?;
         if already_read.is_null() {
             return Err(Error::rejected(Code::InvalidArgument, "alreadyRead is null").into());
         }

@@ -3,8 +3,6 @@
 //!
 //! `FlatWriter.java` and `FlatReader.java` implement the same format.
 
-use std::ffi::OsString;
-use std::os::unix::ffi::OsStringExt;
 use std::path::PathBuf;
 
 use libraft::{Code, Error, Result};
@@ -121,9 +119,9 @@ impl<'a> Reader<'a> {
         (0..self.count()?).map(|_| self.text()).collect()
     }
 
-    /// Reads a path, which may contain any bytes.
+    /// Reads a path, which may contain any bytes on Unix, and is UTF-8 on Windows.
     pub fn path(&mut self) -> Result<PathBuf> {
-        Ok(PathBuf::from(OsString::from_vec(self.bytes()?.to_vec())))
+        Ok(libraft::os::file::path_from_bytes(self.bytes()?))
     }
 
     /// Reads a position in `values`, and returns what is there.

@@ -25,7 +25,6 @@ mod machine;
 mod node;
 mod owned;
 mod request;
-mod resident;
 mod snapshot;
 mod storage;
 mod store;

@@ -25,7 +25,7 @@ use libraft_rig::poll;
 
 use super::{POLL_INTERVAL, TIMEOUT};
 use crate::bench::member::{initial_members, Counter};
-use crate::bench::Outcome;
+use crate::Outcome;
 
 /// How many groups get a first write.
 const WRITTEN_GROUPS_MAX: usize = 100;

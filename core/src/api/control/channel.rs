@@ -70,10 +70,10 @@ impl ControlClient {
         let timers = scheduler.0.clone();
         timers.check_process()?;
         let sent = send_request(directory, &["call", name], timeout);
-        let mut stream: Box<dyn Stream> = Box::new(sent.map_err(|error| match error.code {
+        let mut stream = sent.map_err(|error| match error.code {
             Code::PermissionDenied | Code::ResourceExhausted => error,
             _ => Error::rejected(Code::Unreachable, error.message),
-        })?);
+        })?;
         let accepted = read_frame(&mut Input(&mut *stream, Some(timeout)), 1 << 16);
         let place = directory.display();
         let silent =
@@ -392,15 +392,14 @@ fn unkept(error: io::Error) -> Error {
 
 #[cfg(test)]
 mod tests {
-    use std::os::unix::net::UnixStream;
-
     use super::*;
     use crate::os::fork::CloseOnFork;
 
     #[test]
     fn the_answers_for_a_process_that_reads_none_take_bounded_memory() {
-        let stream = CloseOnFork::create(|| Ok(UnixStream::pair()?.0)).unwrap();
-        let state = Mutex::new(Unsent { bytes: Vec::new(), stream: Some(Box::new(stream)) });
+        let socket = CloseOnFork::adopt(crate::os::socket::pair().unwrap().0);
+        let stream = crate::os::stream::of_socket(socket);
+        let state = Mutex::new(Unsent { bytes: Vec::new(), stream: Some(stream) });
         let outbox = Outbox { state, changed: Condvar::new() };
         let large = Bytes::from(vec![7; UNSENT_BYTES_MAX / 2]);
         (1..=3).for_each(|id| outbox.answer(id, Ok(large.clone())));

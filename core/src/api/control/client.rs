@@ -1,13 +1,12 @@
 //! The client side of the control protocol.
 
-use std::io::{self, BufRead, BufReader, Write};
-use std::os::unix::net::UnixStream;
+use std::io::{self, BufRead, BufReader, Read, Write};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
 use super::encode;
 use crate::directory::{control_socket, lock};
-use crate::os::fork::CloseOnFork;
+use crate::os::stream::Stream;
 use crate::types::error::{Code, Error, Result};
 
 /// A node sends a line every second. After this much silence it is considered hung.
@@ -16,7 +15,26 @@ const TRANSITION_MAX: Duration = Duration::from_secs(2);
 
 /// The lines of an answer, without the empty ones. See [`super`] for their format.
 pub struct Answer {
-    lines: BufReader<CloseOnFork<UnixStream>>,
+    lines: BufReader<Timed>,
+}
+
+/// A stream whose reads and writes each wait for this long.
+struct Timed(Box<dyn Stream>, Duration);
+
+impl Read for Timed {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        self.0.read(buffer, self.1)
+    }
+}
+
+impl Write for Timed {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.0.write(bytes, self.1)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
 }
 
 /// Sends a request to the node that has this data directory open. If a process is opening or
@@ -33,22 +51,25 @@ pub fn ask(directory: &Path, words: &[&str]) -> Result<Answer> {
                 }
                 std::thread::sleep(TRANSITION_MAX / 100);
             }
-            sent => return sent.map(|stream| Answer { lines: BufReader::new(stream) }),
+            sent => {
+                return sent
+                    .map(|stream| Answer { lines: BufReader::new(Timed(stream, SILENCE_MAX)) })
+            }
         }
     }
 }
 
-/// Connects, and sends a request. `timeout` applies to each step, and to later reads.
+/// Connects, and sends a request. `timeout` applies to each step.
 pub(super) fn send_request(
     directory: &Path,
     words: &[&str],
     timeout: Duration,
-) -> Result<CloseOnFork<UnixStream>> {
-    let mut stream = control_socket::connect(directory, timeout)
+) -> Result<Box<dyn Stream>> {
+    let stream = control_socket::connect(directory, timeout)
         .map_err(|error| unconnected(directory, timeout, &error))?;
-    let sent = stream.write_all(&encode(words));
-    sent.and_then(|()| stream.set_read_timeout(Some(timeout))).map_err(|error| broken(&error))?;
-    Ok(stream)
+    let mut stream = Timed(stream, timeout);
+    stream.write_all(&encode(words)).map_err(|error| broken(&error))?;
+    Ok(stream.0)
 }
 
 fn unconnected(directory: &Path, timeout: Duration, error: &io::Error) -> Error {

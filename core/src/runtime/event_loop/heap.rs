@@ -6,7 +6,7 @@ use std::collections::VecDeque;
 use super::super::calls::GroupKey;
 use super::groups::{HostedGroup, Stage};
 use super::EventLoop;
-use crate::os::heap;
+use crate::os::memory::trim_heap;
 use crate::types::packed;
 
 /// A smaller decline has freed only a few megabytes, which is not worth a walk of the host's heap.
@@ -62,7 +62,7 @@ impl EventLoop {
         if self.ticks.count() % self.node.options.election_ticks == 0 && self.heap_use.sample(load)
         {
             self.defragment_tombstones();
-            self.node.background.log_maintenance.run(heap::trim);
+            self.node.background.log_maintenance.run(trim_heap);
             self.heap_use.awaits_log = true;
         }
     }
@@ -83,7 +83,7 @@ impl EventLoop {
     /// The log has no maintenance left.
     pub(super) fn on_log_at_rest(&mut self) {
         if std::mem::take(&mut self.heap_use.awaits_log) {
-            self.node.background.log_maintenance.run(heap::trim);
+            self.node.background.log_maintenance.run(trim_heap);
         }
     }
 

@@ -1,7 +1,6 @@
 //! The state that a node's handles, event loop and other threads share.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::os::fd::OwnedFd;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::Arc;
 use std::thread::JoinHandle;
@@ -41,6 +40,7 @@ use crate::machine::Machine;
 use crate::options::{GroupOptions, NodeOptions};
 use crate::os::fork::fork_generation;
 use crate::os::lock::{Condvar, Mutex};
+use crate::os::socket::OwnedSocket;
 use crate::security::{Credentials, Security};
 use crate::snapshot::SnapshotStore;
 use crate::transport::SuppliedSocket;
@@ -317,7 +317,7 @@ impl NodeHandle {
     }
 
     /// Passes a socket that the program has accepted to the event loop.
-    pub(crate) fn accept(&self, socket: OwnedFd, already_read: &[u8]) -> Result<()> {
+    pub(crate) fn accept(&self, socket: OwnedSocket, already_read: &[u8]) -> Result<()> {
         self.check_process()?;
         let refused = |why: &str| {
             Error::rejected(Code::InvalidArgument, format!("the socket cannot be accepted: {why}"))

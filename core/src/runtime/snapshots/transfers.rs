@@ -1,6 +1,5 @@
 //! The state that snapshot transfers to and from peers share.
 
-use std::os::unix::net::UnixStream;
 use std::sync::{Arc, Weak};
 
 use super::super::calls::events::Events;
@@ -12,6 +11,7 @@ use super::progress::{Direction, Progress, TransferStage};
 use super::rate_limit::RateLimit;
 use super::scarcity::{Reading, Scarcity};
 use crate::disk::Disk;
+use crate::os;
 use crate::os::lock::Mutex;
 use crate::snapshot::{Begin, SnapshotStore};
 use crate::types::error::{Code, Error};
@@ -97,7 +97,7 @@ impl Transfers {
     /// further attempt, so the error is kept until three can be opened.
     pub(in crate::runtime) fn shortage(&self) -> Option<Error> {
         let mut shortage = self.shortage.lock();
-        shortage.take_if(|_| UnixStream::pair().and_then(|pair| pair.0.try_clone()).is_ok());
+        shortage.take_if(|_| os::socket::pair().and_then(|pair| pair.0.try_clone()).is_ok());
         shortage.clone()
     }
 

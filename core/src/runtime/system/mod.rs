@@ -89,11 +89,7 @@ impl System for OperatingSystem {
     }
 
     fn uptime(&self) -> Duration {
-        let mut time = libc::timespec { tv_sec: 0, tv_nsec: 0 };
-        // SAFETY: `time` is valid for writing. The call fails only for an unknown clock, and Linux
-        // has had this one since 2.6.39.
-        unsafe { libc::clock_gettime(libc::CLOCK_BOOTTIME, &mut time) };
-        Duration::new(time.tv_sec as u64, time.tv_nsec as u32)
+        crate::os::process::uptime()
     }
 
     fn spawn(&self, name: &'static str, body: Box<dyn FnOnce() + Send>) -> Result<()> {

@@ -168,6 +168,7 @@ fn a_store_opens_while_the_process_that_runs_its_node_is_closing() {
 }
 
 #[test]
+#[cfg(unix)]
 fn root_does_not_take_over_the_directory_of_another_user() {
     let folder = Folder::new();
     alone(&folder).close().wait().unwrap();

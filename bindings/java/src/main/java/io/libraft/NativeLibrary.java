@@ -23,7 +23,7 @@ import java.time.Instant;
  * same name. The native half stays loaded. A link is unloaded with its class loader.
  *
  * <p>On macOS and Windows, each class loader loads its own copy of the native half, which stays
- * loaded too: see {@code resident.rs}.
+ * loaded too: see {@code JNI_OnLoad}.
  */
 final class NativeLibrary {
     /** Names a file to load in place of those in the jar. */

@@ -7,13 +7,13 @@
 
 use std::cell::Cell;
 use std::fs::File;
-use std::io::{self, Read, Write};
+use std::io;
 use std::mem::{ManuallyDrop, MaybeUninit};
 use std::ops::{Deref, DerefMut};
 use std::os::fd::{AsFd, AsRawFd, OwnedFd, RawFd};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
-use super::lock::{Mutex, MutexGuard};
+use crate::os::lock::{Mutex, MutexGuard};
 
 /// The number of forks between the first process that called this function and the current one. An
 /// object that records it can tell later whether it was inherited. Takes no lock after the first
@@ -21,6 +21,17 @@ use super::lock::{Mutex, MutexGuard};
 pub fn fork_generation() -> u64 {
     install_handlers();
     GENERATION.load(Ordering::Relaxed)
+}
+
+pub type Handler = Option<unsafe extern "C" fn()>;
+
+/// Installs handlers that run around every fork. Returns false if there is no memory for them.
+///
+/// # Safety
+/// `in_child` does only what is allowed between a fork and an exec.
+pub unsafe fn at_fork(before: Handler, in_parent: Handler, in_child: Handler) -> bool {
+    // SAFETY: the caller vouches for the handlers.
+    unsafe { libc::pthread_atfork(before, in_parent, in_child) == 0 }
 }
 
 /// A socket or file that is closed in a forked child. There its number refers to an unconnected
@@ -133,22 +144,6 @@ impl<T: AsFd> AsFd for CloseOnFork<T> {
     }
 }
 
-impl<T: AsFd + Read> Read for CloseOnFork<T> {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        self.inner.read(buffer)
-    }
-}
-
-impl<T: AsFd + Write> Write for CloseOnFork<T> {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.inner.write(bytes)
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        self.inner.flush()
-    }
-}
-
 fn registry() -> Registry {
     install_handlers();
     REGISTRY.lock()
@@ -163,7 +158,7 @@ fn install_handlers() {
     }
     // SAFETY: the handler of the child makes only system calls, and does not allocate. If there is
     // no memory for the handlers, the next call tries again.
-    if unsafe { libc::pthread_atfork(Some(before_fork), Some(in_parent), Some(in_child)) } == 0 {
+    if unsafe { at_fork(Some(before_fork), Some(in_parent), Some(in_child)) } {
         INSTALLED.store(true, Ordering::Release);
     }
 }
@@ -204,11 +199,12 @@ fn disconnect(descriptor: RawFd) {
     // number before it is valid again.
     unsafe {
         libc::close(descriptor);
-        let socket = libc::socket(libc::AF_UNIX, libc::SOCK_STREAM | libc::SOCK_CLOEXEC, 0);
+        let socket = libc::socket(libc::AF_UNIX, libc::SOCK_STREAM, 0);
         if socket >= 0 && socket != descriptor {
-            libc::dup3(socket, descriptor, libc::O_CLOEXEC);
+            libc::dup2(socket, descriptor);
             libc::close(socket);
         }
+        libc::fcntl(descriptor, libc::F_SETFD, libc::FD_CLOEXEC);
     }
 }
 
@@ -223,36 +219,24 @@ fn file_id(descriptor: RawFd) -> Option<FileId> {
 
 /// Visits all open descriptors, and possibly other numbers, without allocating memory.
 fn for_each_descriptor(visit: impl Fn(RawFd)) {
-    /// The offsets of `d_reclen` and `d_name` in `struct linux_dirent64`.
-    const LENGTH: usize = 16;
-    const NAME: usize = 19;
-    /// The kernel's default for `fs.nr_open`.
-    const DESCRIPTORS_MAX: libc::c_long = 1 << 20;
+    /// Linux's default for `fs.nr_open`.
+    const DESCRIPTORS_MAX: u64 = 1 << 20;
 
-    let flags = libc::O_RDONLY | libc::O_DIRECTORY | libc::O_CLOEXEC;
-    // SAFETY: the path is a C string.
-    let folder = unsafe { libc::open(c"/proc/self/fd".as_ptr(), flags) };
-    if folder < 0 {
-        // Without /proc, or without a free descriptor, try every number.
-        // SAFETY: takes no pointers.
-        let limit = unsafe { libc::sysconf(libc::_SC_OPEN_MAX) };
-        return (0..limit.clamp(0, DESCRIPTORS_MAX) as RawFd).for_each(visit);
-    }
-    let mut buffer = [0u8; 2048];
-    // SAFETY: `buffer` is valid for writing its length.
-    let read = |buffer: &mut [u8]| unsafe {
-        libc::syscall(libc::SYS_getdents64, folder, buffer.as_mut_ptr(), buffer.len())
-    };
-    while let filled @ 1.. = read(&mut buffer) {
-        let mut records = &buffer[..filled as usize];
-        while records.len() > NAME {
-            let length = usize::from(u16::from_ne_bytes([records[LENGTH], records[LENGTH + 1]]));
-            let name = records[NAME..length].split(|&byte| byte == 0).next();
-            let number = name.and_then(|name| std::str::from_utf8(name).ok()?.parse().ok());
-            number.into_iter().for_each(&visit);
-            records = &records[length..];
+    #[cfg(target_os = "linux")]
+    {
+        use rustix::fs::{open, Mode, OFlags, RawDir};
+        let flags = OFlags::RDONLY | OFlags::DIRECTORY | OFlags::CLOEXEC;
+        if let Ok(folder) = open(c"/proc/self/fd", flags, Mode::empty()) {
+            let mut buffer = [MaybeUninit::uninit(); 2048];
+            let mut entries = RawDir::new(folder, &mut buffer);
+            while let Some(Ok(entry)) = entries.next() {
+                let name = entry.file_name().to_str().ok();
+                name.and_then(|name| name.parse().ok()).into_iter().for_each(&visit);
+            }
+            return;
         }
     }
-    // SAFETY: this function has opened `folder`.
-    unsafe { libc::close(folder) };
+    // Without /proc, or without a free descriptor, try every number.
+    let limit = rustix::process::getrlimit(rustix::process::Resource::Nofile).current;
+    (0..limit.unwrap_or(u64::MAX).min(DESCRIPTORS_MAX) as RawFd).for_each(visit);
 }

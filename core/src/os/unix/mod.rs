@@ -1,0 +1,8 @@
+//! Linux and macOS.
+
+pub mod error;
+pub mod file;
+pub mod fork;
+pub mod local;
+pub mod process;
+pub mod socket;

@@ -1,0 +1,163 @@
+//! TCP and Unix stream sockets.
+
+use std::io::{self, Read};
+use std::mem::MaybeUninit;
+use std::net::Shutdown;
+use std::os::fd::{AsFd, AsRawFd, BorrowedFd, FromRawFd, IntoRawFd, OwnedFd};
+use std::time::{Duration, Instant};
+
+use rustix::event::{poll, PollFd, PollFlags, Timespec};
+use socket2::{Domain, Socket, Type};
+
+use super::fork::CloseOnFork;
+use crate::os::stream::{self, Stream};
+
+/// A socket that is closed on drop: `OwnedFd` on Unix, and `OwnedSocket` on Windows.
+pub type OwnedSocket = OwnedFd;
+
+/// Without it, sending to a peer that is gone raises SIGPIPE, which kills a host program that has
+/// not disabled that. The standard library's `write_vectored` does.
+pub const SEND_FLAGS: i32 = libc::MSG_NOSIGNAL;
+
+/// Whether the poll reports a socket again after a read that has not filled its buffer.
+pub const SHORT_READ_DRAINS: bool = true;
+
+/// The number by which other languages name a socket.
+pub fn number_of(socket: &impl AsFd) -> i32 {
+    socket.as_fd().as_raw_fd()
+}
+
+pub fn into_number(socket: OwnedSocket) -> i32 {
+    socket.into_raw_fd()
+}
+
+/// Takes over a socket by its number; `None` if that is not open.
+///
+/// # Safety
+/// If it is open, nothing else may use or close it from now on.
+pub unsafe fn from_number(number: i32) -> Option<OwnedSocket> {
+    // SAFETY: F_GETFD takes no argument, and accepts any number. The caller gives up an open one.
+    unsafe { (libc::fcntl(number, libc::F_GETFD) >= 0).then(|| OwnedFd::from_raw_fd(number)) }
+}
+
+/// A second handle of a socket that stays the caller's.
+///
+/// # Safety
+/// Unless the number is negative, it stays open during the call.
+pub unsafe fn duplicate(number: i32) -> io::Result<OwnedSocket> {
+    if number < 0 {
+        return Err(io::Error::other("the socket is closed"));
+    }
+    // SAFETY: the caller guarantees that it is open.
+    unsafe { BorrowedFd::borrow_raw(number) }.try_clone_to_owned()
+}
+
+/// Two blocking sockets that are connected to each other.
+pub fn pair() -> io::Result<(Socket, Socket)> {
+    Socket::pair(Domain::UNIX, Type::STREAM, None)
+}
+
+/// Gives a socket of the program the properties of those that the library creates.
+pub fn adopt(socket: &Socket) -> io::Result<()> {
+    #[cfg(target_vendor = "apple")]
+    socket.set_nosigpipe(true)?;
+    socket.set_cloexec(true)
+}
+
+/// Returns whether a read would not block. `Duration::MAX` waits without limit.
+pub fn wait_readable(socket: &impl AsFd, timeout: Duration) -> io::Result<bool> {
+    let timeout = Timespec::try_from(timeout).ok();
+    Ok(poll(&mut [PollFd::new(socket, PollFlags::IN)], timeout.as_ref())? > 0)
+}
+
+/// Limits how long sent bytes may stay unacknowledged, and how many the kernel holds unsent. `None`
+/// lifts both limits. Only Linux has them.
+pub fn limit_backlog(socket: &Socket, limits: Option<(Duration, u32)>) -> io::Result<()> {
+    #[cfg(target_os = "linux")]
+    {
+        socket.set_tcp_user_timeout(limits.map(|(timeout, _)| timeout))?;
+        socket.set_tcp_notsent_lowat(limits.map_or(0, |(_, bytes)| bytes))?;
+    }
+    let _ = (socket, limits);
+    Ok(())
+}
+
+/// The kernel's estimate for a TCP connection. Only Linux is asked.
+#[cfg(target_os = "linux")]
+pub fn round_trip(socket: &Socket) -> Option<Duration> {
+    let mut found = MaybeUninit::<libc::tcp_info>::zeroed();
+    let mut length = size_of::<libc::tcp_info>() as libc::socklen_t;
+    let (socket, target) = (socket.as_raw_fd(), found.as_mut_ptr().cast());
+    // SAFETY: `found` is valid for writing `length` bytes, and the socket is open while it is
+    // borrowed.
+    let result =
+        unsafe { libc::getsockopt(socket, libc::IPPROTO_TCP, libc::TCP_INFO, target, &mut length) };
+    // SAFETY: the struct has only integers, and each is either filled in or 0.
+    let found = unsafe { found.assume_init() };
+    (result == 0).then(|| Duration::from_micros(u64::from(found.tcpi_rtt)))
+}
+
+#[cfg(not(target_os = "linux"))]
+pub fn round_trip(_socket: &Socket) -> Option<Duration> {
+    None
+}
+
+/// A socket as a [`Stream`].
+pub(in crate::os) struct Blocking(CloseOnFork<Socket>);
+
+impl Blocking {
+    pub(in crate::os) fn new(socket: CloseOnFork<Socket>) -> Blocking {
+        // This fails only for a socket that is not open, as every later call then does.
+        let _ = socket.set_nonblocking(false);
+        Blocking(socket)
+    }
+}
+
+/// macOS refuses to set an option once the peer has closed. No call blocks then, and its last bytes
+/// are yet to be read.
+fn unless_closed(set: io::Result<()>) -> io::Result<()> {
+    match set {
+        Err(error)
+            if cfg!(target_vendor = "apple") && error.raw_os_error() == Some(libc::EINVAL) =>
+        {
+            Ok(())
+        }
+        set => set,
+    }
+}
+
+#[allow(clippy::disallowed_methods)] // A socket uses the real clock.
+impl Stream for Blocking {
+    fn prepare(&self) -> io::Result<()> {
+        unless_closed(stream::prepare(&self.0))
+    }
+
+    fn now(&self) -> Instant {
+        Instant::now()
+    }
+
+    fn read(&mut self, buffer: &mut [u8], timeout: Duration) -> io::Result<usize> {
+        // A timeout of zero would mean none.
+        unless_closed(self.0.set_read_timeout(Some(timeout.max(Duration::from_micros(1)))))?;
+        self.0.read(buffer)
+    }
+
+    fn write(&mut self, bytes: &[u8], timeout: Duration) -> io::Result<usize> {
+        unless_closed(self.0.set_write_timeout(Some(timeout.max(Duration::from_micros(1)))))?;
+        self.0.send_with_flags(bytes, SEND_FLAGS)
+    }
+
+    fn has_input(&self) -> bool {
+        let flags = libc::MSG_PEEK | libc::MSG_DONTWAIT;
+        let peeked = self.0.recv_with_flags(&mut [MaybeUninit::uninit()], flags);
+        peeked.map_or_else(|error| stream::is_lost(&error), |_| true)
+    }
+
+    fn shut_down(&self, how: Shutdown) -> io::Result<()> {
+        self.0.shutdown(how)
+    }
+
+    fn try_clone(&self) -> io::Result<Box<dyn Stream>> {
+        Ok(Box::new(Blocking(CloseOnFork::create(|| self.0.try_clone())?)))
+    }
+}

@@ -1,0 +1,8 @@
+//! Windows.
+
+pub mod error;
+pub mod file;
+pub mod fork;
+pub mod local;
+pub mod process;
+pub mod socket;
