@@ -31,10 +31,10 @@ SYSTEM_LIBS := -pthread -ldl -lm
 .DEFAULT_GOAL := help
 .PHONY: help help-all bench-chart setup build lib check-size raftctl kv sql demo demo-sql demo-kubernetes bench-store demo-rocksdb demo-mixed faults repairs test test-all test-loaded test-long lint \
         conformance-accept exit-matrix fuzz bench bench-compare bench-groups bench-snapshots bench-databases bench-languages sim sim-long soak soak-bindings power-cuts package-python \
-        package-node package-java generate header abi-accept third-party install clean
+        dist package-node package-java generate header abi-accept third-party install clean
 
 # What `make help` shows, in this order.
-COMMON_TARGETS = demo install package-python package-node package-java test test-all lint generate bench clean help-all
+COMMON_TARGETS = demo install dist package-python package-node package-java test test-all lint generate bench clean help-all
 # Prints the description of each target whose name matches the pattern.
 describe = sed -n "s/^\($(1)\):.*\#\# /  make \1|/p" $(MAKEFILE_LIST) | awk -F'|' '{printf "%-27s %s\n", $$1, $$2}'
 
@@ -242,6 +242,12 @@ power-cuts: build ## STATES=50000 power cuts under load, and as many damaged log
 # The release profile optimises the whole program at once, which is slow.
 MINUTES = $(if $(filter release,$(PROFILE)),three to five minutes,a minute)
 TAKES   = "building with the $(PROFILE) profile: $(MINUTES) on two cores"
+
+# One line of dist/targets; by default all.
+TARGET ?=
+dist: ## build the packages of all platforms into target/dist, or of one: TARGET=aarch64-apple-darwin
+	@.ci/setup cross package-python package-node package-java install
+	dist/make $(PROFILE) $(TARGET)
 
 package-python: ## build the wheel and the sdist of the Python package, in target/wheels
 	@.ci/setup package-python
