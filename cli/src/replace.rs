@@ -58,12 +58,7 @@ pub fn run(arguments: &Replacement) -> Outcome<()> {
     let noun = if groups == 1 { "group" } else { "groups" };
     match target.json {
         true => println!("{}", json!({ "groups": groups, "catalog": in_catalog })),
-        false if old == new => {
-            println!(
-                "node {new} is a member with its present directory in {groups} {noun}{and_catalog}; \
-                 its health says whether it serves them"
-            )
-        }
+        false if old == new => println!("node {new} is back in {groups} {noun}{and_catalog}"),
         false => {
             println!("node {new} has taken the place of node {old} in {groups} {noun}{and_catalog}")
         }
@@ -163,7 +158,9 @@ impl<'a> Plan<'a> {
     fn wait_for_return(&self, catalog: &Catalog) -> Outcome<usize> {
         let mut groups = catalog.list()?;
         groups.retain(|group| is_on(group, self.new));
-        self.for_each(&groups, |it| call(catalog, it.group_id, &Request::Settle(it.group_id)))?;
+        self.for_each(&groups, |&CatalogGroup { group_id, .. }| {
+            call(catalog, group_id, &Request::Probe { group_id, node_id: self.new })
+        })?;
         Ok(groups.iter().filter(|group| group.members.contains(&self.new)).count())
     }
 

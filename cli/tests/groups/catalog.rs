@@ -1,5 +1,7 @@
 //! The commands for a catalog.
 
+use std::time::Duration;
+
 use serde_json::json;
 
 use crate::cluster::{Cluster, CATALOG};
@@ -143,7 +145,7 @@ fn an_emptied_learner_of_the_catalog_takes_its_own_place() {
     cluster.write(1, 7, "hello");
     cluster.lose(4);
     cluster.open_with_catalog(4);
-    let done = "is a member with its present directory in 1 group and in the catalog";
+    let done = "node 4 is back in 1 group and in the catalog";
     let earlier = cluster.raftctl(1, "members --group 7 --json");
     cluster.until(1, "replace 4 4", done);
     // Not only soon: the operator may empty the next node now.
@@ -158,7 +160,36 @@ fn an_emptied_learner_of_the_catalog_takes_its_own_place() {
     cluster.until_healthy(4);
     assert_eq!(cluster.read(4, 7), "hello");
     for repeated in ["replace 4 4", "replace 2 2"] {
-        assert!(cluster.raftctl(1, repeated).contains(done));
+        assert!(cluster.raftctl(1, repeated).contains("is back in 1 group"));
     }
     assert_eq!(cluster.members(1, CATALOG), (vec![1, 2, 3], vec![4]));
+}
+
+#[test]
+fn a_node_is_not_replaced_by_itself_until_it_serves_each_of_its_groups() {
+    let mut cluster = Cluster::with_catalog("not-serving", 4);
+    cluster.break_start(Some(3));
+    cluster.raftctl(1, "create 7 1 2 3");
+    cluster.write(1, 7, "hello");
+    // Node 4 has no replica, and so knows only what the catalog records.
+    cluster.close(4);
+    cluster.open_with_catalog_timeout(4, Duration::from_secs(2));
+    cluster.until(4, "replace 3 3", "node 3 does not serve group 7");
+    cluster.until(3, "health", "the volume is not mounted");
+
+    cluster.break_start(None);
+    cluster.raftctl(1, "replace 3 3");
+    let status = cluster.node(3).group(7).expect("it runs").status().expect("it has a status");
+    assert!(status.applied_index > 1, "{status:?}");
+}
+
+#[test]
+fn a_move_that_is_stuck_does_not_fail_the_replacement_of_a_member_that_stays() {
+    let mut cluster = Cluster::with_catalog("stuck-move", 4);
+    cluster.raftctl(1, "create 7 1 2 3");
+    cluster.close(4);
+    cluster.refused(1, "move 7 2 4");
+    cluster.lose(3);
+    cluster.open_with_catalog(3);
+    cluster.until(1, "replace 3 3", "in 1 group and in the catalog");
 }

@@ -3,11 +3,14 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::process::Command;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use libraft::catalog::{CatalogGroup, GroupFactory};
-use libraft::machine::{AppliedEntry, MachineResult, SnapshotReader, SnapshotWriter, StateMachine};
+use libraft::machine::{
+    AppliedEntry, MachineError, MachineResult, SnapshotReader, SnapshotWriter, StateMachine,
+};
 use libraft::{Bytes, Catalog, Group, GroupOptions, InitialMember, Machine, Node, NodeOptions};
 use libraft_rig::{poll, Port, TIMEOUT};
 use serde_json::Value;
@@ -40,18 +43,27 @@ impl StateMachine for Register {
     }
 }
 
-/// The node and the group of each call of `delete`.
-type Deletions = Arc<Mutex<Vec<(u64, u64)>>>;
+/// What the programs of all nodes share.
+#[derive(Default)]
+struct Programs {
+    /// The node and the group of each call of `delete`.
+    deletions: Mutex<Vec<(u64, u64)>>,
+    /// The node on which `start` fails, or 0.
+    broken_node: AtomicU64,
+}
 
-struct Registers(u64, Deletions);
+struct Registers(u64, Arc<Programs>);
 
 impl GroupFactory for Registers {
     fn start(&self, group: &CatalogGroup) -> MachineResult<(GroupOptions, Machine)> {
+        if self.1.broken_node.load(Ordering::SeqCst) == self.0 {
+            return Err(MachineError::new("the volume is not mounted"));
+        }
         Ok((group_options(group.group_id), Register::default().into()))
     }
 
     fn delete(&self, group: &CatalogGroup) -> MachineResult<()> {
-        self.1.lock().expect("no thread has panicked").push((self.0, group.group_id));
+        self.1.deletions.lock().expect("no thread has panicked").push((self.0, group.group_id));
         Ok(())
     }
 }
@@ -66,7 +78,7 @@ pub struct Cluster {
     key: String,
     ports: Vec<Port>,
     nodes: BTreeMap<u64, Node>,
-    deletions: Deletions,
+    programs: Arc<Programs>,
 }
 
 impl Cluster {
@@ -78,7 +90,7 @@ impl Cluster {
             key: libraft::generate_cluster_key().expect("a key is made"),
             ports: (0..5).map(|_| Port::reserve().expect("a port is free")).collect(),
             nodes: BTreeMap::new(),
-            deletions: Deletions::default(),
+            programs: Arc::default(),
         }
     }
 
@@ -116,10 +128,21 @@ impl Cluster {
     }
 
     pub fn open_with_catalog(&mut self, node_id: u64) {
+        self.open_with_catalog_timeout(node_id, TIMEOUT);
+    }
+
+    /// For a call that is expected to time out.
+    pub fn open_with_catalog_timeout(&mut self, node_id: u64, timeout: Duration) {
         self.open(node_id);
-        let factory = Registers(node_id, self.deletions.clone());
-        let options = self.options(CATALOG, &[1, 2, 3]);
+        let factory = Registers(node_id, self.programs.clone());
+        let proposal_timeout_ms = timeout.as_millis() as u64;
+        let options = GroupOptions { proposal_timeout_ms, ..self.options(CATALOG, &[1, 2, 3]) };
         Catalog::start(self.node(node_id), options, factory).expect("the catalog starts");
+    }
+
+    /// Makes the callback `start` fail on one node, or on none.
+    pub fn break_start(&self, node_id: Option<u64>) {
+        self.programs.broken_node.store(node_id.unwrap_or(0), Ordering::SeqCst);
     }
 
     /// Starts a group as a program without a catalog does.
@@ -171,7 +194,7 @@ impl Cluster {
 
     /// The groups whose states a node was asked to delete.
     pub fn deleted_on(&self, node_id: u64) -> Vec<u64> {
-        let all = self.deletions.lock().expect("no thread has panicked");
+        let all = self.programs.deletions.lock().expect("no thread has panicked");
         let mut ids: Vec<u64> = all.iter().filter(|it| it.0 == node_id).map(|it| it.1).collect();
         ids.sort_unstable();
         ids.dedup();

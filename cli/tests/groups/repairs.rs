@@ -14,6 +14,7 @@ fn a_group_of_the_catalog_that_lost_its_majority_is_recovered_and_gets_its_membe
     assert!(said.contains("`raftctl set-members 7 1`"), "{said}");
     cluster.open_with_catalog(1);
     assert_eq!(cluster.read(1, 7), "hello");
+    cluster.until(1, "health", "group 7: it was recovered, and this is its only replica");
     cluster.until(1, "set-members 7 1", "group 7 has the voters 1\n");
     // Node 2 has survived with a replica of the old formation, and node 5 returns with one.
     cluster.until_deleted(2, &[7]);

@@ -53,6 +53,8 @@ pub struct Work {
     pub settling: BTreeSet<GroupId>,
     /// Those of them that change the members, by the nodes that they add.
     pub changes: BTreeMap<Vec<NodeId>, Turns>,
+    /// The groups that have a task in `probe.rs`.
+    pub probed: BTreeSet<GroupId>,
 }
 
 /// The changes that add the same nodes.

@@ -28,8 +28,11 @@ pub enum Request {
     },
     Delete(GroupId),
     List,
-    /// Waits until the group has settled with the present data directories of its members.
-    Settle(GroupId),
+    /// Waits until the node votes in the group and has its state, or has left it.
+    Probe {
+        group_id: GroupId,
+        node_id: NodeId,
+    },
 }
 
 impl Request {
@@ -57,9 +60,7 @@ impl Agent {
                 vec![self.set_members(group_id, members).await?]
             }
             Request::Delete(group_id) => self.delete(group_id).await.map(|()| Vec::new())?,
-            Request::Settle(group_id) => {
-                vec![self.place(group_id, |record| Ok(Some(record.member_ids())), |_| true).await?]
-            }
+            Request::Probe { group_id, node_id } => vec![self.probe(group_id, node_id).await?],
             Request::List => self.list().await?,
         };
         Ok(encode(&groups))
@@ -155,7 +156,7 @@ impl Agent {
             // A node that has left the catalog can stay in a group, until it is moved too.
             let site = |node_id| {
                 let kept = record.members.iter().find(|site| site.node_id == node_id);
-                self.site_of(node_id).or_else(|error| kept.cloned().ok_or(error))
+                kept.cloned().map_or_else(|| self.site_of(node_id), Ok)
             };
             let members = checked(members)?.into_iter().map(site).collect::<Result<_>>()?;
             let revision = record.revision;
@@ -175,6 +176,32 @@ impl Agent {
             return Err(Error::unknown(Code::Overwritten, message));
         }
         Ok(group)
+    }
+
+    async fn probe(&self, group_id: GroupId, node_id: NodeId) -> Result<CatalogGroup> {
+        self.propose(Command::Probe { group_id, node_id }).await?;
+        let record = || self.applied.state().record(group_id).cloned().ok_or(not_found(group_id));
+        let is_answered = |state: &State| state.probe(group_id, node_id).is_none().then_some(());
+        let why = loop {
+            let before = record()?;
+            if self.wait_for(group_id, self.deadline(), is_answered).await?.is_some() {
+                return Ok(record()?.to_public(group_id));
+            }
+            if before.is_settled() && record()?.revision == before.revision {
+                break match self.node.reach(node_id) {
+                    Some(_) => "its health says why".to_string(),
+                    None => "it cannot be reached".to_string(),
+                };
+            }
+            // The node may be receiving the state, which has no time limit.
+            let generation = before.charter.generation;
+            let settled = self.wait_settled(group_id, generation, "is changing its members").await;
+            if let (Err(error), None) = (settled, is_answered(&self.applied.state())) {
+                break error.message;
+            }
+        };
+        let message = format!("node {node_id} does not serve group {group_id}: {why}");
+        Err(Error::unknown(Code::Timeout, message))
     }
 
     pub async fn delete(&self, group_id: GroupId) -> Result<()> {

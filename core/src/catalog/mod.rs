@@ -48,13 +48,15 @@
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
 // From the top down: what a program holds; its calls; what each node does with its own replicas;
-// what the leader of a group does; what these share; and the replicated state.
+// what the leader of a group does, and a member that is probed; what these share; and the
+// replicated state.
 mod handle;
 
 mod calls;
 mod replicas;
 
 mod placement;
+mod probe;
 
 mod agent;
 mod machine;

@@ -15,8 +15,8 @@ use std::sync::Arc;
 
 use super::agent::{Agent, Work};
 use super::group::{CatalogGroup, GroupFactory};
-use super::placement;
 use super::state::{Command, Eviction, Record};
+use super::{placement, probe};
 use crate::deliberate::{is_on, Bug};
 use crate::machine::{MachineError, MachineResult};
 use crate::store::waiting::detach;
@@ -115,6 +115,7 @@ impl Replicas {
             }
         }
         placement::begin(agent, group_id);
+        probe::begin(agent, group_id);
         agent.applied.wake_watchers(group_id);
         agent.applied.make_due([]);
         if result.is_err() {

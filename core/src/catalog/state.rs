@@ -18,6 +18,8 @@ pub struct State {
     groups: BTreeMap<GroupId, Record>,
     /// By node, group, and the index of the command that made them.
     evictions: BTreeMap<(NodeId, GroupId, Index), Eviction>,
+    /// The index of the latest unanswered probe of a node that runs a group.
+    probes: BTreeMap<(GroupId, NodeId), Index>,
     last_generation: Generation,
 }
 
@@ -89,6 +91,17 @@ pub enum Command {
         group_id: GroupId,
         index: Index,
     },
+    /// Asks a node to prove that it serves a group.
+    Probe {
+        group_id: GroupId,
+        node_id: NodeId,
+    },
+    /// The answer to the probe that was made at `index`.
+    Serves {
+        group_id: GroupId,
+        node_id: NodeId,
+        index: Index,
+    },
 }
 
 impl State {
@@ -120,6 +133,18 @@ impl State {
             Command::Evicted { node_id, group_id, index } => {
                 self.evictions.remove(&(node_id, group_id, index)).map(|_| group_id)
             }
+            Command::Probe { group_id, node_id } => {
+                self.record(group_id).is_some_and(|record| record.is_on(node_id)).then(|| {
+                    self.probes.insert((group_id, node_id), index);
+                    group_id
+                })
+            }
+            Command::Serves { group_id, node_id, index } => {
+                (self.probe(group_id, node_id) == Some(index)).then(|| {
+                    self.probes.remove(&(group_id, node_id));
+                    group_id
+                })
+            }
         };
         changed.into_iter().collect()
     }
@@ -130,6 +155,11 @@ impl State {
 
     pub fn records(&self) -> impl Iterator<Item = (GroupId, &Record)> {
         self.groups.iter().map(|(group_id, record)| (*group_id, record))
+    }
+
+    /// The index of the probe that a node has yet to answer.
+    pub fn probe(&self, group_id: GroupId, node_id: NodeId) -> Option<Index> {
+        self.probes.get(&(group_id, node_id)).copied()
     }
 
     /// The oldest eviction of a group from a node, with its index.
@@ -238,6 +268,7 @@ impl State {
             }
             let eviction = Eviction { generation: charter.generation, data: data.clone() };
             self.evictions.insert((node_id, id, index), eviction);
+            self.probes.remove(&(id, node_id));
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, MutexGuard};
 
 use libraft::catalog::{CatalogGroup, GroupFactory, GroupSpec};
 use libraft::machine::{MachineError, MachineResult};
@@ -85,6 +85,18 @@ impl Host {
     fn texts(&self) -> Vec<String> {
         eventually("a read", || read(&self.room()).ok());
         self.program.probes.lock().unwrap()[&ROOM].texts()
+    }
+
+    /// Until the result is dropped, as many deletions hang as a node runs at a time.
+    fn occupy(&self) -> MutexGuard<'_, ()> {
+        let (hanging, node_id) =
+            (self.program.deleting.lock().unwrap(), self.node.status().unwrap().node_id);
+        for group_id in 100..132 {
+            self.catalog.create_group(GroupSpec::new(group_id, [node_id])).wait().unwrap();
+            self.catalog.delete_group(group_id).on_complete(drop).unwrap();
+            eventually("its deletion", || self.node.group(group_id).is_none().then_some(()));
+        }
+        hanging
     }
 
     fn deletions(&self) -> usize {
@@ -482,16 +494,29 @@ fn a_removed_node_stops_its_replicas_although_its_callbacks_hang() {
     let hosts = hosts(&folder, 4);
     let (catalog, removed) = (&hosts[0].catalog, &hosts[3]);
     create(removed, &[4]);
-    let _hanging = removed.program.deleting.lock().unwrap();
-    // As many as a node deletes at a time.
-    for group_id in 100..132 {
-        removed.catalog.create_group(GroupSpec::new(group_id, vec![4])).wait().unwrap();
-        catalog.delete_group(group_id).on_complete(drop).unwrap();
-        eventually("its deletion", || removed.node.group(group_id).is_none().then_some(()));
-    }
+    let _hanging = removed.occupy();
     let remove = Change { force: true, ..Change::remove(4) };
     eventually("its removal", || change(catalog.group(), vec![remove.clone()]).ok());
     eventually("the stop of the replica", || removed.node.group(ROOM).is_none().then_some(()));
+}
+
+#[test]
+fn a_deletion_in_the_replayed_log_stops_its_replica_although_the_catalog_has_no_majority() {
+    let folder = Folder::new();
+    let mut hosts = hosts(&folder, 4);
+    let late = hosts.pop().unwrap();
+    create(&late, &[4]);
+    let hanging = late.occupy();
+    late.catalog.delete_group(ROOM).on_complete(drop).unwrap();
+    eventually("the deletion", || late.catalog.list_groups().wait().ok().filter(Vec::is_empty));
+    late.catalog.group().stop().wait().unwrap();
+    hosts.into_iter().for_each(Host::close);
+    drop(hanging);
+    propose(&late.room(), "not stopped yet").unwrap();
+
+    let start = || Catalog::start(&late.node, group_options(&[]), Factory(late.program.clone()));
+    eventually("the next catalog", || start().ok());
+    eventually("the stop of the replica", || late.node.group(ROOM).is_none().then_some(()));
 }
 
 #[test]

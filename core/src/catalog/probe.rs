@@ -1,0 +1,53 @@
+//! A *probe* asks a node to prove that it serves a group. A settled record does not prove that: a
+//! founder votes even if it has never started.
+//!
+//! The probe stays in the catalog until the node has answered it, or has left the group.
+
+use std::sync::Arc;
+
+use super::agent::Agent;
+use super::state::Command;
+use crate::store::waiting::detach;
+use crate::{Group, GroupId, Index, MemberRole, Result};
+
+/// Makes sure that a task answers this node's probe of the group, if there is one.
+pub fn begin(agent: &Arc<Agent>, group_id: GroupId) {
+    if pending(agent, group_id).is_some() && agent.work.lock().probed.insert(group_id) {
+        detach(&agent.scheduler, attend(agent.clone(), group_id));
+    }
+}
+
+fn pending(agent: &Agent, group_id: GroupId) -> Option<(Group, Index)> {
+    let state = agent.applied.state();
+    let index = state.probe(group_id, agent.node_id())?;
+    let generation = state.record(group_id)?.charter.generation;
+    drop(state);
+    let group = agent.replica(group_id, |running| running == generation)?;
+    (agent.caught_up.is_set() && !agent.applied.ended.is_set()).then_some((group, index))
+}
+
+async fn attend(agent: Arc<Agent>, group_id: GroupId) {
+    let mut backoff = agent.backoff();
+    while let Some((group, index)) = pending(&agent, group_id) {
+        if !answer(&agent, &group, index).await.unwrap_or(false) && backoff.pause().await.is_err() {
+            return;
+        }
+    }
+    agent.work.lock().probed.remove(&group_id);
+    // Another probe may have come since the last look.
+    begin(&agent, group_id);
+}
+
+/// Returns false if the replica has no vote yet.
+async fn answer(agent: &Agent, group: &Group, index: Index) -> Result<bool> {
+    // The replica then has the state, and the members of that moment.
+    group.read_index().await?;
+    let (own, mut members) = (agent.own_site(), group.members()?);
+    members.retain(|member| member.node_id == own.node_id);
+    let [member] = &members[..] else { return Ok(false) };
+    if (member.role, member.incarnation.0) != (MemberRole::Voter, own.incarnation) {
+        return Ok(false);
+    }
+    let (group_id, node_id) = (group.group_id(), own.node_id);
+    agent.propose(Command::Serves { group_id, node_id, index }).await.map(|_| true)
+}
