@@ -109,6 +109,11 @@ impl<C> ChangeHandler<'_, C> {
         if is_manual || roster.answers(gone.raft_id()) || !roster.is_up_to_date(live.raft_id()) {
             return None;
         }
+        // A directory that was lost a moment ago still counts as answering, and its successor does
+        // not yet. But it never gets the entry that has added the successor.
+        if self.consensus.matched(live.raft_id())? < self.members.changed_at() {
+            return None;
+        }
         let remove = Change::remove(node_id).of(gone.incarnation());
         let promote = Change::promote(node_id).of(live.incarnation());
         let takes_vote =

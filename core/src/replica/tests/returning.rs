@@ -47,6 +47,20 @@ fn an_emptied_node_is_taken_back_and_the_group_never_has_fewer_voters() {
 }
 
 #[test]
+fn a_member_that_has_just_died_does_not_displace_its_successor_that_has_yet_to_answer() {
+    // The leader looks for such pairs once per election timeout.
+    for phase in 0..20 {
+        let mut world = World::formed(3);
+        world.run(&[&[1, 2, 3]], 20 + phase);
+        world.crash(3);
+        let added = world.change(1, vec![Change::add_learner(3, "host3:2").of(Uuid([33; 16]))]);
+        world.run(&[&[1, 2]], 40);
+        assert!(world.has_succeeded(added));
+        assert_eq!(roles(&world, 1).len(), 4, "phase {phase}");
+    }
+}
+
+#[test]
 fn a_node_that_is_emptied_again_on_its_way_back_still_comes_back() {
     let mut world = World::formed(3);
     let peer = empty(&mut world, 33);
