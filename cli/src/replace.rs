@@ -144,7 +144,8 @@ impl<'a> Plan<'a> {
                 .map_err(|error| format!("group {group_id}: {error}"))
         })?;
         if let Some((catalog_id, _)) = catalog.filter(|_| self.changes_catalog) {
-            self.change(*catalog_id, |own| self.replacement_in_catalog(own))
+            self.change(*catalog_id, |own| Ok(self.removal_of_spare(own)))
+                .and_then(|()| self.change(*catalog_id, |own| self.replacement_in_catalog(own)))
                 .map_err(|error| format!("the catalog: {error}"))?;
         }
         let returned = match catalog.filter(|_| self.old == self.new) {
@@ -158,10 +159,15 @@ impl<'a> Plan<'a> {
     fn wait_for_return(&self, catalog: &Catalog) -> Outcome<usize> {
         let mut groups = catalog.list()?;
         groups.retain(|group| is_on(group, self.new));
-        self.for_each(&groups, |&CatalogGroup { group_id, .. }| {
-            call(catalog, group_id, &Request::Probe { group_id, node_id: self.new })
-        })?;
+        self.probe(catalog, &groups)?;
         Ok(groups.iter().filter(|group| group.members.contains(&self.new)).count())
+    }
+
+    /// Waits until the new node serves each of the groups.
+    fn probe(&self, catalog: &Catalog, groups: &[CatalogGroup]) -> Outcome<()> {
+        self.for_each(groups, |&CatalogGroup { group_id, .. }| {
+            call(catalog, group_id, &Request::Probe { group_id, node_id: self.new })
+        })
     }
 
     fn move_replicas(&self, catalog_id: u64, catalog: &Catalog) -> Outcome<usize> {
@@ -190,6 +196,10 @@ impl<'a> Plan<'a> {
             })?;
             moved += groups.len();
         }
+        // An earlier run may have moved a replica back to a node that does not serve it.
+        let mut groups = catalog.list()?;
+        groups.retain(|group| group.settled && group.members.contains(&new));
+        self.probe(catalog, &groups)?;
         let own = view(directory, catalog_id)?;
         if member(&own, old).is_some_and(|it| text(&it["problem"]).is_empty()) {
             wait_for_deletions(catalog)?;
@@ -202,6 +212,15 @@ impl<'a> Plan<'a> {
             true => Ok(Vec::new()),
             false => Ok(replacement(group, self.old, self.new, &self.address)?.into()),
         }
+    }
+
+    /// A learner that replaces itself may have two members already, and cannot get a third.
+    fn removal_of_spare(&self, own: &Value) -> Vec<Step> {
+        let of_node = || members_of(own).iter().filter(|member| member["node_id"] == self.old);
+        let has_spare = self.old == self.new && !votes(own, self.old) && of_node().count() > 1;
+        let spare = of_node().min_by_key(|member| text(&member["problem"]).is_empty());
+        let remove = |it: &Value| step("remove", self.old, "", text(&it["incarnation"]), false);
+        spare.filter(|_| has_spare).map(remove).into_iter().collect()
     }
 
     /// The successor of a learner stays a learner.

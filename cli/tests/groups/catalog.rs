@@ -193,3 +193,32 @@ fn a_move_that_is_stuck_does_not_fail_the_replacement_of_a_member_that_stays() {
     cluster.open_with_catalog(3);
     cluster.until(1, "replace 3 3", "in 1 group and in the catalog");
 }
+
+#[test]
+fn a_move_back_to_a_founder_that_has_never_started_is_not_complete() {
+    let mut cluster = Cluster::with_catalog("back", 5);
+    cluster.break_start(Some(3));
+    cluster.raftctl(1, "create 7 1 2 3");
+    [4, 5].into_iter().for_each(|node_id| cluster.close(node_id));
+    cluster.refused(1, "move 7 3 4");
+    cluster.open_with_catalog_timeout(5, Duration::from_secs(2));
+    for back in ["move 7 4 3", "move 7 4 3", "set-members 7 1 2 3"] {
+        cluster.until(5, back, "node 3 does not serve group 7");
+    }
+    cluster.break_start(None);
+    cluster.raftctl(1, "move 7 4 3");
+    assert!(cluster.node(3).group(7).is_some());
+}
+
+#[test]
+fn a_node_that_has_forgotten_a_group_is_taken_back_by_its_replacement() {
+    let mut cluster = Cluster::with_catalog("forgotten", 3);
+    cluster.refuse_emptied_nodes();
+    cluster.raftctl(1, "create 7 1 2 3");
+    cluster.write(3, 7, "hello");
+    cluster.close(3);
+    cluster.raftctl(3, "forget-group 7 --force");
+    cluster.open_with_catalog(3);
+    cluster.until(1, "replace 3 3", "node 3 is back in 1 group");
+    assert_eq!(cluster.read(3, 7), "hello");
+}

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::process::Command;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -50,6 +50,7 @@ struct Programs {
     deletions: Mutex<Vec<(u64, u64)>>,
     /// The node on which `start` fails, or 0.
     broken_node: AtomicU64,
+    refuse_emptied_nodes: AtomicBool,
 }
 
 struct Registers(u64, Arc<Programs>);
@@ -59,7 +60,9 @@ impl GroupFactory for Registers {
         if self.1.broken_node.load(Ordering::SeqCst) == self.0 {
             return Err(MachineError::new("the volume is not mounted"));
         }
-        Ok((group_options(group.group_id), Register::default().into()))
+        let refuse_emptied_nodes = self.1.refuse_emptied_nodes.load(Ordering::SeqCst);
+        let options = GroupOptions { refuse_emptied_nodes, ..group_options(group.group_id) };
+        Ok((options, Register::default().into()))
     }
 
     fn delete(&self, group: &CatalogGroup) -> MachineResult<()> {
@@ -143,6 +146,11 @@ impl Cluster {
     /// Makes the callback `start` fail on one node, or on none.
     pub fn break_start(&self, node_id: Option<u64>) {
         self.programs.broken_node.store(node_id.unwrap_or(0), Ordering::SeqCst);
+    }
+
+    /// For the groups that the catalog starts from now on.
+    pub fn refuse_emptied_nodes(&self) {
+        self.programs.refuse_emptied_nodes.store(true, Ordering::SeqCst);
     }
 
     /// Starts a group as a program without a catalog does.

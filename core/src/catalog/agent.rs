@@ -33,8 +33,9 @@ pub struct Agent {
     /// A linearizable read has succeeded. Until then the state may be older than what this node has
     /// already acted on, before a restart.
     pub caught_up: Latch,
-    /// In addition, each of this node's groups has been started, or has failed to start.
-    pub ready: Latch,
+    /// In addition, each of this node's groups has been started, or has failed to start. A node
+    /// that is outside the catalog gets a new latch.
+    ready: Mutex<Arc<Latch>>,
     /// This node has been seen to be removed from the catalog, and no read has succeeded since.
     has_left: AtomicBool,
     pub work: Mutex<Work>,
@@ -93,6 +94,17 @@ impl Agent {
 
     pub fn node_id(&self) -> NodeId {
         self.node.identity.node_id
+    }
+
+    pub fn ready(&self) -> Arc<Latch> {
+        self.ready.lock().clone()
+    }
+
+    pub fn end_readiness(&self) {
+        let mut ready = self.ready.lock();
+        if ready.is_set() {
+            *ready = Arc::default();
+        }
     }
 
     pub fn own_site(&self) -> Site {
@@ -166,12 +178,13 @@ impl Agent {
     }
 
     pub fn problems(&self) -> Vec<String> {
+        let is_ready = self.ready().is_set();
         let (mut problems, work) = (self.recoveries(), self.work.lock());
-        if !self.ready.is_set() {
+        if !is_ready {
             problems
                 .push("the catalog has not caught up and started this node's groups yet".into());
         }
-        if self.ready.is_set() && work.busy.is_empty() && !work.has_due && !self.is_outside() {
+        if is_ready && work.busy.is_empty() && !work.has_due && !self.is_outside() {
             let stopped = self.stopped_groups().into_iter();
             problems.extend(stopped.filter(|id| !work.failures.contains_key(id)).map(|id| {
                 format!("group {id}: it is stopped on this node, until the catalog starts again")

@@ -134,12 +134,18 @@ impl Agent {
             }
             Ok(Some(members))
         };
-        self.place(id, place, |members| members.contains(&to) && !members.contains(&from)).await
+        let is_done = |members: &[NodeId]| members.contains(&to) && !members.contains(&from);
+        let group = self.place(id, place, is_done).await?;
+        self.wait_answered(id, group.generation, to).await.map(|_| group)
     }
 
     pub async fn set_members(&self, id: GroupId, mut members: Vec<NodeId>) -> Result<CatalogGroup> {
         members.sort_unstable();
-        self.place(id, |_| Ok(Some(members.clone())), |settled| settled == members).await
+        let group = self.place(id, |_| Ok(Some(members.clone())), |it| it == members).await?;
+        for node_id in members {
+            self.wait_answered(id, group.generation, node_id).await?;
+        }
+        Ok(group)
     }
 
     /// `choose` returns the new members, or `None` to keep them. `is_done` judges those with which
@@ -179,25 +185,48 @@ impl Agent {
     }
 
     async fn probe(&self, group_id: GroupId, node_id: NodeId) -> Result<CatalogGroup> {
-        self.propose(Command::Probe { group_id, node_id }).await?;
-        let record = || self.applied.state().record(group_id).cloned().ok_or(not_found(group_id));
+        let Some(generation) = self.propose(Command::Probe { group_id, node_id }).await? else {
+            return Ok(self.read_record(group_id).await?.to_public(group_id));
+        };
         let is_answered = |state: &State| state.probe(group_id, node_id).is_none().then_some(());
+        let soon = self.deadline().at_most(self.node.options.election_timeout());
+        let is_late = self.wait_for(group_id, soon, is_answered).await?.is_none();
+        let record = self.applied.state().record(group_id).cloned();
+        // The node may have forgotten the group. Its leader compares the members with a new revision.
+        if let Some(Record { revision, members, .. }) =
+            record.filter(|it| is_late && it.is_settled())
+        {
+            self.propose(Command::Place { group_id, revision, members }).await?;
+        }
+        self.wait_answered(group_id, generation, node_id).await
+    }
+
+    /// Waits until the node has no probe of the group left to answer.
+    async fn wait_answered(
+        &self,
+        group_id: GroupId,
+        generation: Generation,
+        node_id: NodeId,
+    ) -> Result<CatalogGroup> {
+        let is_answered = |state: &State| state.probe(group_id, node_id).is_none();
+        let record = || {
+            let state = self.applied.state();
+            let record = state.record(group_id).filter(|it| it.charter.generation == generation);
+            record.cloned().ok_or_else(|| deleted_since(group_id, "has existed"))
+        };
         let why = loop {
-            let before = record()?;
-            if self.wait_for(group_id, self.deadline(), is_answered).await?.is_some() {
-                return Ok(record()?.to_public(group_id));
-            }
-            if before.is_settled() && record()?.revision == before.revision {
-                break match self.node.reach(node_id) {
-                    Some(_) => "its health says why".to_string(),
-                    None => "it cannot be reached".to_string(),
-                };
-            }
             // The node may be receiving the state, which has no time limit.
-            let generation = before.charter.generation;
-            let settled = self.wait_settled(group_id, generation, "is changing its members").await;
-            if let (Err(error), None) = (settled, is_answered(&self.applied.state())) {
-                break error.message;
+            let decided = "is changing its members";
+            let settled = self.wait_settled_or(group_id, generation, decided, is_answered).await;
+            let revision = record()?.revision;
+            let answer =
+                self.wait_for(group_id, self.deadline(), |it| is_answered(it).then_some(()));
+            match (answer.await.map_err(unknown)?, settled, self.node.reach(node_id)) {
+                (Some(()), ..) => return Ok(record()?.to_public(group_id)),
+                (None, Err(error), _) => break error.message,
+                _ if record()?.revision != revision => {}
+                (.., Some(_)) => break "its health says why".to_string(),
+                (.., None) => break "it cannot be reached".to_string(),
             }
         };
         let message = format!("node {node_id} does not serve group {group_id}: {why}");
@@ -260,6 +289,17 @@ impl Agent {
         generation: Generation,
         decided: &str,
     ) -> Result<CatalogGroup> {
+        self.wait_settled_or(group_id, generation, decided, |_| false).await
+    }
+
+    /// Also ends as soon as the state `is_enough`.
+    async fn wait_settled_or(
+        &self,
+        group_id: GroupId,
+        generation: Generation,
+        decided: &str,
+        is_enough: impl Fn(&State) -> bool,
+    ) -> Result<CatalogGroup> {
         let record_in = |state: &State| {
             state.record(group_id).filter(|it| it.charter.generation == generation).cloned()
         };
@@ -274,15 +314,16 @@ impl Agent {
                 None => true,
             };
             let end = self.deadline();
-            let news = self.wait_for(group_id, end, |state| Some(record_in(state)).filter(is_news));
-            match news.await.map_err(unknown)? {
-                Some(Some(record)) if record.is_settled() => return Ok(record.to_public(group_id)),
-                Some(Some(Record { progress: Progress::Stalled(_, why), .. })) => break why,
-                Some(Some(record)) => last = Some(record.progress),
-                Some(None) => {
-                    let message = format!("group {group_id} {decided}, but has been deleted since");
-                    return Err(Error::unknown(Code::GroupNotFound, message));
+            let look = |state: &State| {
+                Some((record_in(state), is_enough(state))).filter(|(it, ends)| *ends || is_news(it))
+            };
+            match self.wait_for(group_id, end, look).await.map_err(unknown)? {
+                Some((Some(record), ends)) if ends || record.is_settled() => {
+                    return Ok(record.to_public(group_id))
                 }
+                Some((Some(Record { progress: Progress::Stalled(_, why), .. }), _)) => break why,
+                Some((Some(record), _)) => last = Some(record.progress),
+                Some((None, _)) => return Err(deleted_since(group_id, decided)),
                 None => break self.describe_delay(group_id),
             }
         };
@@ -362,6 +403,11 @@ fn checked(mut members: Vec<NodeId>) -> Result<Vec<NodeId>> {
 
 fn not_found(group_id: GroupId) -> Error {
     Error::rejected(Code::GroupNotFound, format!("the catalog has no group {group_id}"))
+}
+
+fn deleted_since(group_id: GroupId, decided: &str) -> Error {
+    let message = format!("group {group_id} {decided}, but has been deleted since");
+    Error::unknown(Code::GroupNotFound, message)
 }
 
 /// For an error after the decision was recorded.

@@ -87,7 +87,8 @@ impl Catalog {
         self.call(move |agent| async move {
             let end = Deadline::after(&agent.scheduler, timeout);
             agent.group.wait_ready(timeout).await?;
-            let ready = pin!(unless(agent.applied.ended.wait(), agent.ready.wait()));
+            let ready = agent.ready();
+            let ready = pin!(unless(agent.applied.ended.wait(), ready.wait()));
             match end.limit(ready).await? {
                 Some(Ok(())) => {
                     // A replica in the way is the operator's problem, and not the program's.
@@ -117,7 +118,7 @@ impl Catalog {
     /// returns. The timeout is paused while the state is transferred.
     ///
     /// The call may be repeated. To abandon a move that cannot complete, move the replica back, or
-    /// on to a third node.
+    /// on to a third node. A move back also completes only when that node serves the group.
     ///
     /// **Errors**: `GroupNotFound`; `UnknownMember` if `from` is not a member, or `to` is not in
     /// the catalog; `MembershipInvalid` if both are members; `Timeout` with an unknown outcome,

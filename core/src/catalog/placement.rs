@@ -5,13 +5,18 @@
 //! catalog, then confirms its term with a linearizable read of the group, and acts only in that
 //! term. A later leader is therefore elected after that read of the catalog, and sees no older
 //! record.
+//!
+//! The return of each emptied voter is a change of its own, and so is the move. They run
+//! concurrently, so that a node that is stuck keeps no other from voting. The group settles only
+//! when all of them have ended.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::agent::Agent;
 use super::state::{Command, Record, State};
 use crate::runtime::Asker;
-use crate::store::waiting::{detach, unless, Deadline};
+use crate::store::waiting::{detach, join_all, unless, Deadline};
 use crate::types::charter::Site;
 use crate::{
     Cancellation, Change, Code, Group, GroupId, Index, Member, MemberRole, NodeId, Result, Role,
@@ -60,7 +65,7 @@ fn leader_term(group: &Group) -> Option<Term> {
     group.status().ok().filter(|status| status.role == Role::Leader).map(|status| status.term)
 }
 
-/// One step of the leader of `term` towards one revision of the record.
+/// The work of the leader of `term` on one revision of the record.
 struct Attempt<'a> {
     agent: &'a Agent,
     group: &'a Group,
@@ -76,12 +81,47 @@ struct Wanted {
     evicted: Vec<NodeId>,
 }
 
+/// What one change of the members is for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Purpose {
+    /// This node stays, and an earlier directory of it has its vote.
+    Return(NodeId),
+    /// All other nodes.
+    Move,
+}
+
 impl Wanted {
-    /// `None` if the group must wait for an eviction.
-    fn next_steps(&self, members: &[Member]) -> Option<Vec<Change>> {
-        let steps = plan(members, &self.sites);
-        let is_blocked = added_by(&steps).iter().any(|node_id| self.evicted.contains(node_id));
-        (self.evicted.is_empty() || !steps.is_empty() && !is_blocked).then_some(steps)
+    fn purpose_for(&self, node_id: NodeId, members: &[Member]) -> Purpose {
+        let has_old_vote = |site: &Site| {
+            let is_old = |it: &Member| it.role == MemberRole::Voter && !is_at(it, site);
+            members.iter().any(|member| member.node_id == site.node_id && is_old(member))
+        };
+        match self.sites.iter().any(|site| site.node_id == node_id && has_old_vote(site)) {
+            true => Purpose::Return(node_id),
+            false => Purpose::Move,
+        }
+    }
+
+    /// Those for which steps remain.
+    fn purposes(&self, members: &[Member]) -> BTreeSet<Purpose> {
+        let returns = self.sites.iter().map(|site| self.purpose_for(site.node_id, members));
+        returns.chain([Purpose::Move]).filter(|it| !self.steps(*it, members).is_empty()).collect()
+    }
+
+    fn steps(&self, purpose: Purpose, members: &[Member]) -> Vec<Change> {
+        let concerns = |node_id| self.purpose_for(node_id, members) == purpose;
+        let own: Vec<&Member> = members.iter().filter(|it| concerns(it.node_id)).collect();
+        let sites: Vec<&Site> = self.sites.iter().filter(|it| concerns(it.node_id)).collect();
+        plan(&own, &sites)
+    }
+
+    /// Whether the steps need not wait for an eviction.
+    fn allows(&self, steps: &[Change]) -> bool {
+        added_by(steps).iter().all(|node_id| !self.evicted.contains(node_id))
+    }
+
+    fn is_reached(&self, members: &[Member]) -> bool {
+        self.evicted.is_empty() && self.purposes(members).is_empty()
     }
 }
 
@@ -131,22 +171,79 @@ impl Attempt<'_> {
         let Attempt { agent, group, term, revision } = *self;
         agent.read().await?;
         let Some(wanted) = self.wanted() else { return Ok(false) };
-        let Some(steps) = wanted.next_steps(&group.members()?) else { return Ok(false) };
-        let turn = (!steps.is_empty()).then(|| Turn::take(agent, added_by(&steps)));
-        if matches!(turn, Some(None)) {
+        let purposes = wanted.purposes(&group.members()?);
+        if !purposes.is_empty() {
+            join_all(purposes.into_iter().map(|purpose| self.pursue(purpose))).await;
+            return Ok(wanted.is_reached(&group.members()?));
+        }
+        if !wanted.is_reached(&group.members()?) {
             return Ok(false);
         }
         group.read_index().await?;
-        let Some(steps) = wanted.next_steps(&group.members()?) else { return Ok(false) };
-        if !steps.is_empty() {
-            return self.change(steps, turn.flatten()).await;
-        }
         let asker = Asker::Catalog(term);
         group.change_membership_for(Vec::new(), asker, Cancellation::default()).await?;
-        if wanted.next_steps(&group.members()?).is_none_or(|steps| !steps.is_empty()) {
+        if !wanted.is_reached(&group.members()?) {
             return Ok(false);
         }
         Ok(agent.propose(Command::Settle { group_id: group.group_id(), revision }).await?.is_some())
+    }
+
+    /// Returns when no step is left for the purpose, or the term or the revision is over.
+    async fn pursue(&self, purpose: Purpose) {
+        let (mut backoff, mut reported) = (self.agent.backoff(), String::new());
+        while let Some(wanted) =
+            self.wanted().filter(|_| leader_term(self.group) == Some(self.term))
+        {
+            let Ok(members) = self.group.members() else { return };
+            if wanted.steps(purpose, &members).is_empty() {
+                return;
+            }
+            if self.advance(&wanted, purpose, &mut reported).await.unwrap_or(false) {
+                backoff = self.agent.backoff();
+            } else if backoff.pause().await.is_err() {
+                return;
+            }
+        }
+    }
+
+    /// Makes one change, if it is its turn. Returns whether it has made progress.
+    async fn advance(
+        &self,
+        wanted: &Wanted,
+        purpose: Purpose,
+        reported: &mut String,
+    ) -> Result<bool> {
+        let Attempt { agent, group, revision, .. } = *self;
+        let steps = wanted.steps(purpose, &group.members()?);
+        let turn = wanted.allows(&steps).then(|| Turn::take(agent, added_by(&steps)));
+        let Some(turn) = turn.flatten() else { return Ok(false) };
+        agent.read().await?;
+        group.read_index().await?;
+        let steps = wanted.steps(purpose, &group.members()?);
+        if steps.is_empty() || !wanted.allows(&steps) || self.wanted().is_none() {
+            return Ok(false);
+        }
+        let added = added_by(&steps);
+        let Err(error) = self.change(steps, turn).await else { return Ok(true) };
+        use Code::{MembershipBusy, NoLeader, NotLeader, Overwritten, Stopped};
+        let is_transient =
+            matches!(error.code, MembershipBusy | NoLeader | NotLeader | Overwritten | Stopped);
+        if is_transient || self.wanted().is_none() {
+            return Ok(false);
+        }
+        let problem = format!("adding the nodes {added:?} has failed: {}", error.message);
+        let problem = if added.is_empty() { error.message } else { problem };
+        let problem: String = problem.chars().take(PROBLEM_CHARS_MAX).collect();
+        // A node that is down refuses each attempt at once, in the same words. The record may show
+        // the problem of another change meanwhile.
+        let (group_id, is_repeated) = (group.group_id(), *reported == problem);
+        let is_known =
+            |it: &Record| it.problem() == problem || is_repeated && !it.problem().is_empty();
+        if !agent.applied.state().record(group_id).is_some_and(is_known) {
+            agent.propose(Command::Report { group_id, revision, problem: problem.clone() }).await?;
+        }
+        *reported = problem;
+        Ok(false)
     }
 
     /// `None` if the revision is over.
@@ -164,33 +261,19 @@ impl Attempt<'_> {
         Some(Wanted { sites, evicted })
     }
 
-    /// Changes the members, and tells the callers of the move how that goes.
-    async fn change(&self, steps: Vec<Change>, turn: Option<Turn<'_>>) -> Result<bool> {
-        let Attempt { agent, group, term, revision } = *self;
-        let (group_id, cancellation) = (group.group_id(), Cancellation::default());
-        let added = added_by(&steps);
-        let change = group.change_membership_for(steps, Asker::Catalog(term), cancellation.clone());
+    /// Changes the members, and tells the callers of the move that it is at work.
+    async fn change(&self, steps: Vec<Change>, turn: Turn<'_>) -> Result<()> {
+        let (group, cancellation) = (self.group, Cancellation::default());
+        let change =
+            group.change_membership_for(steps, Asker::Catalog(self.term), cancellation.clone());
         let mut change = change.submit()?;
-        let result = match unless(&mut change, self.report_until_superseded(turn)).await {
-            Err(result) => result,
+        match unless(&mut change, self.report_until_superseded(Some(turn))).await {
+            Err(result) => result.map(drop),
             Ok(()) => {
                 group.cancel_change(&cancellation);
-                return change.await.map(|_| true);
-            }
-        };
-        let Err(error) = result else { return Ok(true) };
-        use Code::{MembershipBusy, NoLeader, NotLeader, Overwritten, Stopped};
-        if !matches!(error.code, MembershipBusy | NoLeader | NotLeader | Overwritten | Stopped) {
-            let problem = format!("adding the nodes {added:?} has failed: {}", error.message);
-            let problem = if added.is_empty() { error.message } else { problem };
-            let problem: String = problem.chars().take(PROBLEM_CHARS_MAX).collect();
-            // A node that is down refuses each attempt at once, in the same words.
-            let is_known = |record: &Record| record.problem() == problem;
-            if !agent.applied.state().record(group_id).is_some_and(is_known) {
-                agent.propose(Command::Report { group_id, revision, problem }).await?;
+                change.await.map(drop)
             }
         }
-        Ok(false)
     }
 
     async fn report_until_superseded(&self, mut turn: Option<Turn<'_>>) {
@@ -225,41 +308,28 @@ fn added_by(steps: &[Change]) -> Vec<NodeId> {
     steps.iter().filter(|step| step.kind.adds()).map(|step| step.node_id).collect()
 }
 
+fn is_at(member: &Member, site: &Site) -> bool {
+    (member.node_id, member.incarnation.0) == (site.node_id, site.incarnation)
+}
+
 /// The change after which exactly the `wanted` directories are members, and all vote; or a step
 /// towards that.
-fn plan(members: &[Member], wanted: &[Site]) -> Vec<Change> {
-    let is_at = |member: &Member, site: &Site| {
-        (member.node_id, member.incarnation.0) == (site.node_id, site.incarnation)
-    };
+fn plan(members: &[&Member], wanted: &[&Site]) -> Vec<Change> {
+    let (members, wanted) = (|| members.iter().copied(), || wanted.iter().copied());
     let remove = |member: &Member| Change::remove(member.node_id).of(member.incarnation);
     // A node has at most two members. If it was emptied again while it had two, one goes first.
-    for site in wanted {
-        let of_node = || members.iter().filter(|member| member.node_id == site.node_id);
+    for site in wanted() {
+        let of_node = || members().filter(|member| member.node_id == site.node_id);
         if of_node().count() > 1 && !of_node().any(|member| is_at(member, site)) {
             let spare = of_node().max_by_key(|member| member.role == MemberRole::Learner);
             return spare.map(remove).into_iter().collect();
         }
     }
-    let votes =
-        |site: &&Site| members.iter().any(|it| is_at(it, site) && it.role == MemberRole::Voter);
+    let votes = |site: &&Site| members().any(|it| is_at(it, site) && it.role == MemberRole::Voter);
     let add =
         |site: &Site| Change::add_voter(site.node_id, &site.address).of(Uuid(site.incarnation));
-    let unwanted = members.iter().filter(|member| !wanted.iter().any(|site| is_at(member, site)));
-    let steps = wanted.iter().filter(|site| !votes(site)).map(add).chain(unwanted.map(remove));
-    // An emptied voter comes first, since a move may wait for its target for long.
-    let is_returning = |step: &Change| {
-        let has_old_vote = |site: &Site| {
-            let is_old = |it: &Member| it.role == MemberRole::Voter && !is_at(it, site);
-            members.iter().any(|member| member.node_id == site.node_id && is_old(member))
-        };
-        wanted.iter().any(|site| site.node_id == step.node_id && has_old_vote(site))
-    };
-    let (returns, others): (Vec<Change>, Vec<Change>) = steps.partition(is_returning);
-    if returns.is_empty() {
-        others
-    } else {
-        returns
-    }
+    let unwanted = members().filter(|member| !wanted().any(|site| is_at(member, site)));
+    wanted().filter(|site| !votes(site)).map(add).chain(unwanted.map(remove)).collect()
 }
 
 #[cfg(test)]
@@ -286,16 +356,17 @@ mod tests {
             problem: String::new(),
         };
         let members = [member(1, MemberRole::Voter), member(2, MemberRole::Learner)];
-        let wanted = [Site { node_id: 3, incarnation: [3; 16], address: "c:1".to_string() }];
-        let remove = |directory| Change::remove(3).of(Uuid([directory; 16]));
-        assert_eq!(plan(&members, &wanted), [remove(2)]);
-        let add = Change::add_voter(3, "c:1").of(Uuid([3; 16]));
-        assert_eq!(plan(&members[..1], &wanted), [add.clone(), remove(1)]);
-
+        let site =
+            |id: u8| Site { node_id: id.into(), incarnation: [id; 16], address: "c:1".into() };
         // Nor does it wait for a move whose target has an eviction pending.
-        let target = Site { node_id: 4, incarnation: [4; 16], address: "d:1".to_string() };
-        let wanted = Wanted { sites: vec![wanted[0].clone(), target], evicted: vec![4] };
-        assert_eq!(wanted.next_steps(&members[..1]), Some(vec![add, remove(1)]));
-        assert_eq!(wanted.next_steps(&[member(3, MemberRole::Voter)]), None);
+        let wanted = Wanted { sites: vec![site(3), site(4)], evicted: vec![4] };
+        assert_eq!(wanted.purposes(&members), [Purpose::Return(3), Purpose::Move].into());
+        assert!(!wanted.allows(&wanted.steps(Purpose::Move, &members)));
+
+        let remove = |directory| Change::remove(3).of(Uuid([directory; 16]));
+        assert_eq!(wanted.steps(Purpose::Return(3), &members), [remove(2)]);
+        let steps = wanted.steps(Purpose::Return(3), &members[..1]);
+        assert_eq!(steps, [Change::add_voter(3, "c:1").of(Uuid([3; 16])), remove(1)]);
+        assert!(wanted.allows(&steps));
     }
 }

@@ -48,12 +48,14 @@ enum Step {
 impl Replicas {
     /// Returns when the catalog has ended, and no callback runs any more.
     pub async fn run(self) {
-        let (agent, mut due, mut is_caught_up) = (&self.agent, BTreeSet::new(), false);
+        let (agent, mut due, mut was_current) = (&self.agent, BTreeSet::new(), false);
+        let is_current = || agent.caught_up.is_set() && !agent.is_outside();
         detach(&agent.scheduler, catch_up(agent.clone()));
         detach(&agent.scheduler, watch_removal(agent.clone()));
         loop {
-            if !is_caught_up && agent.caught_up.is_set() {
-                is_caught_up = true;
+            if was_current != is_current() {
+                was_current = !was_current;
+                agent.end_readiness();
                 agent.applied.make_all_due();
                 due.extend(agent.node.recovered_from_catalog());
             }
@@ -66,13 +68,13 @@ impl Replicas {
             if is_idle && agent.applied.ended.is_set() {
                 return;
             }
-            if is_idle && is_caught_up && !agent.is_outside() {
-                agent.ready.set();
+            if is_idle && was_current {
+                agent.ready().set();
             }
             for group_id in begun {
                 detach(&agent.scheduler, self.clone().attend(group_id));
             }
-            if is_caught_up == agent.caught_up.is_set() {
+            if was_current == is_current() {
                 more.wait().await;
             }
         }

@@ -219,6 +219,9 @@ impl State {
     fn place(&mut self, index: Index, id: GroupId, revision: Index, new: Vec<Site>) -> Option<()> {
         let record = self.groups.get_mut(&id).filter(|record| record.revision == revision)?;
         let is_left = |node_id: &NodeId| new.iter().all(|site| site.node_id != *node_id);
+        // A node that is to stay after all has never lost its vote, so it has not shown its state.
+        let staying = record.leaving.iter().filter(|node_id| !is_left(node_id));
+        self.probes.extend(staying.map(|node_id| ((id, *node_id), index)));
         record.leaving = record.nodes().filter(is_left).collect();
         (record.members, record.revision) = (new, index);
         record.progress = Progress::Working(index);

@@ -106,6 +106,19 @@ async fn unless_pinned<T, E>(
     .await
 }
 
+/// Runs futures concurrently, in one task.
+pub(crate) async fn join_all(futures: impl IntoIterator<Item = impl Future<Output = ()>>) {
+    let mut running: Vec<_> = futures.into_iter().map(Box::pin).collect();
+    poll_fn(|context| {
+        running.retain_mut(|future| future.as_mut().poll(context).is_pending());
+        match running.is_empty() {
+            true => Poll::Ready(()),
+            false => Poll::Pending,
+        }
+    })
+    .await
+}
+
 /// A time on a scheduler's clock.
 #[derive(Clone, Copy)]
 pub(crate) struct Deadline<'a> {

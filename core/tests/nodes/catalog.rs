@@ -1,7 +1,7 @@
 //! Tests of groups that a catalog creates, moves and deletes. The simulator has their faults.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use libraft::catalog::{CatalogGroup, GroupFactory, GroupSpec};
@@ -25,6 +25,9 @@ struct Program {
     probes: Mutex<BTreeMap<GroupId, Probe>>,
     deleted: Mutex<Vec<CatalogGroup>>,
     refuses_start: AtomicBool,
+    /// How many starts have begun. They hang while `starting` is locked.
+    starts: AtomicUsize,
+    starting: Mutex<()>,
     refuses_deletion: AtomicBool,
     /// Deletions hang while this is locked.
     deleting: Mutex<()>,
@@ -35,6 +38,8 @@ struct Factory(Arc<Program>);
 
 impl GroupFactory for Factory {
     fn start(&self, group: &CatalogGroup) -> MachineResult<(GroupOptions, Machine)> {
+        self.0.starts.fetch_add(1, Ordering::SeqCst);
+        drop(self.0.starting.lock());
         if self.0.refuses_start.load(Ordering::SeqCst) {
             return Err(MachineError::new("the volume is not mounted"));
         }
@@ -341,6 +346,52 @@ fn an_emptied_node_is_unhealthy_until_it_votes_in_its_groups_again() {
         assert!(members.iter().any(|it| it.raft_id == own && it.role == MemberRole::Voter));
         assert_eq!(emptied.texts(), ["kept"]);
     }
+}
+
+#[test]
+fn an_emptied_voter_returns_although_another_one_cannot() {
+    let folder = Folder::new();
+    let mut hosts = hosts(&folder, 5);
+    create(&hosts[0], &[1, 2, 3, 4, 5]);
+    propose(&hosts[0].room(), "kept").unwrap();
+    let [broken, emptied] = [5, 4].map(|node_id| {
+        let lost = hosts.pop().unwrap();
+        let old = lost.node.status().unwrap().incarnation;
+        lost.close();
+        std::fs::remove_dir_all(folder.node(node_id)).unwrap();
+        let host = Host::open(&folder, node_id);
+        host.program.refuses_start.store(node_id == 5, Ordering::SeqCst);
+        let add = Change::add_learner(node_id, folder.address(node_id));
+        let steps = vec![add, Change::remove(node_id).of(old)];
+        eventually("its return", || change(hosts[0].catalog.group(), steps.clone()).ok());
+        eventually("a start", || (host.program.starts.load(Ordering::SeqCst) > 0).then_some(()));
+        host
+    });
+    emptied.wait_healthy();
+    hosts.pop().unwrap().close();
+    assert_eq!(emptied.texts(), ["kept"], "nodes 1, 2 and 4 are a majority");
+    broken.close();
+}
+
+#[test]
+fn a_node_that_is_added_to_the_catalog_again_is_not_ready_until_its_groups_run() {
+    let folder = Folder::new();
+    let hosts = hosts(&folder, 4);
+    let (catalog, returned) = (hosts[0].catalog.group(), &hosts[3]);
+    create(returned, &[4]);
+    let remove = Change { force: true, ..Change::remove(4) };
+    eventually("its removal", || change(catalog, vec![remove.clone()]).ok());
+    eventually("the stop of the replica", || returned.node.group(ROOM).is_none().then_some(()));
+
+    let hanging = returned.program.starting.lock().unwrap();
+    let add = vec![Change::add_learner(4, folder.address(4))];
+    eventually("its return", || change(catalog, add.clone()).ok());
+    eventually("a start", || (returned.program.starts.load(Ordering::SeqCst) > 1).then_some(()));
+    let problems = returned.node.health().unwrap().problems;
+    assert!(problems.iter().any(|it| it.contains("started this node's groups")), "{problems:?}");
+    drop(hanging);
+    returned.catalog.wait_ready(TIMEOUT).wait().unwrap();
+    assert!(returned.node.group(ROOM).is_some());
 }
 
 #[test]
