@@ -80,6 +80,7 @@ impl<W: Wake + Send + Sync + 'static> LogQueue<W> {
                 target: "libraft",
                 line: 0,
                 message: format!("{lost} records were lost: the logger did not keep up"),
+                fields: Vec::new(),
                 origin: 0,
             });
         }
@@ -138,7 +139,14 @@ mod tests {
     fn records_beyond_the_limit_are_counted_in_one_warning() {
         let queue = LogQueue::new(());
         let message = String::new();
-        let record = LogRecord { level: LogLevel::Info, target: "", line: 0, message, origin: 0 };
+        let record = LogRecord {
+            level: LogLevel::Info,
+            target: "",
+            line: 0,
+            message,
+            fields: Vec::new(),
+            origin: 0,
+        };
         (0..RECORDS_MAX + 3).for_each(|_| queue.push(&record));
         let taken = messages(&queue);
         assert_eq!(taken[RECORDS_MAX..], ["3 records were lost: the logger did not keep up"]);

@@ -18,10 +18,7 @@ export interface LogRecord {
   line: number;
   /** What happened, and to what, as `message key=value ...`. */
   message: string;
-  /**
-   * The pairs at the end of `message`, such as `{ node: '1', group: '7' }`. They are read from that
-   * text, so a quoted error that contains ` key=value` adds a field.
-   */
+  /** The pairs at the end of `message`, such as `{ node: '1', group: '7' }`. */
   fields: Record<string, string>;
 }
 
@@ -49,18 +46,11 @@ export function setLogger(
   }
   const error = bridge.setLogLevel(logger === null ? 0 : number);
   if (error !== null) throw fromNative(error);
-  setRecordListener(({ level, target, line, message }) => {
-    const fields = fieldsOf(message);
+  setRecordListener(({ level, target, line, message, fields }) => {
     try {
       logger?.({ level: LEVELS[level] as LogLevel, target, line, message, fields });
     } catch (error) {
       warn('the logger', error);
     }
   });
-}
-
-/** A value may contain spaces, so it ends where the next name begins. */
-function fieldsOf(message: string): Record<string, string> {
-  const pairs = message.matchAll(/ ([a-z][a-z\d_]*)=(.*?)(?= [a-z][a-z\d_]*=|$)/gs);
-  return Object.fromEntries(Array.from(pairs, ([, name, value]) => [name, value]));
 }

@@ -114,6 +114,7 @@ export interface NativeRecord {
   target: string;
   line: number;
   message: string;
+  fields: Record<string, string>;
 }
 
 export type Delivery =

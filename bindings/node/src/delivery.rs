@@ -218,7 +218,9 @@ fn storage_called<'env>(
 fn log_record(env: &Env, record: LogRecord) -> Result<Object<'_>> {
     let object = with(Object::new(env)?, "level", record.level as u32)?;
     let object = with(with(object, "target", record.target)?, "line", record.line)?;
-    with(object, "message", record.message)
+    let add = |fields, (name, value)| with(fields, name, value);
+    let fields = record.fields.into_iter().try_fold(Object::new(env)?, add)?;
+    with(with(object, "message", record.message)?, "fields", fields)
 }
 
 fn kind(env: &Env, number: u32) -> Result<Object<'_>> {

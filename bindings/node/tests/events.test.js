@@ -121,11 +121,11 @@ test('a logger hears the library, until it is unset', async (t) => {
   assert.equal(records.length, count);
 });
 
-test('a log record has its fields, also those whose values contain spaces', async (t) => {
+test('a log record has its fields, also those whose values look like fields', async (t) => {
   const records = [];
   setLogger((record) => records.push(record));
   t.after(() => setLogger(null));
-  const directory = `${folder(t)}/with two spaces`;
+  const directory = `${folder(t)}/with node=8 in it`;
   const node = await openNode(folder(t), 7n, { directory });
   const { fields } = await eventually('it is logged', () => records.find((it) => it.fields.cluster));
   await node.close();

@@ -5,7 +5,6 @@
 //! installs a subscriber of its own.
 
 use std::cell::Cell;
-use std::fmt::Write;
 use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::sync::atomic::{AtomicI32, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -60,6 +59,8 @@ pub struct LogRecord {
     /// The text, followed by the record's fields: `message key=value ...`. It is one line of at
     /// most 8 KiB; control characters are escaped.
     pub message: String,
+    /// The same fields by name, each escaped and limited like the message.
+    pub fields: Vec<(&'static str, String)>,
     /// The origin that [`with_log_origin`] assigned to the logging node, or 0.
     pub origin: u64,
 }
@@ -183,11 +184,16 @@ impl Subscriber for HookSubscriber {
         let _ = catch_unwind(AssertUnwindSafe(|| {
             let mut text = Text::default();
             event.record(&mut text);
+            let Text { mut message, fields } = text;
+            message.extend(fields.iter().map(|(name, value)| format!(" {name}={value}")));
             (hook.listener)(&LogRecord {
                 level,
                 target: event.metadata().target(),
                 line: event.metadata().line().unwrap_or(0),
-                message: printable(&(text.message + &text.fields), RECORD_BYTES_MAX),
+                message: printable(&message, RECORD_BYTES_MAX),
+                fields: (fields.into_iter())
+                    .map(|(name, value)| (name, printable(&value, RECORD_BYTES_MAX)))
+                    .collect(),
                 origin: log_origin(),
             });
         }));
@@ -218,7 +224,7 @@ fn level_of(metadata: &Metadata<'_>) -> LogLevel {
 #[derive(Default)]
 struct Text {
     message: String,
-    fields: String,
+    fields: Vec<(&'static str, String)>,
 }
 
 impl Visit for Text {
@@ -227,12 +233,10 @@ impl Visit for Text {
     }
 
     fn record_debug(&mut self, field: &Field, value: &dyn std::fmt::Debug) {
-        // Writing to a String does not fail.
-        let _ = if field.name() == "message" {
-            write!(self.message, "{value:?}")
-        } else {
-            write!(self.fields, " {}={value:?}", field.name())
-        };
+        match field.name() {
+            "message" => self.message = format!("{value:?}"),
+            name => self.fields.push((name, format!("{value:?}"))),
+        }
     }
 }
 
