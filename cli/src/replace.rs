@@ -3,6 +3,7 @@
 //! Everything is checked before anything changes. Each step then begins from what it finds, so the
 //! command can be repeated after an error or an interruption.
 
+use std::collections::BTreeSet;
 use std::io::IsTerminal;
 use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -144,8 +145,7 @@ impl<'a> Plan<'a> {
                 .map_err(|error| format!("group {group_id}: {error}"))
         })?;
         if let Some((catalog_id, _)) = catalog.filter(|_| self.changes_catalog) {
-            self.change(*catalog_id, |own| Ok(self.removal_of_spare(own)))
-                .and_then(|()| self.change(*catalog_id, |own| self.replacement_in_catalog(own)))
+            self.change(*catalog_id, |own| self.replacement_in_catalog(own))
                 .map_err(|error| format!("the catalog: {error}"))?;
         }
         let returned = match catalog.filter(|_| self.old == self.new) {
@@ -159,15 +159,14 @@ impl<'a> Plan<'a> {
     fn wait_for_return(&self, catalog: &Catalog) -> Outcome<usize> {
         let mut groups = catalog.list()?;
         groups.retain(|group| is_on(group, self.new));
-        self.probe(catalog, &groups)?;
-        Ok(groups.iter().filter(|group| group.members.contains(&self.new)).count())
-    }
-
-    /// Waits until the new node serves each of the groups.
-    fn probe(&self, catalog: &Catalog, groups: &[CatalogGroup]) -> Outcome<()> {
-        self.for_each(groups, |&CatalogGroup { group_id, .. }| {
+        self.for_each(&groups, |&CatalogGroup { group_id, .. }| {
             call(catalog, group_id, &Request::Probe { group_id, node_id: self.new })
-        })
+        })?;
+        // Without those that were deleted meanwhile.
+        let probed: BTreeSet<u64> = groups.iter().map(|group| group.generation).collect();
+        let is_back =
+            |it: &&CatalogGroup| probed.contains(&it.generation) && it.members.contains(&self.new);
+        Ok(catalog.list()?.iter().filter(is_back).count())
     }
 
     fn move_replicas(&self, catalog_id: u64, catalog: &Catalog) -> Outcome<usize> {
@@ -196,10 +195,6 @@ impl<'a> Plan<'a> {
             })?;
             moved += groups.len();
         }
-        // An earlier run may have moved a replica back to a node that does not serve it.
-        let mut groups = catalog.list()?;
-        groups.retain(|group| group.settled && group.members.contains(&new));
-        self.probe(catalog, &groups)?;
         let own = view(directory, catalog_id)?;
         if member(&own, old).is_some_and(|it| text(&it["problem"]).is_empty()) {
             wait_for_deletions(catalog)?;
@@ -214,25 +209,23 @@ impl<'a> Plan<'a> {
         }
     }
 
-    /// A learner that replaces itself may have two members already, and cannot get a third.
-    fn removal_of_spare(&self, own: &Value) -> Vec<Step> {
-        let of_node = || members_of(own).iter().filter(|member| member["node_id"] == self.old);
-        let has_spare = self.old == self.new && !votes(own, self.old) && of_node().count() > 1;
-        let spare = of_node().min_by_key(|member| text(&member["problem"]).is_empty());
-        let remove = |it: &Value| step("remove", self.old, "", text(&it["incarnation"]), false);
-        spare.filter(|_| has_spare).map(remove).into_iter().collect()
-    }
-
     /// The successor of a learner stays a learner.
     fn replacement_in_catalog(&self, own: &Value) -> Outcome<Vec<Step>> {
         if votes(own, self.old) {
             return self.replacement(own);
         }
         if self.old == self.new {
-            let earlier = members_of(own).iter().find(|member| member["node_id"] == self.old);
-            let incarnation = earlier.map_or("", |member| text(&member["incarnation"]));
+            let of_node = members_of(own).iter().filter(|member| member["node_id"] == self.old);
+            let (live, silent): (Vec<_>, Vec<_>) =
+                of_node.partition(|it| text(&it["problem"]).is_empty());
+            let remove =
+                |it: &&Value| step("remove", self.old, "", text(&it["incarnation"]), false);
+            // Its present directory was added already.
+            if let ([_], [earlier]) = (&live[..], &silent[..]) {
+                return Ok(vec![remove(earlier)]);
+            }
             let add = step("add_learner", self.new, &self.address, "", false);
-            return Ok(vec![add, step("remove", self.old, "", incarnation, false)]);
+            return Ok([add].into_iter().chain(live.iter().chain(&silent).map(remove)).collect());
         }
         let removal = member(own, self.old).map(|_| step("remove", self.old, "", "", false));
         Ok(removal.into_iter().collect())

@@ -202,7 +202,7 @@ fn a_move_back_to_a_founder_that_has_never_started_is_not_complete() {
     [4, 5].into_iter().for_each(|node_id| cluster.close(node_id));
     cluster.refused(1, "move 7 3 4");
     cluster.open_with_catalog_timeout(5, Duration::from_secs(2));
-    for back in ["move 7 4 3", "move 7 4 3", "set-members 7 1 2 3"] {
+    for back in ["move 7 4 3", "set-members 7 1 2 3", "replace 3 3", "move 7 4 3"] {
         cluster.until(5, back, "node 3 does not serve group 7");
     }
     cluster.break_start(None);
@@ -212,13 +212,18 @@ fn a_move_back_to_a_founder_that_has_never_started_is_not_complete() {
 
 #[test]
 fn a_node_that_has_forgotten_a_group_is_taken_back_by_its_replacement() {
-    let mut cluster = Cluster::with_catalog("forgotten", 3);
+    let mut cluster = Cluster::with_catalog("forgotten", 4);
     cluster.refuse_emptied_nodes();
-    cluster.raftctl(1, "create 7 1 2 3");
-    cluster.write(3, 7, "hello");
+    for group_id in [7, 8] {
+        cluster.raftctl(1, &format!("create {group_id} 1 2 3"));
+        cluster.write(3, group_id, "hello");
+    }
+    // The leader of one group is at work on a move that is stuck.
+    cluster.close(4);
+    cluster.refused(1, "move 8 2 4");
     cluster.close(3);
-    cluster.raftctl(3, "forget-group 7 --force");
+    [7, 8].iter().for_each(|id| drop(cluster.raftctl(3, &format!("forget-group {id} --force"))));
     cluster.open_with_catalog(3);
-    cluster.until(1, "replace 3 3", "node 3 is back in 1 group");
-    assert_eq!(cluster.read(3, 7), "hello");
+    cluster.until(1, "replace 3 3", "node 3 is back in 2 groups");
+    assert_eq!([cluster.read(3, 7), cluster.read(3, 8)], ["hello"; 2]);
 }

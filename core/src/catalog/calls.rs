@@ -134,18 +134,12 @@ impl Agent {
             }
             Ok(Some(members))
         };
-        let is_done = |members: &[NodeId]| members.contains(&to) && !members.contains(&from);
-        let group = self.place(id, place, is_done).await?;
-        self.wait_answered(id, group.generation, to).await.map(|_| group)
+        self.place(id, place, |members| members.contains(&to) && !members.contains(&from)).await
     }
 
     pub async fn set_members(&self, id: GroupId, mut members: Vec<NodeId>) -> Result<CatalogGroup> {
         members.sort_unstable();
-        let group = self.place(id, |_| Ok(Some(members.clone())), |it| it == members).await?;
-        for node_id in members {
-            self.wait_answered(id, group.generation, node_id).await?;
-        }
-        Ok(group)
+        self.place(id, |_| Ok(Some(members.clone())), |settled| settled == members).await
     }
 
     /// `choose` returns the new members, or `None` to keep them. `is_done` judges those with which
@@ -192,7 +186,7 @@ impl Agent {
         let soon = self.deadline().at_most(self.node.options.election_timeout());
         let is_late = self.wait_for(group_id, soon, is_answered).await?.is_none();
         let record = self.applied.state().record(group_id).cloned();
-        // The node may have forgotten the group. Its leader compares the members with a new revision.
+        // If the node has forgotten the group, a new revision makes the leader take it back.
         if let Some(Record { revision, members, .. }) =
             record.filter(|it| is_late && it.is_settled())
         {
@@ -349,6 +343,9 @@ impl Agent {
             }
             () if state.eviction(*node, group_id).is_some() => {
                 Some(format!("node {node} has not deleted its earlier replica"))
+            }
+            () if state.is_unproven(group_id, *node) => {
+                Some(format!("node {node} does not serve group {group_id}"))
             }
             () => None,
         };

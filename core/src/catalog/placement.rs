@@ -15,6 +15,7 @@ use std::sync::Arc;
 
 use super::agent::Agent;
 use super::state::{Command, Record, State};
+use crate::os::lock::Mutex;
 use crate::runtime::Asker;
 use crate::store::waiting::{detach, join_all, unless, Deadline};
 use crate::types::charter::Site;
@@ -46,7 +47,8 @@ async fn settle(agent: Arc<Agent>, group_id: GroupId) {
     let mut backoff = agent.backoff();
     while let Some((group, record)) = unsettled(&agent, group_id) {
         if let Some(term) = leader_term(&group) {
-            let attempt = Attempt { agent: &agent, group: &group, term, revision: record.revision };
+            let (revision, pursued) = (record.revision, Mutex::default());
+            let attempt = Attempt { agent: &agent, group: &group, term, revision, pursued };
             if attempt.run().await.unwrap_or(false) {
                 backoff = agent.backoff();
                 continue;
@@ -71,6 +73,8 @@ struct Attempt<'a> {
     group: &'a Group,
     term: Term,
     revision: Index,
+    /// The purposes that it is working on.
+    pursued: Mutex<BTreeSet<Purpose>>,
 }
 
 /// The members of a record.
@@ -79,6 +83,8 @@ struct Wanted {
     sites: Vec<Site>,
     /// Those that are yet to delete an earlier replica, which could join and would then be deleted.
     evicted: Vec<NodeId>,
+    /// One of them has yet to answer the probe of a move.
+    has_unproven: bool,
 }
 
 /// What one change of the members is for.
@@ -88,6 +94,14 @@ enum Purpose {
     Return(NodeId),
     /// All other nodes.
     Move,
+}
+
+/// The failed changes for one purpose.
+#[derive(Default)]
+struct Failures {
+    count: usize,
+    /// The last two problems.
+    reported: [String; 2],
 }
 
 impl Wanted {
@@ -115,13 +129,26 @@ impl Wanted {
         plan(&own, &sites)
     }
 
+    /// Those of a return together with the others whose nodes have the state. The lost directories
+    /// may be so many that no single return leads to a majority that is ready.
+    fn joint_steps(&self, purpose: Purpose, members: &[Member]) -> Vec<Change> {
+        let has_state = |it: &&Member| {
+            let is_wanted = self.sites.iter().any(|site| is_at(it, site));
+            is_wanted && it.applied_index > 0 && it.problem.is_empty()
+        };
+        let ready =
+            members.iter().filter(has_state).map(|it| self.purpose_for(it.node_id, members));
+        let others = ready.filter(|it| *it != purpose && ![*it, purpose].contains(&Purpose::Move));
+        [purpose].into_iter().chain(others).flat_map(|it| self.steps(it, members)).collect()
+    }
+
     /// Whether the steps need not wait for an eviction.
     fn allows(&self, steps: &[Change]) -> bool {
         added_by(steps).iter().all(|node_id| !self.evicted.contains(node_id))
     }
 
     fn is_reached(&self, members: &[Member]) -> bool {
-        self.evicted.is_empty() && self.purposes(members).is_empty()
+        self.evicted.is_empty() && !self.has_unproven && self.purposes(members).is_empty()
     }
 }
 
@@ -168,11 +195,12 @@ impl Drop for Turn<'_> {
 impl Attempt<'_> {
     /// Returns whether it has made progress.
     async fn run(&self) -> Result<bool> {
-        let Attempt { agent, group, term, revision } = *self;
+        let Attempt { agent, group, term, revision, .. } = *self;
         agent.read().await?;
         let Some(wanted) = self.wanted() else { return Ok(false) };
         let purposes = wanted.purposes(&group.members()?);
         if !purposes.is_empty() {
+            self.pursued.lock().clone_from(&purposes);
             join_all(purposes.into_iter().map(|purpose| self.pursue(purpose))).await;
             return Ok(wanted.is_reached(&group.members()?));
         }
@@ -188,22 +216,28 @@ impl Attempt<'_> {
         Ok(agent.propose(Command::Settle { group_id: group.group_id(), revision }).await?.is_some())
     }
 
-    /// Returns when no step is left for the purpose, or the term or the revision is over.
+    /// Returns when no step is left for the purpose, or the attempt is outdated.
     async fn pursue(&self, purpose: Purpose) {
-        let (mut backoff, mut reported) = (self.agent.backoff(), String::new());
-        while let Some(wanted) =
-            self.wanted().filter(|_| leader_term(self.group) == Some(self.term))
-        {
-            let Ok(members) = self.group.members() else { return };
+        let (mut backoff, mut failures) = (self.agent.backoff(), Failures::default());
+        while let Some((wanted, members)) = self.current() {
             if wanted.steps(purpose, &members).is_empty() {
-                return;
+                break;
             }
-            if self.advance(&wanted, purpose, &mut reported).await.unwrap_or(false) {
+            if self.advance(&wanted, purpose, &mut failures).await.unwrap_or(false) {
                 backoff = self.agent.backoff();
             } else if backoff.pause().await.is_err() {
-                return;
+                break;
             }
         }
+        self.pursued.lock().remove(&purpose);
+    }
+
+    /// `None` if the term or the revision is over, or the group needs a change that nothing pursues.
+    fn current(&self) -> Option<(Wanted, Vec<Member>)> {
+        let wanted = self.wanted().filter(|_| leader_term(self.group) == Some(self.term))?;
+        let members = self.group.members().ok()?;
+        let is_covered = wanted.purposes(&members).is_subset(&self.pursued.lock());
+        is_covered.then_some((wanted, members))
     }
 
     /// Makes one change, if it is its turn. Returns whether it has made progress.
@@ -211,7 +245,7 @@ impl Attempt<'_> {
         &self,
         wanted: &Wanted,
         purpose: Purpose,
-        reported: &mut String,
+        failures: &mut Failures,
     ) -> Result<bool> {
         let Attempt { agent, group, revision, .. } = *self;
         let steps = wanted.steps(purpose, &group.members()?);
@@ -219,30 +253,46 @@ impl Attempt<'_> {
         let Some(turn) = turn.flatten() else { return Ok(false) };
         agent.read().await?;
         group.read_index().await?;
-        let steps = wanted.steps(purpose, &group.members()?);
-        if steps.is_empty() || !wanted.allows(&steps) || self.wanted().is_none() {
+        let Some((wanted, members)) = self.current() else { return Ok(false) };
+        let own_steps = wanted.steps(purpose, &members);
+        // Jointly and alone by turns, since another node may only seem to be ready.
+        let is_joint = failures.count % 2 == 0;
+        let steps =
+            if is_joint { wanted.joint_steps(purpose, &members) } else { own_steps.clone() };
+        if own_steps.is_empty() || !wanted.allows(&steps) {
             return Ok(false);
         }
         let added = added_by(&steps);
-        let Err(error) = self.change(steps, turn).await else { return Ok(true) };
-        use Code::{MembershipBusy, NoLeader, NotLeader, Overwritten, Stopped};
-        let is_transient =
-            matches!(error.code, MembershipBusy | NoLeader | NotLeader | Overwritten | Stopped);
-        if is_transient || self.wanted().is_none() {
+        let is_outdated = || {
+            self.current().is_none_or(|(wanted, members)| {
+                let ready = added_by(&wanted.joint_steps(purpose, &members));
+                is_joint && ready.iter().any(|node_id| !added.contains(node_id))
+            })
+        };
+        let Err(error) = self.change(steps, turn, is_outdated).await else { return Ok(true) };
+        use Code::{MembershipBusy, NoLeader, NotLeader, Overwritten, Removed, Stopped};
+        let is_transient = matches!(
+            error.code,
+            MembershipBusy | NoLeader | NotLeader | Overwritten | Removed | Stopped
+        );
+        // Another change may have overtaken it.
+        let is_due = self.current().is_some_and(|(it, now)| it.steps(purpose, &now) == own_steps);
+        if is_transient || !is_due || is_outdated() {
             return Ok(false);
         }
+        failures.count += 1;
         let problem = format!("adding the nodes {added:?} has failed: {}", error.message);
         let problem = if added.is_empty() { error.message } else { problem };
         let problem: String = problem.chars().take(PROBLEM_CHARS_MAX).collect();
         // A node that is down refuses each attempt at once, in the same words. The record may show
         // the problem of another change meanwhile.
-        let (group_id, is_repeated) = (group.group_id(), *reported == problem);
+        let (group_id, is_repeated) = (group.group_id(), failures.reported.contains(&problem));
         let is_known =
             |it: &Record| it.problem() == problem || is_repeated && !it.problem().is_empty();
         if !agent.applied.state().record(group_id).is_some_and(is_known) {
             agent.propose(Command::Report { group_id, revision, problem: problem.clone() }).await?;
         }
-        *reported = problem;
+        failures.reported[failures.count % 2] = problem;
         Ok(false)
     }
 
@@ -252,22 +302,28 @@ impl Attempt<'_> {
         let record = state.record(group_id).filter(|record| record.revision == self.revision)?;
         let (mut sites, mut evicted) = (record.members.clone(), record.member_ids());
         evicted.retain(|node_id| state.is_evicted(*node_id, group_id, record.charter.generation));
+        let has_unproven = sites.iter().any(|site| state.is_unproven(group_id, site.node_id));
         drop(state);
         for site in &mut sites {
             if let Ok(current) = self.agent.site_of(site.node_id) {
                 site.address = current.address;
             }
         }
-        Some(Wanted { sites, evicted })
+        Some(Wanted { sites, evicted, has_unproven })
     }
 
     /// Changes the members, and tells the callers of the move that it is at work.
-    async fn change(&self, steps: Vec<Change>, turn: Turn<'_>) -> Result<()> {
+    async fn change(
+        &self,
+        steps: Vec<Change>,
+        turn: Turn<'_>,
+        is_outdated: impl Fn() -> bool,
+    ) -> Result<()> {
         let (group, cancellation) = (self.group, Cancellation::default());
         let change =
             group.change_membership_for(steps, Asker::Catalog(self.term), cancellation.clone());
         let mut change = change.submit()?;
-        match unless(&mut change, self.report_until_superseded(Some(turn))).await {
+        match unless(&mut change, self.report_until(is_outdated, Some(turn))).await {
             Err(result) => result.map(drop),
             Ok(()) => {
                 group.cancel_change(&cancellation);
@@ -276,7 +332,7 @@ impl Attempt<'_> {
         }
     }
 
-    async fn report_until_superseded(&self, mut turn: Option<Turn<'_>>) {
+    async fn report_until(&self, is_outdated: impl Fn() -> bool, mut turn: Option<Turn<'_>>) {
         let Attempt { agent, revision, .. } = *self;
         let group_id = self.group.group_id();
         let period = agent.node.options.election_timeout().min(agent.timeout / 3);
@@ -286,6 +342,9 @@ impl Attempt<'_> {
             let Ok(None) = agent.wait_for(group_id, end, |it| self.is_superseded(it)).await else {
                 return;
             };
+            if is_outdated() {
+                return;
+            }
             // A target that cannot start or restore this group may well run the next.
             drop(turn.take_if(|turn| turn.is_stalled(&self.group.members().unwrap_or_default())));
             let now = agent.scheduler.now();
@@ -359,7 +418,8 @@ mod tests {
         let site =
             |id: u8| Site { node_id: id.into(), incarnation: [id; 16], address: "c:1".into() };
         // Nor does it wait for a move whose target has an eviction pending.
-        let wanted = Wanted { sites: vec![site(3), site(4)], evicted: vec![4] };
+        let wanted =
+            Wanted { sites: vec![site(3), site(4)], evicted: vec![4], has_unproven: false };
         assert_eq!(wanted.purposes(&members), [Purpose::Return(3), Purpose::Move].into());
         assert!(!wanted.allows(&wanted.steps(Purpose::Move, &members)));
 

@@ -1,8 +1,8 @@
 //! A *probe* asks a node to prove that it serves a group. A settled record does not prove that: a
 //! founder votes even if it has never started.
 //!
-//! `raftctl replace` makes probes, and so does a move back to a node that was leaving.
-//! The probe stays in the catalog until the node has answered it, or has left the group.
+//! `raftctl replace` makes probes. So does a move back to a node that was leaving, which does not
+//! settle without the answer. A probe stays until it is answered, or its node has left the group.
 
 use std::sync::Arc;
 

@@ -18,8 +18,8 @@ pub struct State {
     groups: BTreeMap<GroupId, Record>,
     /// By node, group, and the index of the command that made them.
     evictions: BTreeMap<(NodeId, GroupId, Index), Eviction>,
-    /// The index of the latest unanswered probe of a node that runs a group.
-    probes: BTreeMap<(GroupId, NodeId), Index>,
+    /// The unanswered probes, of nodes that run those groups.
+    probes: BTreeMap<(GroupId, NodeId), Probe>,
     last_generation: Generation,
 }
 
@@ -53,6 +53,14 @@ pub enum Progress {
 pub struct Eviction {
     pub generation: Generation,
     pub data: Bytes,
+}
+
+#[derive(Default, Serialize, Deserialize)]
+struct Probe {
+    /// Of the command that has last made it.
+    index: Index,
+    /// A move has returned to the node, and is not complete without the answer.
+    is_for_move: bool,
 }
 
 /// A command that names a revision or a generation has no effect on another one.
@@ -135,7 +143,7 @@ impl State {
             }
             Command::Probe { group_id, node_id } => {
                 self.record(group_id).is_some_and(|record| record.is_on(node_id)).then(|| {
-                    self.probes.insert((group_id, node_id), index);
+                    self.probes.entry((group_id, node_id)).or_default().index = index;
                     group_id
                 })
             }
@@ -159,7 +167,12 @@ impl State {
 
     /// The index of the probe that a node has yet to answer.
     pub fn probe(&self, group_id: GroupId, node_id: NodeId) -> Option<Index> {
-        self.probes.get(&(group_id, node_id)).copied()
+        self.probes.get(&(group_id, node_id)).map(|probe| probe.index)
+    }
+
+    /// Whether a move has returned to a node that has not shown since that it serves the group.
+    pub fn is_unproven(&self, group_id: GroupId, node_id: NodeId) -> bool {
+        self.probes.get(&(group_id, node_id)).is_some_and(|probe| probe.is_for_move)
     }
 
     /// The oldest eviction of a group from a node, with its index.
@@ -221,7 +234,8 @@ impl State {
         let is_left = |node_id: &NodeId| new.iter().all(|site| site.node_id != *node_id);
         // A node that is to stay after all has never lost its vote, so it has not shown its state.
         let staying = record.leaving.iter().filter(|node_id| !is_left(node_id));
-        self.probes.extend(staying.map(|node_id| ((id, *node_id), index)));
+        self.probes
+            .extend(staying.map(|node_id| ((id, *node_id), Probe { index, is_for_move: true })));
         record.leaving = record.nodes().filter(is_left).collect();
         (record.members, record.revision) = (new, index);
         record.progress = Progress::Working(index);

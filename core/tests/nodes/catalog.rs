@@ -7,8 +7,8 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use libraft::catalog::{CatalogGroup, GroupFactory, GroupSpec};
 use libraft::machine::{MachineError, MachineResult};
 use libraft::{
-    Catalog, Change, Code, Group, GroupId, GroupOptions, InitialMember, Machine, MemberRole, Node,
-    NodeId, Outcome,
+    Catalog, Change, Code, Group, GroupId, GroupOptions, InitialMember, Machine, Member,
+    MemberRole, Node, NodeId, NodeStatus, Outcome, Role,
 };
 
 use crate::support::{
@@ -32,6 +32,8 @@ struct Program {
     /// Deletions hang while this is locked.
     deleting: Mutex<()>,
     restores_only_the_room: AtomicBool,
+    /// Applies hang while this is locked.
+    applying: Mutex<()>,
 }
 
 struct Factory(Arc<Program>);
@@ -43,7 +45,11 @@ impl GroupFactory for Factory {
         if self.0.refuses_start.load(Ordering::SeqCst) {
             return Err(MachineError::new("the volume is not mounted"));
         }
-        let mut behaviour = Behaviour::default();
+        let (mut behaviour, program) = (Behaviour::default(), self.0.clone());
+        behaviour.before_apply = Some(Box::new(move || {
+            drop(program.applying.lock());
+            Ok(())
+        }));
         if self.0.restores_only_the_room.load(Ordering::SeqCst) && group.group_id != ROOM {
             behaviour.before_restore = Some(Box::new(|| Err(MachineError::new("a bad format"))));
         }
@@ -348,25 +354,52 @@ fn an_emptied_node_is_unhealthy_until_it_votes_in_its_groups_again() {
     }
 }
 
+/// Returns the new host of that node, which is back in the catalog as a learner.
+fn empty_the_last(folder: &Folder, hosts: &mut Vec<Host>, refuses_start: bool) -> Host {
+    let lost = hosts.pop().unwrap();
+    let NodeStatus { node_id, incarnation, .. } = lost.node.status().unwrap();
+    lost.close();
+    std::fs::remove_dir_all(folder.node(node_id)).unwrap();
+    let host = Host::open(folder, node_id);
+    host.program.refuses_start.store(refuses_start, Ordering::SeqCst);
+    let add = Change::add_learner(node_id, folder.address(node_id));
+    let steps = vec![add, Change::remove(node_id).of(incarnation)];
+    eventually("its return", || change(hosts[0].catalog.group(), steps.clone()).ok());
+    eventually("a start", || (host.program.starts.load(Ordering::SeqCst) > 0).then_some(()));
+    host
+}
+
+#[test]
+fn two_emptied_voters_return_jointly_if_neither_alone_leads_to_a_majority_that_is_ready() {
+    let folder = Folder::new();
+    let mut hosts = hosts(&folder, 5);
+    create(&hosts[0], &[1, 2, 3, 4, 5]);
+    let room = hosts[0].room();
+    eventually("its leadership", || {
+        let leader = hosts.iter().map(Host::room).find(|it| status(it).role == Role::Leader)?;
+        leader.transfer_leadership(1).wait().ok()
+    });
+    let stuck = [1, 2].map(|position| hosts[position].program.clone());
+    let _hanging = stuck.each_ref().map(|program| program.applying.lock().unwrap());
+    propose(&room, "kept").unwrap();
+    let is_stuck = |it: &&Member| [2, 3].contains(&it.node_id) && !it.problem.is_empty();
+    eventually("the reports", || {
+        (room.members().unwrap().iter().filter(is_stuck).count() == 2).then_some(())
+    });
+
+    let refusing = [(); 2].map(|()| empty_the_last(&folder, &mut hosts, true));
+    refusing.iter().for_each(|host| host.program.refuses_start.store(false, Ordering::SeqCst));
+    refusing.iter().for_each(Host::wait_healthy);
+}
+
 #[test]
 fn an_emptied_voter_returns_although_another_one_cannot() {
     let folder = Folder::new();
     let mut hosts = hosts(&folder, 5);
     create(&hosts[0], &[1, 2, 3, 4, 5]);
     propose(&hosts[0].room(), "kept").unwrap();
-    let [broken, emptied] = [5, 4].map(|node_id| {
-        let lost = hosts.pop().unwrap();
-        let old = lost.node.status().unwrap().incarnation;
-        lost.close();
-        std::fs::remove_dir_all(folder.node(node_id)).unwrap();
-        let host = Host::open(&folder, node_id);
-        host.program.refuses_start.store(node_id == 5, Ordering::SeqCst);
-        let add = Change::add_learner(node_id, folder.address(node_id));
-        let steps = vec![add, Change::remove(node_id).of(old)];
-        eventually("its return", || change(hosts[0].catalog.group(), steps.clone()).ok());
-        eventually("a start", || (host.program.starts.load(Ordering::SeqCst) > 0).then_some(()));
-        host
-    });
+    let broken = empty_the_last(&folder, &mut hosts, true);
+    let emptied = empty_the_last(&folder, &mut hosts, false);
     emptied.wait_healthy();
     hosts.pop().unwrap().close();
     assert_eq!(emptied.texts(), ["kept"], "nodes 1, 2 and 4 are a majority");
