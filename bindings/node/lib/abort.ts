@@ -1,5 +1,6 @@
 /** How an `AbortSignal` ends calls. */
 
+import { addAbortListener } from 'node:events';
 import { LibraftError } from './error';
 import type { Outcome } from './interface/error';
 
@@ -46,7 +47,9 @@ export function onAbort(signal: AbortSignal, subscriber: () => void): () => void
   const all = subscribers.get(signal) ?? new Set();
   if (all.size === 0) {
     subscribers.set(signal, all);
-    signal.addEventListener('abort', notify);
+    // Another listener cannot stop the event from reaching this one, from Node.js 20.5 on.
+    if (addAbortListener as unknown) addAbortListener(signal, notify as (event: Event) => void);
+    else signal.addEventListener('abort', notify);
   }
   all.add(subscriber);
   return () => {

@@ -25,7 +25,7 @@ export function platformName(): string {
 function usesMusl(): boolean {
   try {
     const { readFileSync } = require('node:fs') as typeof import('node:fs');
-    return /\/(ld-musl-[^/\n]*|musl\/libc\.so)$/m.test(readFileSync('/proc/self/maps', 'latin1'));
+    return /(\/ld-musl-[^/\n]*|[/-]musl\/libc\.so)$/m.test(readFileSync('/proc/self/maps', 'latin1'));
   } catch {
     // Only the second choice, because a report waits for all worker threads and for DNS.
     const { header } = process.report.getReport() as { header: { glibcVersionRuntime?: string } };

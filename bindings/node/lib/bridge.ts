@@ -212,7 +212,7 @@ function deliver(delivery: Delivery): void {
     case Kind.Completed: {
       const columns = new Columns(delivery);
       for (let i = 0; i < columns.count; i++) {
-        settle(columns.calls[i]!).resolve(new Completion(columns, i));
+        settle(columns.call(i)).resolve(new Completion(columns, i));
       }
       return;
     }

@@ -31,15 +31,10 @@ export class Columns implements EntryBatch {
   readonly indexes: BigUint64Array;
   readonly terms: BigUint64Array;
   readonly offsets: Uint32Array;
-  readonly calls: Uint32Array;
+  readonly machineVersions: Uint32Array;
   readonly data: Buffer;
   readonly #block: ArrayBuffer;
   readonly #dataAt: number;
-
-  /** Entries have no calls, so that column holds their versions. */
-  get machineVersions(): Uint32Array {
-    return this.calls;
-  }
 
   constructor(rows: { count: number; data: ArrayBuffer }) {
     const { count, data } = rows;
@@ -49,10 +44,15 @@ export class Columns implements EntryBatch {
     this.indexes = new BigUint64Array(data, 0, count);
     this.terms = new BigUint64Array(data, count * 8, count);
     this.offsets = new Uint32Array(data, offsetsAt, count + 1);
-    this.calls = new Uint32Array(data, callsAt, count);
+    this.machineVersions = new Uint32Array(data, callsAt, count);
     this.#block = data;
     this.#dataAt = callsAt + count * 4;
     this.data = Buffer.from(data, this.#dataAt);
+  }
+
+  /** Completions have no versions, so that column holds their calls. */
+  call(position: number): number {
+    return this.machineVersions[position]!;
   }
 
   bytes(position: number): Buffer {
@@ -102,17 +102,15 @@ export class Completion {
   declare readonly index: bigint;
   /** The term in which the entry was proposed. */
   declare readonly term: bigint;
-  /**
-   * What `apply` returned for the entry on this node. Like {@link Entry.data}, this is a view of a
-   * larger block of memory.
-   */
+  /** What `apply` returned for the entry on this node. */
   declare readonly result: Buffer;
 
   /** @internal */
   constructor(columns: Columns, position: number) {
     this.index = columns.indexes[position]!;
     this.term = columns.terms[position]!;
-    this.result = columns.bytes(position);
+    // With a view, `postMessage` would copy the results of all calls that have completed together.
+    this.result = Buffer.from(columns.bytes(position));
   }
 
   /** What `JSON.stringify` writes. `result` is written like any other `Buffer`. */

@@ -41,8 +41,8 @@ export class LibraftError extends Error {
   }
 
   /** What `JSON.stringify` writes. */
-  toJSON(): object {
-    return jsonOf({ ...this, message: this.message });
+  toJSON(): Pick<LibraftError, 'name' | 'message' | 'code' | 'number' | 'outcome' | 'retriable'> {
+    return jsonOf({ ...this, message: this.message }) as LibraftError;
   }
 }
 

@@ -18,7 +18,10 @@ export interface LogRecord {
   line: number;
   /** What happened, and to what, as `message key=value ...`. */
   message: string;
-  /** The pairs at the end of `message`, such as `{ node: '1', group: '7' }`. */
+  /**
+   * The pairs at the end of `message`, such as `{ group: '7', leader: '2' }`. `node` is always the
+   * node that logs; others are `peer`, `leader` or `member`.
+   */
   fields: Record<string, string>;
 }
 

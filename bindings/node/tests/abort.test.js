@@ -174,6 +174,30 @@ test('calls share one listener of a signal, and leave none behind', async (t) =>
   assert.equal(listeners(signal), 0);
 });
 
+test('an abort reaches a call although another listener stops the event', async (t) => {
+  const lock = await (await openStore(t)).lock('l');
+  const controller = new AbortController();
+  controller.signal.addEventListener('abort', (event) => event.stopImmediatePropagation());
+  const lost = lock.lost({ signal: controller.signal });
+  controller.abort();
+  await Promise.all([assertAborted(lost, controller.signal, 'rejected', 'lost'), lock.unlock()]);
+});
+
+test('a lock keeps nothing of an aborted wait for its loss', async (t) => {
+  const lock = await (await openStore(t)).lock('l');
+  const abortedWait = async () => {
+    const [controller, reason] = [new AbortController(), {}];
+    const lost = errorOf(lock.lost({ signal: controller.signal }));
+    controller.abort(reason);
+    await lost;
+    return new WeakRef(reason);
+  };
+  const reason = await abortedWait();
+  require('node:v8').setFlagsFromString('--expose-gc');
+  const collect = require('node:vm').runInNewContext('gc');
+  await eventually('it is collected', () => collect() ?? reason.deref() === undefined);
+});
+
 test('a node, store, lease or lock that arrives after an abort is released', async (t) => {
   const abort = async (call) => {
     const controller = new AbortController();

@@ -97,7 +97,8 @@ function assertSameData(copy, value) {
 
 test('results survive spreading, structuredClone and postMessage', async (t) => {
   const entries = [];
-  const apply = (batch) => batch.map((entry) => String(entries.push(entry)));
+  const batches = [];
+  const apply = (batch, columns) => batches.push(columns) && batch.map((entry) => String(entries.push(entry)));
   const { node, group } = await alone(t, Object.assign(new Recorder(), { apply }));
   const [store, archive] = [await openStore(t), new MemoryStorage()];
   const lease = await store.lease(60_000);
@@ -106,6 +107,7 @@ test('results survive spreading, structuredClone and postMessage', async (t) => 
     await group.propose('x'),
     await group.proposeBatch(['y', 'z']),
     ...entries,
+    ...batches,
     ...[group.status(), group.members(), node.status(), node.health()],
     await group.backup(archive),
     await listBackups(archive),
@@ -117,6 +119,15 @@ test('results survive spreading, structuredClone and postMessage', async (t) => 
   ];
   for (const result of results) for (const copy of copiesOf(result)) assertSameData(copy, result);
   assert.deepEqual({ ...results[0] }.result, Buffer.from('1'));
+});
+
+test('a clone of a completion does not copy the results of other calls', async (t) => {
+  const apply = (batch) => batch.map((entry) => entry.data);
+  const { group } = await alone(t, Object.assign(new Recorder(), { apply }));
+  const completions = await Promise.all(Array.from({ length: 200 }, () => group.propose('x'.repeat(1000))));
+  for (const { result } of completions.map((it) => structuredClone(it))) {
+    assert.ok(result.buffer.byteLength <= Buffer.poolSize, `${result.buffer.byteLength} bytes`);
+  }
 });
 
 test('an error within a result keeps its code and outcome in a copy, whatever its cause', async (t) => {

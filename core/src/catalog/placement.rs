@@ -232,7 +232,7 @@ impl Attempt<'_> {
         self.pursued.lock().remove(&purpose);
     }
 
-    /// `None` if the term or the revision is over, or the group needs a change that nothing pursues.
+    /// `None` if the term or the revision is over, or a change is due that nothing pursues.
     fn current(&self) -> Option<(Wanted, Vec<Member>)> {
         let wanted = self.wanted().filter(|_| leader_term(self.group) == Some(self.term))?;
         let members = self.group.members().ok()?;

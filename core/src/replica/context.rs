@@ -146,7 +146,7 @@ impl<C> Context<C> {
             let (group, node, count) = (self.group_id(), peer.node_id, self.refusals_sent);
             tracing::warn!(
                 group,
-                node,
+                peer = node,
                 count,
                 "a node's message is refused with the answer: {reason}"
             );

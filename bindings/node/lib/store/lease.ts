@@ -82,24 +82,35 @@ const held = new Set<NativeLease | NativeLock>();
 export class Loss {
   readonly #controller = new AbortController();
   readonly #what: string;
-  readonly #lost: Promise<void>;
+  /** `undefined` after the loss. A shared promise would keep each wait that was aborted. */
+  #waiters: Set<() => void> | undefined = new Set();
 
   constructor(native: NativeLease | NativeLock, what: string) {
     const onLost = (): void => {
       held.delete(native);
       this.report();
+      for (const waiter of this.#waiters ?? []) waiter();
+      this.#waiters = undefined;
     };
     held.add(native);
     this.#what = what;
-    this.#lost = askInBackground((call) => native.lost(call)).then(onLost, onLost);
+    askInBackground((call) => native.lost(call)).then(onLost, onLost);
   }
 
   get signal(): AbortSignal {
     return this.#controller.signal;
   }
 
-  wait(signal: AbortSignal | undefined): Promise<void> {
-    return keepAliveFor(untilAborted(this.#lost, signal, 'rejected'));
+  async wait(signal: AbortSignal | undefined): Promise<void> {
+    let waiter!: () => void;
+    const lost = new Promise<void>((resolve) => (waiter = resolve));
+    if (this.#waiters === undefined) waiter();
+    this.#waiters?.add(waiter);
+    try {
+      await keepAliveFor(untilAborted(lost, signal, 'rejected'));
+    } finally {
+      this.#waiters?.delete(waiter);
+    }
   }
 
   /** Called before a release, so that the holder's work stops before the next holder's begins. */

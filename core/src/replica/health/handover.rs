@@ -467,8 +467,8 @@ impl<C> HealthHandler<'_, C> {
         let (group, node) = (self.cx.group_id(), self.members.node_of(successor));
         let what = "leadership is being transferred to another node";
         match is_trouble {
-            true => tracing::warn!(group, node, "{what}: {why}"),
-            false => tracing::info!(group, node, "{what}: {why}"),
+            true => tracing::warn!(group, peer = node, "{what}: {why}"),
+            false => tracing::info!(group, peer = node, "{what}: {why}"),
         }
         why
     }

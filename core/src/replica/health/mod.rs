@@ -215,11 +215,15 @@ impl<C> HealthHandler<'_, C> {
         let is_new = announced.leader.replace(node) != Some(node);
         if let Some(since) = announced.leaderless_since.take() {
             let seconds = clock.seconds(clock.since(since));
-            tracing::info!(group, node, "the group has a leader again, after {seconds:.1} s");
+            tracing::info!(
+                group,
+                leader = node,
+                "the group has a leader again, after {seconds:.1} s"
+            );
         } else if is_new && node == self.cx.node_id() {
-            tracing::info!(group, node, "this node leads the group");
+            tracing::info!(group, leader = node, "this node leads the group");
         } else if is_new {
-            tracing::info!(group, node, "the group has a new leader");
+            tracing::info!(group, leader = node, "the group has a new leader");
         }
     }
 

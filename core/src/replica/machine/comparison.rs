@@ -280,7 +280,7 @@ impl Comparisons {
             {
                 let (group, message) =
                     (cx.group_id(), "the state machines of the members have different states");
-                tracing::error!(group, index, node = node_id, "{message}");
+                tracing::error!(group, index, member = node_id, "{message}");
                 cx.outbox.emit(GroupEvent::StateDiffers { node_id, index });
             }
         }

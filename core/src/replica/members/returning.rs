@@ -65,7 +65,7 @@ impl<C> ChangeHandler<'_, C> {
         };
         if steps.iter().any(|step| step.kind.adds()) && self.changes.is_empty() {
             let group = self.cx.group_id();
-            tracing::info!(group, node = node_id, "a node with an emptied directory is taken back");
+            tracing::info!(group, peer = node_id, "a node with an emptied directory is taken back");
         }
         self.decide(steps);
     }
@@ -79,7 +79,11 @@ impl<C> ChangeHandler<'_, C> {
         let entry = ConfChange::mark_lost(membership, raft_id, takes_back);
         if self.consensus.propose_configuration(&entry).is_some() {
             let (group, node) = (self.cx.group_id(), member.node_id);
-            tracing::warn!(group, node, "a member has forgotten the group, and counts as emptied");
+            tracing::warn!(
+                group,
+                peer = node,
+                "a member has forgotten the group, and counts as emptied"
+            );
         }
     }
 
