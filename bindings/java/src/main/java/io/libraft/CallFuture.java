@@ -9,7 +9,7 @@ import java.util.function.Function;
 
 /**
  * The future of a call of a node, a group or a catalog, or one that depends on it. The node's
- * delivery thread cannot wait for it, because it would wait for itself.
+ * delivery thread and the callbacks cannot wait for it, because they could wait for themselves.
  */
 class CallFuture<T> extends CompletableFuture<T> {
     /** Set before the program gets the future. */
@@ -52,7 +52,8 @@ class CallFuture<T> extends CompletableFuture<T> {
     }
 
     private <E extends Exception> void refuseDeadlock(Function<Throwable, E> wrap) throws E {
-        if (Thread.currentThread() == deliveryThread && !isDone()) {
+        if (!isDone()
+                && (Thread.currentThread() == deliveryThread || NativeStore.isLibraryThread())) {
             throw wrap.apply(Pending.deadlock(isRead() ? Outcome.REJECTED : Outcome.UNKNOWN));
         }
     }

@@ -189,6 +189,7 @@ final class Deliveries implements Runnable {
                     int end = start + claimed.order(ByteOrder.LITTLE_ENDIAN).getInt(position);
                     deliverOrLog(new FlatReader(claimed, start, end));
                     position = end;
+                    calls.endDelivery();
                 } catch (Error e) {
                     Shortage.pauseAfter(e);
                 }

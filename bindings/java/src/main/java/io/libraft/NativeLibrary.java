@@ -53,6 +53,16 @@ final class NativeLibrary {
     static void load() {}
 
     private static void find() {
+        // In pieces, because a tool that relocates packages also rewrites their names in strings.
+        String own = String.join(".", "io", "libraft");
+        if (!NativeLibrary.class.getPackageName().equals(own)) {
+            throw new UnsatisfiedLinkError(
+                    "libraft was relocated to "
+                            + NativeLibrary.class.getPackageName()
+                            + ", where its native library cannot find it: exclude "
+                            + own
+                            + " from the relocations of the shaded jar");
+        }
         String override = System.getProperty(OVERRIDE);
         if (override != null) {
             System.load(Path.of(override).toAbsolutePath().toString());

@@ -101,10 +101,12 @@ public final class Node implements AutoCloseable {
             LibraftException.required(options, "options");
             bridge = new MachineBridge(machine, options.groupId());
         } catch (Throwable error) {
-            machine.destroy();
+            Blocking.run(machine::destroy);
             throw error;
         }
-        byte[] answer = handle.startGroup(options.write(), options.storages(), bridge);
+        // A refusal destroys the state machine, which may block.
+        byte[] answer =
+                Blocking.call(() -> handle.startGroup(options.write(), options.storages(), bridge));
         FlatReader started = FlatReader.answer(answer, bridge);
         NativeGroup group = new NativeGroup(started.readLong());
         CallLimit limit = new CallLimit(options.groupId(), started.readLong(), bridge);

@@ -23,7 +23,8 @@ import java.util.function.Function;
  * <p><b>Blocking.</b> On the store's delivery thread and in a callback of a state machine,
  * {@code await}, {@code join} and {@code get} fail with {@link ErrorCode#WOULD_DEADLOCK}, unless
  * the future is done. So do those of dependent futures, such as the result of {@code thenApply}.
- * Other futures, such as the result of {@code allOf}, do not detect the deadlock.
+ * If the delivery thread waits for any other future, such as the result of {@code allOf}, the calls
+ * that the waiting code has made fail in that way after one or two seconds.
  *
  * <p><b>Cancellation.</b> {@code cancel} and {@code orTimeout} end a wait for a lock or for
  * changes, and release a lock or a lease that is granted nevertheless. They do not undo a write.

@@ -1,6 +1,8 @@
 package io.libraft;
 
+import java.util.ArrayList;
 import java.util.Arrays;
+import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.IntFunction;
 
@@ -19,6 +21,14 @@ final class PendingCalls {
 
     private int freeCount;
     private int used;
+
+    /** The calls that the delivery thread has made since its last delivery ended. */
+    private final List<PendingCall<?>> ofThisDelivery = new ArrayList<>();
+
+    /** Saves a lock for each delivery. Only the delivery thread uses it. */
+    private boolean hasMadeCalls;
+
+    private boolean isWatched;
 
     PendingCalls(Thread deliveryThread) {
         this.deliveryThread = deliveryThread;
@@ -82,6 +92,11 @@ final class PendingCalls {
 
     synchronized int add(PendingCall<?> call) {
         call.deliveredBy(deliveryThread);
+        if (Thread.currentThread() == deliveryThread) {
+            hasMadeCalls = true;
+            ofThisDelivery.add(call);
+            isWatched = isWatched || new Watchdog(deliveryThread, this).start();
+        }
         int token;
         if (freeCount > 0) {
             token = free[--freeCount];
@@ -94,6 +109,28 @@ final class PendingCalls {
         }
         calls[token] = call;
         return token;
+    }
+
+    /** Does not allocate. */
+    void endDelivery() {
+        if (Thread.currentThread() == deliveryThread && hasMadeCalls) {
+            hasMadeCalls = false;
+            synchronized (this) {
+                ofThisDelivery.clear();
+            }
+        }
+    }
+
+    synchronized List<PendingCall<?>> takeThoseOfThisDelivery() {
+        List<PendingCall<?>> taken = new ArrayList<>(ofThisDelivery);
+        ofThisDelivery.clear();
+        return taken;
+    }
+
+    /** Returns whether the {@link Watchdog} is to end. The next call then starts another. */
+    synchronized boolean endWatchIfIdle() {
+        isWatched = !ofThisDelivery.isEmpty();
+        return !isWatched;
     }
 
     synchronized PendingCall<?> get(int token) {

@@ -149,6 +149,55 @@ class DeliveryTest {
         one.close();
     }
 
+    @Test
+    void waitingForAllOfSomeCallsOnTheDeliveryThreadFailsAndTheyContinue() throws Exception {
+        OneNode one = new OneNode(new Ledger()).ready();
+        CompletableFuture<Throwable> thrown = new CompletableFuture<>();
+        one.group.addListener(
+                new GroupListener() {
+                    @Override
+                    public void onSnapshotTaken(long index, long bytes) {
+                        CompletableFuture<?> first = one.group.propose(OneNode.bytes("b"));
+                        CompletableFuture<?> second = one.group.propose(OneNode.bytes("c"));
+                        CompletableFuture<?> both = CompletableFuture.allOf(first, second);
+                        thrown.complete(both.handle((result, error) -> error.getCause()).join());
+                    }
+                });
+        one.propose("a");
+        one.group.takeSnapshot();
+        LibraftException error = assertInstanceOf(LibraftException.class, OneNode.await(thrown));
+        assertEquals(ErrorCode.WOULD_DEADLOCK, error.code());
+        assertEquals(Outcome.UNKNOWN, error.outcome());
+        Completion next = OneNode.await(one.group.propose(OneNode.bytes("d")));
+        assertEquals("4", OneNode.text(next.result()));
+        one.close();
+    }
+
+    @Test
+    void waitingForACallInApplyFails() throws Exception {
+        CompletableFuture<Group> own = new CompletableFuture<>();
+        CompletableFuture<Throwable> thrown = new CompletableFuture<>();
+        Ledger ledger =
+                new Ledger() {
+                    @Override
+                    byte[] one(String entry) throws Exception {
+                        if (!thrown.isDone()) {
+                            Executable wait = () -> own.join().propose(OneNode.bytes("b")).join();
+                            thrown.complete(assertThrows(Exception.class, wait).getCause());
+                        }
+                        return super.one(entry);
+                    }
+                };
+        try (OneNode one = new OneNode(ledger).ready()) {
+            own.complete(one.group);
+            one.group.propose(OneNode.bytes("a"));
+            Throwable cause = OneNode.await(thrown);
+            assertEquals(
+                    ErrorCode.WOULD_DEADLOCK,
+                    assertInstanceOf(LibraftException.class, cause).code());
+        }
+    }
+
     private static CompletableFuture<Completion> assertWaitsFail(Group group) {
         CompletableFuture<Completion> call = group.propose(OneNode.bytes("second"));
         CompletableFuture<Completion> refused = group.propose((byte[]) null);
