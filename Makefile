@@ -214,7 +214,7 @@ fuzz: ## fuzz each parser of network input for SECONDS=60
 # How many times `make soak` kills a member.
 ROUNDS ?= 200
 soak: build ## ROUNDS=200 crashes, a callback that blocks for a minute, 4 GiB to a new member, 50 GiB through a log, and soak-bindings
-	LIBRAFT_BLOCKED_MS=60000 $(CARGO) test --locked --release -p libraft --test nodes an_apply_that_blocks
+	LIBRAFT_BLOCKED_MS=60000 $(CARGO) test --locked --release -p libraft-core --test nodes an_apply_that_blocks
 	LIBRAFT_CRASH_ROUNDS=$(ROUNDS) $(CARGO) test --locked --release -p libraft-tests --test processes crash -- --nocapture
 	LIBRAFT_KILLED_MIB=4096 LIBRAFT_KILLS=20 $(CARGO) test --locked --release -p libraft-tests --test processes snapshot_kills -- --nocapture
 	LIBRAFT_KILLED_MIB=4096 LIBRAFT_KILLS=0 LIBRAFT_KILLED_BYTES_PER_SECOND=5242880 $(CARGO) test --locked --release -p libraft-tests --test processes snapshot_kills -- --nocapture
@@ -246,7 +246,7 @@ TAKES   = "building with the $(PROFILE) profile: $(MINUTES) on two cores"
 # One line of dist/targets; by default all.
 TARGET ?=
 dist: ## build the packages of all platforms into target/dist, or of one: TARGET=aarch64-apple-darwin
-	@.ci/setup cross package-python package-node package-java install
+	@.ci/setup cross
 	dist/make $(PROFILE) $(TARGET)
 
 package-python: ## build the wheel and the sdist of the Python package, in target/wheels

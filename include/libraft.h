@@ -25,8 +25,8 @@
  *
  * With CMake, use find_package(libraft) and target_link_libraries(program libraft::libraft).
  *
- * The library runs on Linux with 64-bit pointers. The shared library is libraft.so.1. It is never
- * unloaded: dlclose leaves it in place.
+ * The library runs on Linux, macOS and Windows, with 64-bit pointers. The shared library is
+ * libraft.so.1, libraft.1.dylib or raft.dll. It is never unloaded: dlclose leaves it in place.
  *
  *
  * A COMPLETE PROGRAM: a group of one member, whose state is the length of all entries together

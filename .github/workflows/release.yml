@@ -26,7 +26,7 @@ jobs:
         with: {distribution: temurin, java-version: "17"}
       - uses: actions/setup-node@v4
         with: {node-version: "20"}
-      - run: make dist
+      - run: make dist LTO=yes
       - uses: actions/upload-artifact@v4
         with:
           name: dist

@@ -84,7 +84,9 @@ fn a_single_member_whose_snapshot_is_damaged_names_the_file_and_does_not_continu
     let again = reopen(&folder, 1, keeping_nothing(group_options(&[])), Behaviour::default());
     let error = again.group.wait_ready(TIMEOUT).wait().unwrap_err();
     assert_eq!(error.code, Code::Corrupted);
-    assert!(error.message.contains(&damaged.display().to_string()), "{error}");
+    let with_slashes = |text: &str| text.replace('\\', "/");
+    let name = with_slashes(&damaged.display().to_string());
+    assert!(with_slashes(&error.message).contains(&name), "{error}");
     assert!(error.message.contains("no other member has the state"), "{error}");
     again.node.close().wait().unwrap();
     // Nothing was deleted: restoring the file from a copy of the disk brings the group back.

@@ -337,7 +337,7 @@ fn a_node_that_has_lost_its_journal_and_its_checkpoint_does_not_start_with_an_em
     let assert_refused = |cause| {
         for refused in [StoppedNode::open(&options).err(), Node::open(options.clone()).err()] {
             let refused = refused.expect("the directory is accepted");
-            assert!(refused.message.contains(cause), "{refused}");
+            assert!(refused.message.replace('\\', "/").contains(cause), "{refused}");
         }
     };
     fs::remove_dir_all(folder.node(1).join("log/sled")).unwrap();

@@ -5,7 +5,7 @@
 //! dropped at the next start.
 
 use std::fs::{File, OpenOptions};
-use std::io::{Read, Seek, Write};
+use std::io::{Read, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
@@ -45,8 +45,9 @@ pub struct Seen {
 
 impl FileMachine {
     pub fn open(path: &Path) -> (Machine, Arc<Mutex<Seen>>) {
-        let mut options = OpenOptions::new();
-        let file = options.read(true).append(true).create(true).open(path);
+        // Windows cannot truncate a file that is open for appending.
+        let file =
+            OpenOptions::new().read(true).write(true).create(true).truncate(false).open(path);
         let seen = Arc::new(Mutex::new(Seen::default()));
         let machine = FileMachine {
             path: path.to_path_buf(),
@@ -75,6 +76,7 @@ impl FileMachine {
         self.file.read_to_end(&mut bytes)?;
         let (records, whole) = parse(&bytes);
         self.file.set_len(whole as u64)?;
+        self.file.seek(SeekFrom::End(0))?;
         let applied_index = records.last().map_or(0, |(index, _)| *index);
         self.seen().opened_at = applied_index;
         Ok(applied_index)
@@ -82,11 +84,13 @@ impl FileMachine {
 
     fn restore(&mut self, reader: &mut dyn Read) -> MachineResult<()> {
         let new = self.path.with_extension("new");
-        let mut file = File::create(&new)?;
+        let mut file =
+            OpenOptions::new().read(true).write(true).create(true).truncate(true).open(&new)?;
         std::io::copy(reader, &mut file)?;
         file.sync_all()?;
+        // This closes the old file, which wine could not replace otherwise.
+        self.file = file;
         std::fs::rename(&new, &self.path)?;
-        self.file = OpenOptions::new().read(true).append(true).open(&self.path)?;
         self.seen().restores += 1;
         self.sync()
     }

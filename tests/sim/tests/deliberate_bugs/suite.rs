@@ -85,7 +85,7 @@ fn build(suites: &BTreeSet<Suite>) -> BTreeMap<Suite, PathBuf> {
     command.args(["test", "--locked", "--quiet", "--no-run", "--message-format", "json"]);
     // With both packages, cargo selects the same features as in other builds, so their
     // artifacts are reused.
-    command.args(["-p", "libraft", "-p", "libraft-storage"]);
+    command.args(["-p", "libraft-core", "-p", "libraft-storage"]);
     command.args(["--features", "libraft/deliberate-bugs"]);
     command.args(suites.iter().flat_map(|suite| suite.target()));
     command.current_dir(env!("CARGO_MANIFEST_DIR"));
