@@ -225,7 +225,10 @@ impl<'a> Plan<'a> {
                 return Ok(vec![remove(earlier)]);
             }
             let add = step("add_learner", self.new, &self.address, "", false);
-            return Ok([add].into_iter().chain(live.iter().chain(&silent).map(remove)).collect());
+            // A node has at most two members, so one of two goes first.
+            let mut steps: Vec<Step> = live.iter().chain(&silent).rev().map(remove).collect();
+            steps.insert(steps.len().saturating_sub(1), add);
+            return Ok(steps);
         }
         let removal = member(own, self.old).map(|_| step("remove", self.old, "", "", false));
         Ok(removal.into_iter().collect())

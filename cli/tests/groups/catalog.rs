@@ -166,6 +166,18 @@ fn an_emptied_learner_of_the_catalog_takes_its_own_place() {
 }
 
 #[test]
+fn a_learner_of_the_catalog_with_two_lost_directories_takes_its_own_place() {
+    let mut cluster = Cluster::with_plain_catalog("twice", 4);
+    cluster.lose(4);
+    cluster.open_with_catalog(4);
+    cluster.raftctl(1, &format!("add 4 {} --learner --group {CATALOG}", cluster.address(4)));
+    cluster.lose(4);
+    cluster.open_with_catalog(4);
+    cluster.until(1, "replace 4 4", "node 4 is back");
+    cluster.until_healthy(4);
+}
+
+#[test]
 fn a_node_is_not_replaced_by_itself_until_it_serves_each_of_its_groups() {
     let mut cluster = Cluster::with_catalog("not-serving", 4);
     cluster.break_start(Some(3));

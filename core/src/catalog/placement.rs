@@ -129,17 +129,23 @@ impl Wanted {
         plan(&own, &sites)
     }
 
-    /// Those of a return together with the others whose nodes have the state. The lost directories
-    /// may be so many that no single return leads to a majority that is ready.
+    /// Its steps together with those of the other purposes whose nodes have the state. The lost
+    /// directories may be so many that no single change leads to a majority that is ready.
     fn joint_steps(&self, purpose: Purpose, members: &[Member]) -> Vec<Change> {
-        let has_state = |it: &&Member| {
-            let is_wanted = self.sites.iter().any(|site| is_at(it, site));
-            is_wanted && it.applied_index > 0 && it.problem.is_empty()
+        let has_state = |step: &Change| {
+            let is_added = |it: &&Member| it.incarnation == step.incarnation;
+            members
+                .iter()
+                .find(is_added)
+                .is_some_and(|it| it.applied_index > 0 && it.problem.is_empty())
         };
-        let ready =
-            members.iter().filter(has_state).map(|it| self.purpose_for(it.node_id, members));
-        let others = ready.filter(|it| *it != purpose && ![*it, purpose].contains(&Purpose::Move));
-        [purpose].into_iter().chain(others).flat_map(|it| self.steps(it, members)).collect()
+        let is_ready = |steps: &Vec<Change>| {
+            let mut additions = steps.iter().filter(|step| step.kind.adds()).peekable();
+            additions.peek().is_some() && additions.all(has_state) && self.allows(steps)
+        };
+        let others = self.purposes(members).into_iter().filter(|other| *other != purpose);
+        let others = others.map(|other| self.steps(other, members)).filter(is_ready).flatten();
+        self.steps(purpose, members).into_iter().chain(others).collect()
     }
 
     /// Whether the steps need not wait for an eviction.
@@ -265,8 +271,7 @@ impl Attempt<'_> {
         let added = added_by(&steps);
         let is_outdated = || {
             self.current().is_none_or(|(wanted, members)| {
-                let ready = added_by(&wanted.joint_steps(purpose, &members));
-                is_joint && ready.iter().any(|node_id| !added.contains(node_id))
+                is_joint && added_by(&wanted.joint_steps(purpose, &members)) != added
             })
         };
         let Err(error) = self.change(steps, turn, is_outdated).await else { return Ok(true) };
@@ -428,5 +433,15 @@ mod tests {
         let steps = wanted.steps(Purpose::Return(3), &members[..1]);
         assert_eq!(steps, [Change::add_voter(3, "c:1").of(Uuid([3; 16])), remove(1)]);
         assert!(wanted.allows(&steps));
+
+        // A return and a move are joined while the other's node has the state and no problem.
+        let wanted = Wanted { evicted: Vec::new(), ..wanted };
+        let joined = |problem: &str| {
+            let (applied_index, problem) = (9, problem.to_string());
+            let target =
+                Member { node_id: 4, applied_index, problem, ..member(4, MemberRole::Learner) };
+            added_by(&wanted.joint_steps(Purpose::Return(3), &[members[0].clone(), target]))
+        };
+        assert_eq!([joined(""), joined("is behind")], [vec![3, 4], vec![3]]);
     }
 }
