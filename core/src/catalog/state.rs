@@ -232,7 +232,7 @@ impl State {
     fn place(&mut self, index: Index, id: GroupId, revision: Index, new: Vec<Site>) -> Option<()> {
         let record = self.groups.get_mut(&id).filter(|record| record.revision == revision)?;
         let is_left = |node_id: &NodeId| new.iter().all(|site| site.node_id != *node_id);
-        // A node that is to stay after all has never lost its vote, so it has not shown its state.
+        // A node that stays after all may still have its vote, and then no change checks its state.
         let staying = record.leaving.iter().filter(|node_id| !is_left(node_id));
         self.probes
             .extend(staying.map(|node_id| ((id, *node_id), Probe { index, is_for_move: true })));
