@@ -193,7 +193,9 @@ impl<'a> Plan<'a> {
                 let (group_id, to) = (group.group_id, begun.copied().unwrap_or(new));
                 call(catalog, group_id, &Request::Move { group_id, from: old, to })
             })?;
-            moved += groups.len();
+            let goes_elsewhere =
+                |it: &CatalogGroup| it.leaving.contains(&old) && !it.members.contains(&new);
+            moved += groups.iter().filter(|group| !goes_elsewhere(group)).count();
         }
         let own = view(directory, catalog_id)?;
         if member(&own, old).is_some_and(|it| text(&it["problem"]).is_empty()) {

@@ -31,6 +31,30 @@ fn a_group_of_the_catalog_that_lost_its_majority_is_recovered_and_gets_its_membe
 }
 
 #[test]
+fn a_replica_that_was_moved_away_while_its_node_was_down_is_kept_if_it_is_recovered() {
+    let mut cluster = Cluster::with_catalog("recovered-away", 5);
+    for group_id in [7, 8] {
+        cluster.raftctl(1, &format!("create {group_id} 3 4 5"));
+        cluster.write(5, group_id, "only copy");
+    }
+    cluster.close(5);
+    [7, 8].iter().for_each(|id| drop(cluster.raftctl(1, &format!("set-members {id} 3 4"))));
+    [3, 4].into_iter().for_each(|node_id| cluster.lose(node_id));
+
+    [7, 8].iter().for_each(|id| drop(cluster.raftctl(5, &format!("recover --group {id} --yes"))));
+    cluster.open_with_catalog(5);
+    cluster.until(5, "health", "`raftctl set-members 7 5`");
+    cluster.until(1, "set-members 7 5", "group 7 has the voters 5\n");
+    assert_eq!(cluster.read(5, 7), "only copy");
+    assert_eq!(cluster.deleted_on(5), [0; 0]);
+
+    // A deletion, and a move in which it takes part, still free it.
+    cluster.raftctl(1, "delete-group 8 --yes");
+    cluster.raftctl(1, "move 7 5 1");
+    cluster.until_deleted(5, &[7, 8]);
+}
+
+#[test]
 fn a_recovered_catalog_that_lacks_its_latest_decisions_loses_no_group() {
     let mut cluster = Cluster::with_catalog("catalog-lost", 5);
     cluster.raftctl(4, "create 7 4 5");

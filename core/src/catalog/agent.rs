@@ -235,7 +235,7 @@ impl Agent {
             group.status().has_predecessor.then_some(())?;
             let voters = group.members().iter().filter(|it| it.role != MemberRole::Learner).count();
             let state = self.applied.state();
-            let record = state.record(id).filter(|it| it.charter.generation == generation)?;
+            let record = state.record_of(id, generation)?;
             (voters == 1 && record.members.len() > 1).then(|| {
                 format!(
                     "group {id}: it was recovered, and this is its only replica: run `raftctl \

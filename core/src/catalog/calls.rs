@@ -205,7 +205,7 @@ impl Agent {
         let is_answered = |state: &State| state.probe(group_id, node_id).is_none();
         let record = || {
             let state = self.applied.state();
-            let record = state.record(group_id).filter(|it| it.charter.generation == generation);
+            let record = state.record_of(group_id, generation);
             record.cloned().ok_or_else(|| deleted_since(group_id, "has existed"))
         };
         let why = loop {
@@ -266,7 +266,7 @@ impl Agent {
                 Some(node) if end.has_passed() => {
                     let message = format!(
                         "group {group_id} is deleted, but node {node} has not deleted its replica \
-                         yet: its health says why"
+                         yet: it is busy with other groups, or its health says why"
                     );
                     return Err(Error::unknown(Code::Timeout, message));
                 }
@@ -294,9 +294,7 @@ impl Agent {
         decided: &str,
         is_enough: impl Fn(&State) -> bool,
     ) -> Result<CatalogGroup> {
-        let record_in = |state: &State| {
-            state.record(group_id).filter(|it| it.charter.generation == generation).cloned()
-        };
+        let record_in = |state: &State| state.record_of(group_id, generation).cloned();
         let is_started = |record: &Record| {
             !record.is_on(self.node_id()) || self.replica(group_id, |it| it == generation).is_some()
         };
@@ -350,8 +348,9 @@ impl Agent {
             () => None,
         };
         let advice = format!(
-            "it may wait for other moves to the same nodes, or have no leader: the health of the \
-             nodes {nodes:?} says which"
+            "it may wait for other moves to the same nodes, or have no leader, or its leader may \
+             be cut off from the catalog and need `raftctl drain`: the health of the nodes \
+             {nodes:?} says which"
         );
         nodes.iter().filter_map(describe).chain([advice]).collect::<Vec<String>>().join("; ")
     }

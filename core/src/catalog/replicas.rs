@@ -8,6 +8,9 @@
 //! recovered, or the node ran on another directory meanwhile. The replica is then stopped and
 //! reported, and its data is kept. A node that is removed from the catalog stops all of its
 //! replicas in the same way: it would never learn that their groups were deleted.
+//!
+//! Only a limited number of the program's callbacks run at a time, and they may hang. Work that
+//! needs none does not wait for them: see [`Replicas::supervise`].
 
 use std::collections::BTreeSet;
 use std::panic::{catch_unwind, AssertUnwindSafe};
@@ -20,12 +23,11 @@ use super::{placement, probe};
 use crate::deliberate::{is_on, Bug};
 use crate::machine::{MachineError, MachineResult};
 use crate::store::waiting::detach;
+use crate::types::charter::{Evicted, Generation};
 use crate::{Code, Error, Events, GroupId, GroupOptions, Index, Pending, Result};
 
 /// How many groups are started or deleted at a time.
 const BUSY_MAX: usize = 32;
-
-const REMOVED: &str = "this node was removed from the catalog";
 
 #[derive(Clone)]
 pub struct Replicas {
@@ -41,14 +43,32 @@ enum Step {
     Rejoin,
     /// This node holds a replica that the catalog has not given it.
     Disown,
-    /// The group must not serve here, for this reason, though its data is kept for now.
-    Stop(&'static str),
+}
+
+/// The groups that wait for a place among the busy ones. They are taken round-robin, or those whose
+/// callbacks keep failing would starve all higher ids.
+#[derive(Default)]
+struct Due {
+    groups: BTreeSet<GroupId>,
+    next: GroupId,
+}
+
+impl Due {
+    fn take(&mut self, count: usize, is_free: impl Fn(&GroupId) -> bool) -> Vec<GroupId> {
+        let in_turn = self.groups.range(self.next..).chain(self.groups.range(..self.next));
+        let taken: Vec<GroupId> = in_turn.copied().filter(is_free).take(count).collect();
+        for group_id in &taken {
+            self.groups.remove(group_id);
+            self.next = group_id.wrapping_add(1);
+        }
+        taken
+    }
 }
 
 impl Replicas {
     /// Returns when the catalog has ended, and no callback runs any more.
     pub async fn run(self) {
-        let (agent, mut due, mut was_current) = (&self.agent, BTreeSet::new(), false);
+        let (agent, mut due, mut was_current) = (&self.agent, Due::default(), false);
         let is_current = || agent.caught_up.is_set() && !agent.is_outside();
         detach(&agent.scheduler, catch_up(agent.clone()));
         detach(&agent.scheduler, watch_removal(agent.clone()));
@@ -57,12 +77,13 @@ impl Replicas {
                 was_current = !was_current;
                 agent.end_readiness();
                 agent.applied.make_all_due();
-                due.extend(agent.node.recovered_from_catalog());
+                agent.applied.make_due(agent.node.recovered_from_catalog());
             }
             let (new, more) = agent.applied.take_due();
-            due.extend(new);
+            new.iter().for_each(|group_id| self.supervise(*group_id));
+            due.groups.extend(new);
             if agent.applied.ended.is_set() {
-                due.clear();
+                due.groups.clear();
             }
             let (begun, is_idle) = self.admit(&mut due);
             if is_idle && agent.applied.ended.is_set() {
@@ -80,16 +101,44 @@ impl Replicas {
         }
     }
 
-    /// Takes the groups for which there is room. Also returns whether no work is left.
-    fn admit(&self, due: &mut BTreeSet<GroupId>) -> (Vec<GroupId>, bool) {
-        let Work { busy, has_due, .. } = &mut *self.agent.work.lock();
-        let free = due.iter().copied().filter(|group_id| !busy.contains_key(group_id));
-        let begun: Vec<GroupId> = free.take(BUSY_MAX - busy.len()).collect();
-        for group_id in &begun {
-            due.remove(group_id);
-            busy.insert(*group_id, self.agent.scheduler.now());
+    /// Stops the group's replica if it must not serve, and otherwise begins the tasks that it needs.
+    fn supervise(&self, group_id: GroupId) {
+        let Some(replica) = self.agent.replica(group_id, |_| true) else { return };
+        let Some(reason) = self.reason_to_stop(group_id, replica.generation()) else {
+            placement::begin(&self.agent, group_id);
+            return probe::begin(&self.agent, group_id);
+        };
+        tracing::info!(group = group_id, "the replica stops: {reason}");
+        let applied = self.agent.applied.clone();
+        // The reason may have ended by the time that it has stopped.
+        let stop = async move { applied.make_due(replica.abandon().await.map(|()| group_id)) };
+        detach(&self.agent.scheduler, stop);
+    }
+
+    /// Why a replica of this generation must not serve here.
+    fn reason_to_stop(&self, group_id: GroupId, generation: Generation) -> Option<&'static str> {
+        let (agent, node_id) = (&self.agent, self.agent.node_id());
+        if agent.is_outside() {
+            return Some("this node was removed from the catalog, and keeps its data");
         }
-        *has_due = !due.is_empty();
+        let (is_caught_up, state) = (agent.caught_up.is_set(), agent.applied.state());
+        let record = state.record_of(group_id, generation);
+        match (state.is_evicted(node_id, group_id, generation), record) {
+            // No later state undoes a deletion.
+            (true, None) => Some("the group is deleted"),
+            _ if !is_caught_up => None,
+            (true, Some(_)) => Some("the group has moved away"),
+            (false, Some(record)) if record.is_on(node_id) => None,
+            (false, _) => Some("the catalog has not given it to this node"),
+        }
+    }
+
+    /// Takes the groups for which there is room. Also returns whether no work is left.
+    fn admit(&self, due: &mut Due) -> (Vec<GroupId>, bool) {
+        let Work { busy, has_due, .. } = &mut *self.agent.work.lock();
+        let begun = due.take(BUSY_MAX - busy.len(), |group_id| !busy.contains_key(group_id));
+        busy.extend(begun.iter().map(|group_id| (*group_id, self.agent.scheduler.now())));
+        *has_due = !due.groups.is_empty();
         (begun, busy.is_empty())
     }
 
@@ -100,7 +149,6 @@ impl Replicas {
             Some(Step::Start(record)) => self.start(group_id, record).await,
             Some(Step::Evict(index, eviction)) => self.evict(group_id, index, eviction).await,
             Some(Step::Disown) => self.disown(group_id).await,
-            Some(Step::Stop(reason)) => stop(agent, group_id, reason).await,
             Some(Step::Rejoin) => agent.propose(Command::Rejoin(agent.own_site())).await.map(drop),
         };
         {
@@ -116,8 +164,7 @@ impl Replicas {
                 }
             }
         }
-        placement::begin(agent, group_id);
-        probe::begin(agent, group_id);
+        self.supervise(group_id);
         agent.applied.wake_watchers(group_id);
         agent.applied.make_due([]);
         if result.is_err() {
@@ -129,19 +176,12 @@ impl Replicas {
     fn next_step(&self, group_id: GroupId) -> Option<Step> {
         let (agent, own) = (&self.agent, self.agent.own_site());
         if agent.is_outside() {
-            return Some(Step::Stop(REMOVED));
+            return None;
         }
         let (is_caught_up, state) = (agent.caught_up.is_set(), agent.applied.state());
         if let Some((index, eviction)) = state.eviction(own.node_id, group_id) {
-            if is_caught_up || is_on(Bug::EvictWhileReplaying) {
-                return Some(Step::Evict(index, eviction.clone()));
-            }
-            // No later state undoes a deletion.
-            let is_deleted = |generation| {
-                state.is_evicted(own.node_id, group_id, generation)
-                    && state.record(group_id).is_none_or(|it| it.charter.generation != generation)
-            };
-            return agent.replica(group_id, is_deleted).map(|_| Step::Stop("the group is deleted"));
+            let is_due = is_caught_up || is_on(Bug::EvictWhileReplaying);
+            return is_due.then(|| Step::Evict(index, eviction.clone()));
         }
         let record = state.record(group_id).filter(|record| record.is_on(own.node_id));
         let generation = record.map_or(0, |record| record.charter.generation);
@@ -160,8 +200,9 @@ impl Replicas {
     }
 
     async fn start(&self, group_id: GroupId, record: Record) -> Result<()> {
-        let Replicas { agent, factory } = self.clone();
+        let replicas = self.clone();
         let start = move || {
+            let Replicas { agent, factory } = &replicas;
             if agent.node.group(group_id).is_some() {
                 let message = "the catalog has given this node the group, but another one with \
                                its id runs here: create it with another id";
@@ -170,6 +211,10 @@ impl Replicas {
             let group = record.to_public(group_id);
             let (options, machine) = call("start", || factory.start(&group))?;
             check_options(group_id, &options)?;
+            // The callback may have taken long.
+            if replicas.reason_to_stop(group_id, group.generation).is_some() {
+                return Ok(());
+            }
             agent
                 .node
                 .start_group(options, Some(record.charter_for(agent.node_id())), machine)
@@ -199,8 +244,11 @@ impl Replicas {
         if let Some(replica) = agent.replica(group_id, |running| running == generation) {
             replica.abandon().await?;
         }
+        let members = agent.applied.state().record_of(group_id, generation).map(Record::member_ids);
+        let (node_id, evicted) =
+            (agent.node_id(), Evicted { generation, is_move: members.is_some() });
         let forget =
-            || Pending::new(|done| agent.node.forget(group_id, Some(generation), done.deliver));
+            || Pending::new(|done| agent.node.forget(group_id, Some(evicted), done.deliver));
         let (mut forgotten, mut backoff, end) = (forget().await, agent.backoff(), agent.deadline());
         // A transfer or a save takes a moment to notice that its group has stopped.
         while forgotten.as_ref().is_err_and(|error| error.code == Code::Busy) && !end.has_passed() {
@@ -217,17 +265,13 @@ impl Replicas {
             }
             // The state with this id is that of another group.
             Err(error) if error.code == Code::GroupNotFound => {}
+            // It was recovered since the move, and the operator has made it the only member.
+            Err(error)
+                if error.code == Code::MembershipInvalid && members == Some(vec![node_id]) => {}
             Err(error) => return Err(error),
         }
-        let node_id = agent.node_id();
         agent.propose(Command::Evicted { node_id, group_id, index }).await.map(drop)
     }
-}
-
-async fn stop(agent: &Agent, group_id: GroupId, reason: &str) -> Result<()> {
-    let Some(replica) = agent.replica(group_id, |_| true) else { return Ok(()) };
-    tracing::warn!(group = group_id, "{reason}: the replica stops, and its data is kept");
-    replica.abandon().await
 }
 
 async fn catch_up(agent: Arc<Agent>) {
@@ -244,7 +288,6 @@ async fn catch_up(agent: Arc<Agent>) {
 /// Makes all replicas due when this node is removed from the catalog, and when it is added again.
 async fn watch_removal(agent: Arc<Agent>) {
     let Ok(mut events) = agent.group.events().map(Events::into_stream) else { return };
-    let scheduler = &agent.scheduler;
     let make_all_due = || {
         agent.applied.make_all_due();
         let running = agent.node.groups().into_iter().filter(|group| group.charter.is_some());
@@ -257,12 +300,6 @@ async fn watch_removal(agent: Arc<Agent>) {
     };
     loop {
         if agent.is_outside() {
-            // Outside the limit of `BUSY_MAX`, which callbacks that hang may have reached.
-            for group_id in agent.node.groups().iter().map(|group| group.options.group_id) {
-                let agent = agent.clone();
-                let stopping = async move { drop(stop(&agent, group_id, REMOVED).await) };
-                detach(scheduler, stopping);
-            }
             make_all_due();
             // The state is that of the removal until a read has brought it up to date.
             let mut backoff = agent.backoff();
@@ -302,4 +339,20 @@ fn check_options(group_id: GroupId, options: &GroupOptions) -> Result<()> {
          on the id and the members, and its groups begin empty"
     );
     Err(Error::rejected(Code::InvalidArgument, message))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn groups_that_are_always_due_again_do_not_starve_higher_ids() {
+        let mut due = Due { groups: [1, 2, 3, GroupId::MAX].into(), next: 0 };
+        let rounds = [(); 3].map(|()| {
+            let failing = due.take(2, |_| true);
+            due.groups.extend(&failing);
+            failing
+        });
+        assert_eq!(rounds, [[1, 2], [3, GroupId::MAX], [1, 2]]);
+    }
 }

@@ -161,6 +161,11 @@ impl State {
         self.groups.get(&group_id)
     }
 
+    /// `None` also if the id belongs to another generation now.
+    pub fn record_of(&self, group_id: GroupId, generation: Generation) -> Option<&Record> {
+        self.record(group_id).filter(|record| record.charter.generation == generation)
+    }
+
     pub fn records(&self) -> impl Iterator<Item = (GroupId, &Record)> {
         self.groups.iter().map(|(group_id, record)| (*group_id, record))
     }

@@ -24,6 +24,14 @@ pub struct Charter {
     pub machine_version: u64,
 }
 
+/// A replica that the catalog has told its node to delete.
+#[derive(Clone, Copy, Debug)]
+pub struct Evicted {
+    pub generation: Generation,
+    /// The group still exists.
+    pub is_move: bool,
+}
+
 /// A data directory, and where its node is.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Site {

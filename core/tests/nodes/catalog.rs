@@ -585,22 +585,58 @@ fn a_removed_node_stops_its_replicas_although_its_callbacks_hang() {
 }
 
 #[test]
+fn a_deleted_group_stops_although_the_callbacks_of_other_groups_hang() {
+    let folder = Folder::new();
+    let hosts = hosts(&folder, 3);
+    create(&hosts[0], &[1]);
+    let (room, _hanging) = (hosts[0].room(), hosts[0].occupy());
+    hosts[1].catalog.delete_group(ROOM).on_complete(drop).unwrap();
+    assert_eq!(eventually("a refusal", || propose(&room, "late").err()).code, Code::Stopped);
+}
+
+#[test]
+fn a_leader_moves_its_group_although_the_callbacks_of_other_groups_hang() {
+    let folder = Folder::new();
+    let hosts = hosts(&folder, 3);
+    create(&hosts[0], &[1]);
+    propose(&hosts[0].room(), "moved").unwrap();
+    let _hanging = hosts[0].occupy();
+    hosts[1].catalog.move_replica(ROOM, 1, 2).wait().unwrap();
+    assert_eq!(hosts[1].texts(), ["moved"]);
+}
+
+#[test]
 fn a_deletion_in_the_replayed_log_stops_its_replica_although_the_catalog_has_no_majority() {
     let folder = Folder::new();
     let mut hosts = hosts(&folder, 4);
     let late = hosts.pop().unwrap();
     create(&late, &[4]);
     let hanging = late.occupy();
+    // The replay begins with this state, which has the group.
+    take_snapshot(late.catalog.group()).unwrap();
     late.catalog.delete_group(ROOM).on_complete(drop).unwrap();
     eventually("the deletion", || late.catalog.list_groups().wait().ok().filter(Vec::is_empty));
     late.catalog.group().stop().wait().unwrap();
     hosts.into_iter().for_each(Host::close);
     drop(hanging);
-    propose(&late.room(), "not stopped yet").unwrap();
+    late.close();
 
-    let start = || Catalog::start(&late.node, group_options(&[]), Factory(late.program.clone()));
-    eventually("the next catalog", || start().ok());
-    eventually("the stop of the replica", || late.node.group(ROOM).is_none().then_some(()));
+    // A replay that is quick enough does not start the group at all.
+    eventually("a replay that starts the group", || {
+        let late = Host::open(&folder, 4);
+        let is_replayed = || {
+            let metrics = late.node.metrics().unwrap();
+            metrics.contains("libraft_catalog_evictions{catalog=\"1\"} 33")
+        };
+        eventually("the replay", || is_replayed().then_some(()));
+        let has_started = late.program.starts.load(Ordering::SeqCst) > 0;
+        if has_started {
+            let has_ended = || late.program.probes.lock().unwrap().values().any(Probe::is_dropped);
+            eventually("the stop of the replica", || has_ended().then_some(()));
+        }
+        late.close();
+        has_started.then_some(())
+    });
 }
 
 #[test]

@@ -20,7 +20,7 @@ use crate::replica::{
 use crate::snapshot::Audit;
 use crate::transport::{CallId, DialRequest, SuppliedSocket};
 use crate::types::change::Change;
-use crate::types::charter::Generation;
+use crate::types::charter::Evicted;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{GroupId, Index, NodeId, RaftId, Uuid};
 
@@ -46,11 +46,10 @@ pub(crate) enum Command {
     AbandonGroup {
         key: GroupKey,
     },
-    /// Delete the data of a group that is not running, and call `done` when that is durable. With a
-    /// generation, the catalog has decided that.
+    /// Delete the data of a group that is not running, and call `done` when that is durable.
     ForgetGroup {
         group_id: GroupId,
-        generation: Option<Generation>,
+        evicted: Option<Evicted>,
         done: Done,
     },
     /// A background job has deleted the snapshots of a forgotten group.

@@ -13,7 +13,7 @@ use super::groups::StoppedGroup;
 use super::EventLoop;
 use crate::log::{Lsn, Record};
 use crate::replica::{is_tombstone, tombstone, HeldGroup};
-use crate::types::charter::{is_of_generation, Generation};
+use crate::types::charter::{is_of_generation, Evicted};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::GroupId;
 use crate::types::message::Envelope;
@@ -50,15 +50,11 @@ fn is_own_group(held: &HeldGroup) -> bool {
 }
 
 impl EventLoop {
-    /// Calls `done` when the deletion is durable. `generation` is that of a replica which the
-    /// catalog has evicted; `GroupNotFound` then means that the id belongs to another group here.
-    pub(super) fn forget_group(
-        &mut self,
-        group_id: GroupId,
-        generation: Option<Generation>,
-        done: Done,
-    ) {
-        if let Err(error) = self.check_forgettable(group_id, generation) {
+    /// Calls `done` when the deletion is durable. For a replica that is `evicted`,
+    /// `GroupNotFound` means that the id belongs to another group here, and `MembershipInvalid`
+    /// that the replica was recovered.
+    pub(super) fn forget_group(&mut self, group_id: GroupId, evicted: Option<Evicted>, done: Done) {
+        if let Err(error) = self.check_forgettable(group_id, evicted) {
             return self.call_done(done, Err(error));
         }
         if let Err(error) = self.delete_log(group_id) {
@@ -89,7 +85,7 @@ impl EventLoop {
         Ok(())
     }
 
-    fn check_forgettable(&self, group_id: GroupId, generation: Option<Generation>) -> Result<()> {
+    fn check_forgettable(&self, group_id: GroupId, evicted: Option<Evicted>) -> Result<()> {
         self.failure.clone().map_or(Ok(()), Err)?;
         let refuse =
             |code, why: &str| Err(Error::rejected(code, format!("group {group_id} {why}")));
@@ -97,15 +93,27 @@ impl EventLoop {
         let log = running.and_then(|key| self.groups.get(key)?.held.as_ref());
         let log = log.or(stopped.map(|stopped| &stopped.held));
         let held = log.map(HeldGroup::of).transpose()?;
-        if let Some(evicted) = generation {
+        if let Some(Evicted { generation, is_move }) = evicted {
             let is_unused = running.is_none() && log.is_none_or(|log| log.meta.is_empty());
             let is_foreign = match held.as_ref().map_or(0, |held| held.generation) {
                 0 => !is_unused && (running.is_some() || !log.is_some_and(is_tombstone)),
                 // An earlier one has had its own eviction, unless the catalog has lost it.
-                held => held > evicted || held < evicted && !log.is_some_and(is_tombstone),
+                held => held > generation || held < generation && !log.is_some_and(is_tombstone),
             };
             if is_foreign {
                 return refuse(Code::GroupNotFound, "is another group on this node");
+            }
+            // No move removes the only member, so this one was made in another formation.
+            let is_recovered = |it: &HeldGroup| it.is_alone() && !it.former_formations.is_empty();
+            if is_move && held.as_ref().is_some_and(is_recovered) {
+                let node_id = self.node.identity.node_id;
+                let why = format!(
+                    "was recovered on this node, but the catalog has moved it away. If no member has \
+                     its data, run `raftctl set-members {group_id} {node_id}`, which deletes all \
+                     other replicas. If the group serves, stop this node and run `raftctl \
+                     forget-group {group_id} --force`"
+                );
+                return refuse(Code::MembershipInvalid, &why);
             }
         }
         if running.is_some() {
@@ -119,7 +127,7 @@ impl EventLoop {
                 refuse(Code::Busy, "is still being read for its last start: try again")
             }
             (Some(Deletion::Failed), _) => Ok(()),
-            _ if generation.is_some() => Ok(()),
+            _ if evicted.is_some() => Ok(()),
             (_, None) => {
                 let message = format!("this node holds nothing of group {group_id}");
                 Err(Error::rejected(Code::GroupNotFound, message))

@@ -116,8 +116,8 @@ impl EventLoop {
             }
             Command::StopGroup { key } => self.leave_group(key),
             Command::AbandonGroup { key } => self.stop_group(key),
-            Command::ForgetGroup { group_id, generation, done } => {
-                self.forget_group(group_id, generation, done);
+            Command::ForgetGroup { group_id, evicted, done } => {
+                self.forget_group(group_id, evicted, done);
             }
             Command::SnapshotsDeleted { group_id, result } => {
                 self.snapshots_deleted(group_id, result);

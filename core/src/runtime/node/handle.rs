@@ -44,7 +44,7 @@ use crate::os::socket::OwnedSocket;
 use crate::security::{Credentials, Security};
 use crate::snapshot::SnapshotStore;
 use crate::transport::SuppliedSocket;
-use crate::types::charter::{Charter, Generation};
+use crate::types::charter::{Charter, Evicted, Generation};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{GroupId, NodeId, Uuid};
 use crate::types::message::PeerIdentity;
@@ -376,17 +376,17 @@ impl NodeHandle {
     pub(crate) fn forget(
         &self,
         group_id: GroupId,
-        generation: Option<Generation>,
+        evicted: Option<Evicted>,
         done: Done,
     ) -> Result<()> {
         self.check_process()?;
         // Its state machine may outlive its replica.
-        if self.group(group_id).is_some() && generation.is_none() {
+        if self.group(group_id).is_some() && evicted.is_none() {
             let message =
                 format!("group {group_id} runs on this node: stop it before it is forgotten");
             return Err(Error::rejected(Code::GroupExists, message));
         }
-        self.command(Command::ForgetGroup { group_id, generation, done })
+        self.command(Command::ForgetGroup { group_id, evicted, done })
     }
 
     pub(in crate::runtime) fn note_forgotten(&self, group_id: GroupId) {
