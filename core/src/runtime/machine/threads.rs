@@ -1,7 +1,7 @@
 //! The threads that call state machines.
 //!
 //! A callback may block indefinitely, because of an hour-long restore or a bug. Only its own group
-//! is delayed, because another thread starts when a queue has waited for a whole tick.
+//! is delayed, because more threads start when a queue has waited for a whole tick.
 //! Hundreds of slow callbacks still make a long line, so a store, whose leases depend on prompt
 //! applies, has a pool of its own.
 
@@ -124,7 +124,7 @@ impl Pool {
         Ok(())
     }
 
-    /// Starts one more thread if a queue waits and no thread has taken one since the last tick.
+    /// Starts more threads if a queue waits and no thread has taken one since the last tick.
     fn relieve(self: &Arc<Pool>) -> Result<()> {
         let mut state = self.state.lock();
         let now = (!state.waiting.is_empty()).then_some(state.taken);
@@ -132,11 +132,12 @@ impl Pool {
         state.taken_at_tick = now;
         // A simulator has no threads at all, and does their work itself.
         let may_grow = (1..THREADS_MAX).contains(&state.threads.len()) && !state.stopped;
+        let count = growth(state.threads.len(), state.waiting.len());
         drop(state);
         if !is_stuck || !may_grow || is_on(Bug::LetABlockedMachineStopTheOthers) {
             return Ok(());
         }
-        self.add_thread()
+        (0..count).try_for_each(|_| self.add_thread())
     }
 
     fn stop(&self) {
@@ -163,5 +164,22 @@ impl Pool {
             }
             state = self.arrived.wait(state);
         }
+    }
+}
+
+/// How many threads a stuck pool starts. It grows by half, because groups that share a database
+/// block together, and the queue of a healthy group may be behind all of theirs.
+fn growth(threads: usize, waiting: usize) -> usize {
+    threads.div_ceil(2).min(waiting).min(THREADS_MAX.saturating_sub(threads))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_dozen_rounds_give_each_blocked_group_a_thread_up_to_the_limit() {
+        let threads_for = |blocked| (0..12).fold(2, |now, _| now + growth(now, blocked - now));
+        assert_eq!([3, 64, 10_000].map(threads_for), [3, 64, THREADS_MAX]);
     }
 }
