@@ -60,7 +60,9 @@ pub fn members(target: &Target) -> Outcome<()> {
         println!("{}", json!({ "groups": groups, "led_groups": led, "nodes": nodes }));
         return Ok(());
     }
-    println!("the members of this node's {groups} groups; it sees problems in the {led} it leads");
+    println!(
+        "the members of this node's {groups} groups; their health is known for the {led} it leads"
+    );
     let names = ["NODE", "VOTER IN", "LEARNER IN", "LEADS", "ADDRESS"];
     let mut rows = vec![names.map(str::to_string).to_vec()];
     for (node_id, Share { voter_in, learner_in, leads, addresses, .. }) in &shares {

@@ -121,12 +121,14 @@ impl Agent {
             match (members.iter().position(|id| *id == from), members.contains(&to)) {
                 (Some(position), false) => members[position] = to,
                 // The call is repeated.
-                (None, true) => return Ok(None),
+                (None, true) if record.is_on(from) || self.site_of(from).is_ok() => {
+                    return Ok(None)
+                }
                 (Some(_), true) => {
                     let message = format!("node {to} is a member of group {id} already");
                     return Err(Error::rejected(Code::MembershipInvalid, message));
                 }
-                (None, false) => {
+                (None, _) => {
                     let message =
                         format!("group {id} has the members {members:?}, not node {from}");
                     return Err(Error::rejected(Code::UnknownMember, message));
@@ -327,6 +329,10 @@ impl Agent {
 
     fn describe_delay(&self, group_id: GroupId) -> String {
         if let Some(failure) = self.work.lock().failures.get(&group_id) {
+            return format!("on this node, {}", failure.message);
+        }
+        let failure = self.replica(group_id, |_| true).and_then(|it| it.status().ok()?.failure);
+        if let Some(failure) = failure.filter(|it| it.code != Code::Removed) {
             return format!("on this node, {}", failure.message);
         }
         let state = self.applied.state();

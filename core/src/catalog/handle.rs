@@ -63,7 +63,7 @@ impl Catalog {
         let group = node.start_group(options, machine)?;
         let agent = Arc::new(Agent::new(handle.clone(), group, scheduler, applied, timeout));
         started.get_or_init(|| Arc::downgrade(&agent));
-        let replicas = Replicas { agent: agent.clone(), factory: Arc::new(factory) };
+        let replicas = Replicas::new(agent.clone(), Arc::new(factory));
         detach(&agent.scheduler, async move {
             replicas.run().await;
             // Only now may another catalog start: its callbacks must not overlap with these.

@@ -2,7 +2,8 @@
 //!
 //! After a restart, the catalog replays old states, in which a replica that has since returned is
 //! evicted, or one that is deleted exists. So until it has caught up, the node only resumes the
-//! replicas that it holds. Those need no majority of the catalog.
+//! replicas that it holds. Those need no majority of the catalog, but wait for it briefly, since
+//! their groups may have been deleted while the node was down.
 //!
 //! The catalog may turn out not to know such a replica, and to have no eviction for it: it was
 //! recovered, or the node ran on another directory meanwhile. The replica is then stopped and
@@ -14,6 +15,7 @@
 
 use std::collections::BTreeSet;
 use std::panic::{catch_unwind, AssertUnwindSafe};
+use std::pin::pin;
 use std::sync::Arc;
 
 use super::agent::{Agent, Work};
@@ -22,17 +24,22 @@ use super::state::{Command, Eviction, Record};
 use super::{placement, probe};
 use crate::deliberate::{is_on, Bug};
 use crate::machine::{MachineError, MachineResult};
-use crate::store::waiting::detach;
+use crate::store::waiting::{detach, unless, Latch};
 use crate::types::charter::{Evicted, Generation};
 use crate::{Code, Error, Events, GroupId, GroupOptions, Index, Pending, Result};
 
 /// How many groups are started or deleted at a time.
 const BUSY_MAX: usize = 32;
 
+/// For how many election timeouts the replicas that a node holds wait for a catalog without a leader.
+const PATIENCE_ELECTIONS: u32 = 3;
+
 #[derive(Clone)]
 pub struct Replicas {
-    pub agent: Arc<Agent>,
-    pub factory: Arc<dyn GroupFactory>,
+    agent: Arc<Agent>,
+    factory: Arc<dyn GroupFactory>,
+    /// The replicas that the node holds no longer wait for the catalog to catch up.
+    may_resume: Arc<Latch>,
 }
 
 /// What this node has to do for a group next.
@@ -66,11 +73,16 @@ impl Due {
 }
 
 impl Replicas {
+    pub fn new(agent: Arc<Agent>, factory: Arc<dyn GroupFactory>) -> Replicas {
+        Replicas { agent, factory, may_resume: Arc::default() }
+    }
+
     /// Returns when the catalog has ended, and no callback runs any more.
     pub async fn run(self) {
         let (agent, mut due, mut was_current) = (&self.agent, Due::default(), false);
         let is_current = || agent.caught_up.is_set() && !agent.is_outside();
         detach(&agent.scheduler, catch_up(agent.clone()));
+        detach(&agent.scheduler, self.clone().resume_unless_caught_up());
         detach(&agent.scheduler, watch_removal(agent.clone()));
         loop {
             if was_current != is_current() {
@@ -97,6 +109,20 @@ impl Replicas {
             }
             if was_current == is_current() {
                 more.wait().await;
+            }
+        }
+    }
+
+    /// While the catalog has a leader, it gets as long to catch up as a call does.
+    async fn resume_unless_caught_up(self) {
+        let (agent, end) = (&self.agent, self.agent.deadline());
+        let patience = PATIENCE_ELECTIONS * agent.node.options.election_timeout();
+        loop {
+            let waiting = pin!(unless(agent.applied.ended.wait(), agent.caught_up.wait()));
+            let Ok(None) = end.at_most(patience).limit(waiting).await else { return };
+            if end.has_passed() || !agent.group.status().is_ok_and(|it| it.leader.is_some()) {
+                self.may_resume.set();
+                return agent.applied.make_all_due();
             }
         }
     }
@@ -196,16 +222,18 @@ impl Replicas {
             return is_caught_up.then_some(Step::Rejoin);
         }
         let runs = agent.replica(group_id, |running| running == generation).is_some();
-        (!runs && (is_caught_up || held == generation)).then(|| Step::Start(record.clone()))
+        let may_start = is_caught_up || held == generation && self.may_resume.is_set();
+        (!runs && may_start).then(|| Step::Start(record.clone()))
     }
 
     async fn start(&self, group_id: GroupId, record: Record) -> Result<()> {
         let replicas = self.clone();
         let start = move || {
-            let Replicas { agent, factory } = &replicas;
+            let Replicas { agent, factory, .. } = &replicas;
             if agent.node.group(group_id).is_some() {
                 let message = "the catalog has given this node the group, but another one with \
-                               its id runs here: create it with another id";
+                               its id runs here: create it with another id. The callback `start` must \
+                               not start a group or a store itself";
                 return Err(Error::rejected(Code::GroupExists, message));
             }
             let group = record.to_public(group_id);

@@ -142,7 +142,10 @@ impl<C> Context<C> {
     fn refusal(&mut self, peer: PeerIdentity, code: Code, reason: &str) -> PeerMessage {
         // The peer repeats its message at every tick, until an operator acts.
         self.refusals_sent += 1;
-        if self.refusals_sent.is_power_of_two() {
+        // Every move of a catalog ends with these answers.
+        let is_routine =
+            self.options.charter.is_some() && matches!(code, Code::Removed | Code::UnknownMember);
+        if self.refusals_sent.is_power_of_two() && !is_routine {
             let (group, node, count) = (self.group_id(), peer.node_id, self.refusals_sent);
             tracing::warn!(
                 group,

@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::Duration;
 
 use libraft::catalog::{CatalogGroup, GroupFactory, GroupSpec};
 use libraft::machine::{MachineError, MachineResult};
 use libraft::{
     Catalog, Change, Code, Group, GroupId, GroupOptions, InitialMember, Machine, Member,
-    MemberRole, Node, NodeId, NodeStatus, Outcome, Role,
+    MemberRole, Node, NodeId, NodeOptions, NodeStatus, Outcome, Role,
 };
 
 use crate::support::{
@@ -18,6 +19,7 @@ use crate::support::{
 
 const CATALOG: GroupId = 1;
 const ROOM: GroupId = 7;
+const OTHER: GroupId = 1000;
 
 /// What the program of a node has been asked for.
 #[derive(Default)]
@@ -78,7 +80,11 @@ struct Host {
 impl Host {
     /// Nodes 1 to 3 are the voters of the catalog.
     fn open(folder: &Folder, node_id: NodeId) -> Host {
-        let node = Node::open(node_options(folder, node_id)).unwrap();
+        Host::open_with(folder, node_options(folder, node_id))
+    }
+
+    fn open_with(folder: &Folder, options: NodeOptions) -> Host {
+        let node = Node::open(options).unwrap();
         let voters = [1, 2, 3].map(|id| InitialMember::new(id, folder.address(id)));
         let program = Arc::<Program>::default();
         let catalog = Catalog::start(&node, group_options(&voters), Factory(program.clone()));
@@ -108,6 +114,11 @@ impl Host {
             eventually("its deletion", || self.node.group(group_id).is_none().then_some(()));
         }
         hanging
+    }
+
+    fn wait_for_replay_of_room(&self) {
+        let line = "libraft_catalog_groups{catalog=\"1\"} 1";
+        eventually("the replay", || self.node.metrics().unwrap().contains(line).then_some(()));
     }
 
     fn deletions(&self) -> usize {
@@ -177,6 +188,7 @@ fn bad_calls_are_refused_and_change_nothing() {
     assert_eq!(unmoved(8, 1, 3), Code::GroupNotFound);
     assert_eq!(unmoved(ROOM, 1, 2), Code::MembershipInvalid);
     assert_eq!(unmoved(ROOM, 1, 9), Code::UnknownMember);
+    assert_eq!(unmoved(ROOM, 9, 2), Code::UnknownMember);
     assert_eq!(unmoved(ROOM, 3, 9), Code::UnknownMember);
     assert_eq!(catalog.delete_group(8).wait().unwrap_err().code, Code::GroupNotFound);
     for host in &hosts[..2] {
@@ -561,9 +573,12 @@ fn a_node_that_was_removed_before_it_learned_of_a_deletion_stops_its_replica() {
     removed.close();
     hosts.into_iter().for_each(Host::close);
     let removed = Host::open(&folder, 4);
-    let is_replayed =
-        || removed.node.metrics().unwrap().contains("libraft_catalog_groups{catalog=\"1\"} 1");
-    eventually("the replay of the catalog", || is_replayed().then_some(()));
+    removed.wait_for_replay_of_room();
+    // This timer fires after the one at which a member resumes its replicas.
+    let NodeOptions { tick_ms, election_ticks, .. } = node_options(&folder, 4);
+    let patience = Duration::from_millis(3 * election_ticks * tick_ms);
+    let scheduler = removed.node.scheduler().unwrap();
+    scheduler.spawn(scheduler.sleep(patience)).wait().unwrap();
     let hosts = [1, 2, 3].map(|node_id| Host::open(&folder, node_id));
     let catalog = &hosts[0].catalog;
     let add = vec![Change::add_learner(4, folder.address(4))];
@@ -611,32 +626,40 @@ fn a_deletion_in_the_replayed_log_stops_its_replica_although_the_catalog_has_no_
     let mut hosts = hosts(&folder, 4);
     let late = hosts.pop().unwrap();
     create(&late, &[4]);
+    late.catalog.create_group(GroupSpec::new(OTHER, [4])).wait().unwrap();
     let hanging = late.occupy();
     // The replay begins with this state, which has the group.
     take_snapshot(late.catalog.group()).unwrap();
     late.catalog.delete_group(ROOM).on_complete(drop).unwrap();
-    eventually("the deletion", || late.catalog.list_groups().wait().ok().filter(Vec::is_empty));
+    eventually("the deletion", || {
+        late.catalog.list_groups().wait().ok().filter(|it| it.len() == 1)
+    });
     late.catalog.group().stop().wait().unwrap();
     hosts.into_iter().for_each(Host::close);
     drop(hanging);
     late.close();
 
-    // A replay that is quick enough does not start the group at all.
-    eventually("a replay that starts the group", || {
-        let late = Host::open(&folder, 4);
-        let is_replayed = || {
-            let metrics = late.node.metrics().unwrap();
-            metrics.contains("libraft_catalog_evictions{catalog=\"1\"} 33")
-        };
-        eventually("the replay", || is_replayed().then_some(()));
-        let has_started = late.program.starts.load(Ordering::SeqCst) > 0;
-        if has_started {
-            let has_ended = || late.program.probes.lock().unwrap().values().any(Probe::is_dropped);
-            eventually("the stop of the replica", || has_ended().then_some(()));
-        }
-        late.close();
-        has_started.then_some(())
-    });
+    let late = Host::open(&folder, 4);
+    eventually("a read of the other group", || read(&late.node.group(OTHER)?).ok());
+    eventually("the end of the replica", || late.node.group(ROOM).is_none().then_some(()));
+}
+
+#[test]
+fn a_restarted_node_does_not_resume_a_group_that_was_deleted_while_it_was_down() {
+    let folder = Folder::new();
+    let mut hosts = hosts(&folder, 4);
+    create(&hosts[3], &[4]);
+    hosts.pop().unwrap().close();
+    hosts[0].catalog.delete_group(ROOM).wait().unwrap();
+    hosts.into_iter().for_each(Host::close);
+
+    // It waits for the catalog for three of these timeouts.
+    let options = NodeOptions { election_ticks: 2000, ..node_options(&folder, 4) };
+    let returned = Host::open_with(&folder, options);
+    returned.wait_for_replay_of_room();
+    let _voters = [1, 2, 3].map(|node_id| Host::open(&folder, node_id));
+    eventually("the deletion", || (returned.deletions() == 1).then_some(()));
+    assert_eq!(returned.program.starts.load(Ordering::SeqCst), 0);
 }
 
 #[test]
