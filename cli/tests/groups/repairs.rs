@@ -1,5 +1,7 @@
 //! The repairs with a catalog that `docs/operations.md` describes.
 
+use std::time::Duration;
+
 use crate::cluster::{Cluster, CATALOG};
 
 #[test]
@@ -31,27 +33,25 @@ fn a_group_of_the_catalog_that_lost_its_majority_is_recovered_and_gets_its_membe
 }
 
 #[test]
-fn a_replica_that_was_moved_away_while_its_node_was_down_is_kept_if_it_is_recovered() {
-    let mut cluster = Cluster::with_catalog("recovered-away", 5);
-    for group_id in [7, 8] {
-        cluster.raftctl(1, &format!("create {group_id} 3 4 5"));
-        cluster.write(5, group_id, "only copy");
-    }
-    cluster.close(5);
-    [7, 8].iter().for_each(|id| drop(cluster.raftctl(1, &format!("set-members {id} 3 4"))));
-    [3, 4].into_iter().for_each(|node_id| cluster.lose(node_id));
+fn a_recovered_replica_that_was_moved_away_is_kept_and_does_not_displace_its_group() {
+    let mut cluster = Cluster::with_catalog("recovered-away", 4);
+    cluster.raftctl(1, "create 7 2 3 4");
+    cluster.write(4, 7, "outdated");
+    cluster.close(4);
+    cluster.raftctl(1, "set-members 7 3");
+    let latest = cluster.write(3, 7, "latest");
 
-    [7, 8].iter().for_each(|id| drop(cluster.raftctl(5, &format!("recover --group {id} --yes"))));
-    cluster.open_with_catalog(5);
-    cluster.until(5, "health", "`raftctl set-members 7 5`");
-    cluster.until(1, "set-members 7 5", "group 7 has the voters 5\n");
-    assert_eq!(cluster.read(5, 7), "only copy");
-    assert_eq!(cluster.deleted_on(5), [0; 0]);
+    cluster.raftctl(4, "recover --group 7 --yes");
+    cluster.open_with_catalog_timeout(4, Duration::from_secs(2));
+    cluster.until(4, "health", "group 7 was recovered on this node, but the catalog has moved it");
+    cluster.until(4, "move 7 3 4", "has not settled yet: on this node, group 7 was recovered");
+    assert_eq!(cluster.read(3, 7), latest);
 
-    // A deletion, and a move in which it takes part, still free it.
-    cluster.raftctl(1, "delete-group 8 --yes");
-    cluster.raftctl(1, "move 7 5 1");
-    cluster.until_deleted(5, &[7, 8]);
+    let kept = cluster.start_group(4, 7, &[]);
+    assert_eq!((cluster.read(4, 7), cluster.deleted_on(4)), ("outdated".into(), vec![]));
+    kept.stop().wait().unwrap();
+    cluster.raftctl(1, "delete-group 7 --yes");
+    cluster.until_deleted(4, &[7]);
 }
 
 #[test]

@@ -117,8 +117,9 @@ impl Catalog {
     /// state and votes, and the old one is removed. That node deletes its replica next, or when it
     /// returns. The timeout is paused while the state is transferred.
     ///
-    /// The call may be repeated. To abandon a move that cannot complete, move the replica back, or
-    /// on to a third node. A move back also completes only when that node serves the group.
+    /// The call may be repeated while `from` is in the catalog. To abandon a move that cannot
+    /// complete, move the replica back, or on to a third node. A move back also completes only when
+    /// the first node serves the group.
     ///
     /// **Errors**: `GroupNotFound`; `UnknownMember` if `from` is not a member, or `to` is not in
     /// the catalog; `MembershipInvalid` if both are members; `Timeout` with an unknown outcome,

@@ -272,9 +272,8 @@ impl Replicas {
         if let Some(replica) = agent.replica(group_id, |running| running == generation) {
             replica.abandon().await?;
         }
-        let members = agent.applied.state().record_of(group_id, generation).map(Record::member_ids);
-        let (node_id, evicted) =
-            (agent.node_id(), Evicted { generation, is_move: members.is_some() });
+        let is_move = agent.applied.state().record_of(group_id, generation).is_some();
+        let evicted = Evicted { generation, is_move };
         let forget =
             || Pending::new(|done| agent.node.forget(group_id, Some(evicted), done.deliver));
         let (mut forgotten, mut backoff, end) = (forget().await, agent.backoff(), agent.deadline());
@@ -293,11 +292,9 @@ impl Replicas {
             }
             // The state with this id is that of another group.
             Err(error) if error.code == Code::GroupNotFound => {}
-            // It was recovered since the move, and the operator has made it the only member.
-            Err(error)
-                if error.code == Code::MembershipInvalid && members == Some(vec![node_id]) => {}
             Err(error) => return Err(error),
         }
+        let node_id = agent.node_id();
         agent.propose(Command::Evicted { node_id, group_id, index }).await.map(drop)
     }
 }

@@ -51,8 +51,7 @@ fn is_own_group(held: &HeldGroup) -> bool {
 
 impl EventLoop {
     /// Calls `done` when the deletion is durable. For a replica that is `evicted`,
-    /// `GroupNotFound` means that the id belongs to another group here, and `MembershipInvalid`
-    /// that the replica was recovered.
+    /// `GroupNotFound` means that the id belongs to another group here.
     pub(super) fn forget_group(&mut self, group_id: GroupId, evicted: Option<Evicted>, done: Done) {
         if let Err(error) = self.check_forgettable(group_id, evicted) {
             return self.call_done(done, Err(error));
@@ -106,14 +105,13 @@ impl EventLoop {
             // No move removes the only member, so this one was made in another formation.
             let is_recovered = |it: &HeldGroup| it.is_alone() && !it.former_formations.is_empty();
             if is_move && held.as_ref().is_some_and(is_recovered) {
-                let node_id = self.node.identity.node_id;
                 let why = format!(
-                    "was recovered on this node, but the catalog has moved it away. If no member has \
-                     its data, run `raftctl set-members {group_id} {node_id}`, which deletes all \
-                     other replicas. If the group serves, stop this node and run `raftctl \
-                     forget-group {group_id} --force`"
+                    "was recovered on this node, but the catalog has moved it away, so this \
+                     replica is outdated. Its data is kept. If the group serves, stop this node \
+                     and run `raftctl forget-group {group_id} --force`. If this is the last copy, \
+                     the program can run it with `start_group`, and copy its data to a new group"
                 );
-                return refuse(Code::MembershipInvalid, &why);
+                return refuse(Code::GroupExists, &why);
             }
         }
         if running.is_some() {
