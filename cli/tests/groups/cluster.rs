@@ -85,13 +85,13 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// Has room for the nodes 1 to 5, and opens none.
+    /// Has room for the nodes 1 to 6, and opens none.
     pub fn new(name: &str) -> Cluster {
         let name = format!("groups-{name}-{}", std::process::id());
         Cluster {
             folder: PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(name),
             key: libraft::generate_cluster_key().expect("a key is made"),
-            ports: (0..5).map(|_| Port::reserve().expect("a port is free")).collect(),
+            ports: (0..6).map(|_| Port::reserve().expect("a port is free")).collect(),
             nodes: BTreeMap::new(),
             programs: Arc::default(),
         }

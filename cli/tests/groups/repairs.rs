@@ -55,6 +55,28 @@ fn a_recovered_replica_that_was_moved_away_is_kept_and_does_not_displace_its_gro
 }
 
 #[test]
+fn a_replica_that_was_recovered_by_mistake_does_not_carry_out_a_pending_move() {
+    let mut cluster = Cluster::with_catalog("recovered-leaving", 6);
+    cluster.raftctl(1, "create 7 3 4 5");
+    cluster.write(4, 7, "outdated");
+    [4, 6].into_iter().for_each(|node_id| cluster.close(node_id));
+    cluster.refused(1, "set-members 7 6");
+    let latest = cluster.write(5, 7, "latest");
+    [3, 5].into_iter().for_each(|node_id| cluster.close(node_id));
+
+    cluster.raftctl(4, "recover --group 7 --yes");
+    cluster.open_with_catalog(4);
+    cluster.open_with_catalog_timeout(6, Duration::from_secs(2));
+    cluster.until(4, "health", "group 7: it was recovered");
+    cluster.until(6, "move 7 4 6", "has not settled yet");
+
+    cluster.close(4);
+    [3, 5].into_iter().for_each(|node_id| cluster.open_with_catalog(node_id));
+    cluster.until_deleted(5, &[7]);
+    assert_eq!(cluster.read(6, 7), latest);
+}
+
+#[test]
 fn a_recovered_catalog_that_lacks_its_latest_decisions_loses_no_group() {
     let mut cluster = Cluster::with_catalog("catalog-lost", 5);
     cluster.raftctl(4, "create 7 4 5");

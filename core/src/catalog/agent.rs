@@ -9,11 +9,12 @@ use std::time::{Duration, Instant};
 use super::machine::{entry_of, outcome_of, Applied};
 use super::state::{Command, State};
 use crate::os::lock::Mutex;
-use crate::runtime::{GroupHandle, NodeHandle};
+use crate::runtime::NodeHandle;
 use crate::store::waiting::{unless, Deadline, Latch};
 use crate::types::charter::{Generation, Site};
 use crate::{
-    Change, ChangeKind, Code, Error, Group, GroupId, MemberRole, Metric, NodeId, Result, Scheduler,
+    Change, ChangeKind, Code, Error, Group, GroupId, GroupStatus, Member, MemberRole, Metric,
+    NodeId, Result, Scheduler, Uuid,
 };
 
 /// The first pause before something is tried again. Each further one is twice as long.
@@ -228,23 +229,33 @@ impl Agent {
         is_back
     }
 
+    /// The formation of a replica that was recovered, unless the catalog has adopted it. It may be
+    /// outdated, beside a majority that still serves, so it must not act for the group.
+    pub fn unadopted_formation(&self, group: &Group) -> Result<Option<Uuid>> {
+        let GroupStatus { has_predecessor, formation, .. } = group.status()?;
+        // One with further voters was adopted, even if a recovery of the catalog has lost that.
+        let votes = |member: &&Member| member.role != MemberRole::Learner;
+        if !has_predecessor || group.members()?.iter().filter(votes).count() != 1 {
+            return Ok(None);
+        }
+        let state = self.applied.state();
+        let record = state.record_of(group.group_id(), group.generation());
+        Ok(record.filter(|it| it.adopted != Some(formation.0)).map(|_| formation))
+    }
+
     /// `raftctl recover` changes the members of a group without the catalog.
     fn recoveries(&self) -> Vec<String> {
-        let describe = |group: &Arc<GroupHandle>| {
-            let (generation, id) = (group.charter.as_ref()?.generation, group.options.group_id);
-            group.status().has_predecessor.then_some(())?;
-            let voters = group.members().iter().filter(|it| it.role != MemberRole::Learner).count();
-            let state = self.applied.state();
-            let record = state.record_of(id, generation)?;
-            (voters == 1 && record.members.len() > 1).then(|| {
-                format!(
-                    "group {id}: it was recovered, and this is its only replica: run `raftctl \
-                     set-members` with this node alone, and then with all members that it should have, \
-                     unless that is under way"
-                )
-            })
+        let describe = |group: Group| {
+            self.unadopted_formation(&group).ok()??;
+            Some(format!(
+                "group {}: it was recovered, and this is its only replica: if the old majority is lost \
+                 for good, run `raftctl set-members` with this node alone, which deletes all other \
+                 replicas, and then with all members that it should have",
+                group.group_id()
+            ))
         };
-        self.node.groups().iter().filter_map(describe).collect()
+        let groups = self.node.groups().into_iter().filter(|group| group.charter.is_some());
+        groups.filter_map(|group| describe(Group::new(self.node.clone(), group))).collect()
     }
 
     /// A node outside the catalog would not start its groups again.

@@ -8,7 +8,7 @@ use super::group::{CatalogGroup, GroupSpec, DATA_BYTES_MAX, MEMBERS_MAX};
 use super::state::{Command, Progress, Record, State};
 use crate::store::command::{decode, encode};
 use crate::types::charter::{Charter, Generation, Site};
-use crate::{Bytes, Code, Error, GroupId, GroupOptions, NodeId, Outcome, Result, Uuid};
+use crate::{Bytes, Code, Error, GroupId, GroupOptions, Index, NodeId, Outcome, Result, Uuid};
 
 /// The name of the catalog's control handler.
 pub const HANDLER_NAME: &str = "libraft-catalog";
@@ -136,12 +136,18 @@ impl Agent {
             }
             Ok(Some(members))
         };
-        self.place(id, place, |members| members.contains(&to) && !members.contains(&from)).await
+        let is_done = |members: &[NodeId]| members.contains(&to) && !members.contains(&from);
+        let command = |group_id, revision, members| Command::Place { group_id, revision, members };
+        self.place(id, place, command, is_done).await
     }
 
     pub async fn set_members(&self, id: GroupId, mut members: Vec<NodeId>) -> Result<CatalogGroup> {
         members.sort_unstable();
-        self.place(id, |_| Ok(Some(members.clone())), |settled| settled == members).await
+        let command = |group_id, revision, members: Vec<Site>| match &members[..] {
+            [member] => Command::Appoint { group_id, revision, member: member.clone() },
+            _ => Command::Place { group_id, revision, members },
+        };
+        self.place(id, |_| Ok(Some(members.clone())), command, |settled| settled == members).await
     }
 
     /// `choose` returns the new members, or `None` to keep them. `is_done` judges those with which
@@ -150,6 +156,7 @@ impl Agent {
         &self,
         group_id: GroupId,
         choose: impl Fn(&Record) -> Result<Option<Vec<NodeId>>>,
+        command: fn(GroupId, Index, Vec<Site>) -> Command,
         is_done: impl Fn(&[NodeId]) -> bool,
     ) -> Result<CatalogGroup> {
         let first = self.read_record(group_id).await?;
@@ -161,8 +168,7 @@ impl Agent {
                 kept.cloned().map_or_else(|| self.site_of(node_id), Ok)
             };
             let members = checked(members)?.into_iter().map(site).collect::<Result<_>>()?;
-            let revision = record.revision;
-            if self.propose(Command::Place { group_id, revision, members }).await?.is_some() {
+            if self.propose(command(group_id, record.revision, members)).await?.is_some() {
                 break;
             }
             // Another call came first.

@@ -203,6 +203,9 @@ impl Attempt<'_> {
     async fn run(&self) -> Result<bool> {
         let Attempt { agent, group, term, revision, .. } = *self;
         agent.read().await?;
+        if let Some(formation) = agent.unadopted_formation(group)? {
+            return self.adopt(formation).await;
+        }
         let Some(wanted) = self.wanted() else { return Ok(false) };
         let purposes = wanted.purposes(&group.members()?);
         if !purposes.is_empty() {
@@ -220,6 +223,18 @@ impl Attempt<'_> {
             return Ok(false);
         }
         Ok(agent.propose(Command::Settle { group_id: group.group_id(), revision }).await?.is_some())
+    }
+
+    /// Returns whether this recovered replica has taken the group's place.
+    async fn adopt(&self, Uuid(formation): Uuid) -> Result<bool> {
+        let Attempt { agent, revision, .. } = *self;
+        let group_id = self.group.group_id();
+        let appointed = agent.applied.state().record(group_id).and_then(|it| it.appointed);
+        let may_stay = self.wanted().is_some_and(|wanted| wanted.evicted.is_empty());
+        if appointed != Some(agent.node_id()) || !may_stay {
+            return Ok(false);
+        }
+        Ok(agent.propose(Command::Adopt { group_id, revision, formation }).await?.is_some())
     }
 
     /// Returns when no step is left for the purpose, or the attempt is outdated.

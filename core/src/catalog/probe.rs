@@ -39,14 +39,16 @@ async fn attend(agent: Arc<Agent>, group_id: GroupId) {
     begin(&agent, group_id);
 }
 
-/// Returns false if the replica has no vote yet.
+/// Returns false if the replica has no vote yet in the formation that counts.
 async fn answer(agent: &Agent, group: &Group, index: Index) -> Result<bool> {
     // The replica then has the state, and the members of that moment.
     group.read_index().await?;
     let (own, mut members) = (agent.own_site(), group.members()?);
     members.retain(|member| member.node_id == own.node_id);
     let [member] = &members[..] else { return Ok(false) };
-    if (member.role, member.incarnation.0) != (MemberRole::Voter, own.incarnation) {
+    if (member.role, member.incarnation.0) != (MemberRole::Voter, own.incarnation)
+        || agent.unadopted_formation(group)?.is_some()
+    {
         return Ok(false);
     }
     let (group_id, node_id) = (group.group_id(), own.node_id);

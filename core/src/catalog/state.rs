@@ -36,6 +36,10 @@ pub struct Record {
     /// The index of the command that has last set `members`.
     pub revision: Index,
     pub progress: Progress,
+    /// The node that `set_members` has named as the only member, until the next move.
+    pub appointed: Option<NodeId>,
+    /// The recovered formation that has last taken the group's place.
+    pub adopted: Option<[u8; 16]>,
 }
 
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
@@ -110,6 +114,18 @@ pub enum Command {
         node_id: NodeId,
         index: Index,
     },
+    /// Like `Place`, for one member. If the group was recovered there, that formation is adopted.
+    Appoint {
+        group_id: GroupId,
+        revision: Index,
+        member: Site,
+    },
+    /// From the node that was appointed.
+    Adopt {
+        group_id: GroupId,
+        revision: Index,
+        formation: [u8; 16],
+    },
 }
 
 impl State {
@@ -120,7 +136,17 @@ impl State {
                 self.create(index, group_id, charter, data).map(|()| group_id)
             }
             Command::Place { group_id, revision, members } => {
-                self.place(index, group_id, revision, members).map(|()| group_id)
+                self.place(index, group_id, revision, members, None).map(|()| group_id)
+            }
+            Command::Appoint { group_id, revision, member } => {
+                let appointed = Some(member.node_id);
+                self.place(index, group_id, revision, vec![member], appointed).map(|()| group_id)
+            }
+            Command::Adopt { group_id, revision, formation } => {
+                self.unsettled(group_id, revision).map(|record| {
+                    record.adopted = Some(formation);
+                    group_id
+                })
             }
             Command::Delete { group_id, generation } => {
                 self.delete(index, group_id, generation).map(|()| group_id)
@@ -228,13 +254,29 @@ impl State {
         let (members, progress) = (charter.founders.clone(), Progress::Working(index));
         let (charter, leaving) = (Arc::new(charter), Vec::new());
         let (former_founders, revision) = (Vec::new(), index);
-        let record =
-            Record { charter, data, members, leaving, former_founders, revision, progress };
+        let record = Record {
+            charter,
+            data,
+            members,
+            leaving,
+            former_founders,
+            revision,
+            progress,
+            appointed: None,
+            adopted: None,
+        };
         self.groups.insert(id, record);
         Some(())
     }
 
-    fn place(&mut self, index: Index, id: GroupId, revision: Index, new: Vec<Site>) -> Option<()> {
+    fn place(
+        &mut self,
+        index: Index,
+        id: GroupId,
+        revision: Index,
+        new: Vec<Site>,
+        appointed: Option<NodeId>,
+    ) -> Option<()> {
         let record = self.groups.get_mut(&id).filter(|record| record.revision == revision)?;
         let is_left = |node_id: &NodeId| new.iter().all(|site| site.node_id != *node_id);
         // A node that stays after all may still have its vote, and then no change checks its state.
@@ -242,7 +284,7 @@ impl State {
         self.probes
             .extend(staying.map(|node_id| ((id, *node_id), Probe { index, is_for_move: true })));
         record.leaving = record.nodes().filter(is_left).collect();
-        (record.members, record.revision) = (new, index);
+        (record.members, record.revision, record.appointed) = (new, index, appointed);
         record.progress = Progress::Working(index);
         if is_on(Bug::EvictBeforeTheRemoval) {
             self.evict_leaving(index, id);
