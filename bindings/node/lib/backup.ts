@@ -4,7 +4,7 @@ import type { CallOptions } from './abort';
 import { ask, query } from './bridge';
 import { withJson } from './json';
 import type { NativeStorage } from './native';
-import { checkFindOptions, signalOf, toId, type Id } from './options';
+import { checkFindOptions, refuseSurplus, signalOf, toId, type Id } from './options';
 import { checkStorage, type Storage } from './storage';
 import { StorageHost } from './storage-host';
 
@@ -66,6 +66,7 @@ export async function findBackup(
   groupId: Id,
   options: FindBackupOptions = {},
 ): Promise<Backup | undefined> {
+  refuseSurplus('findBackup', arguments[3]);
   const [native, id] = [toArchive(archive), toId('groupId', groupId)];
   const { beforeIndex = 0n, verify = false, signal } = checkFindOptions(options);
   const begin = (call: number) => native.findBackup(call, id, beforeIndex, verify);

@@ -5,7 +5,7 @@
  * @internal
  */
 
-import { abortError, onAbort, throwIfAborted } from './abort';
+import { abortError, onAbort, throwIfAborted, untilAborted } from './abort';
 import { Columns, Completion } from './columns';
 import type { ConnectorHost } from './connector';
 import { asResult, fromNative, type LibraftError } from './error';
@@ -108,6 +108,33 @@ export async function ask<T>(begin: (call: number) => void, asking: Asking<T> = 
   } catch (error) {
     // The error was created without the caller on the stack, so capture the stack again here.
     Error.captureStackTrace(error as LibraftError);
+    throw error;
+  }
+}
+
+/** By directory: the aborted openings, until their nodes are closed again. */
+const abandoned = new Map<string, Promise<unknown>>();
+
+/** Like `ask`, for an opening. It waits for an aborted one, whose node may hold the directory. */
+export async function askToOpen<T>(
+  directory: string,
+  begin: (call: number) => void,
+  { signal, release }: Asking<T>,
+): Promise<T> {
+  while (abandoned.has(directory)) {
+    await keepAliveFor(untilAborted(abandoned.get(directory)!, signal, 'rejected'));
+  }
+  throwIfAborted(signal);
+  const opening = askInBackground<T>(begin);
+  const abandon = (): void => {
+    const closed = Promise.allSettled([abandoned.get(directory), opening.then(release)]);
+    abandoned.set(directory, closed);
+    void closed.then(() => abandoned.get(directory) === closed && abandoned.delete(directory));
+  };
+  try {
+    return await keepAliveFor(untilAborted(opening, signal));
+  } catch (error) {
+    if (signal?.aborted) abandon();
     throw error;
   }
 }

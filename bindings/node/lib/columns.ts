@@ -109,8 +109,10 @@ export class Completion {
   constructor(columns: Columns, position: number) {
     this.index = columns.indexes[position]!;
     this.term = columns.terms[position]!;
-    // With a view, `postMessage` would copy the results of all calls that have completed together.
-    this.result = Buffer.from(columns.bytes(position));
+    // With a view, also of the pool of `Buffer.from`, `postMessage` would send other results too.
+    const bytes = columns.bytes(position);
+    this.result = Buffer.allocUnsafeSlow(bytes.length);
+    this.result.set(bytes);
   }
 
   /** What `JSON.stringify` writes. `result` is written like any other `Buffer`. */

@@ -17,16 +17,17 @@ function toJSON(this: object): object {
   return jsonOf(this);
 }
 
-/** The same properties, without bigints. */
+/** The same properties, without bigints at any depth. */
 export function jsonOf(properties: object): object {
-  const written = Object.entries(properties).map(([name, value]) => [
-    name,
-    Array.isArray(value) ? value.map(exact) : exact(value),
-  ]);
+  const written = Object.entries(properties).map(([name, value]) => [name, exact(value)]);
   return Object.fromEntries(written) as object;
 }
 
 function exact(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(exact);
+  if (typeof value === 'object' && value !== null && !ArrayBuffer.isView(value)) {
+    return (value as { toJSON?(): unknown }).toJSON?.() ?? jsonOf(value);
+  }
   if (typeof value !== 'bigint') return value;
   return Number.isSafeInteger(Number(value)) ? Number(value) : String(value);
 }

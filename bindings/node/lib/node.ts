@@ -2,7 +2,7 @@
 
 import type { Socket } from 'node:net';
 import { throwIfAborted, untilAborted, type CallOptions, type WaitOptions } from './abort';
-import { ask, bridge, keepAlive, letEnd } from './bridge';
+import { ask, askToOpen, bridge, keepAlive, letEnd } from './bridge';
 import { Catalog, type GroupFactory } from './catalog';
 import { accept, ConnectorHost } from './connector';
 import type { Credentials } from './credentials';
@@ -90,7 +90,8 @@ export class Node implements AsyncDisposable {
     const given = { ...checked, ...natives };
     const toNode = (native: NativeNode) => new Node(native, checked, storage, connector);
     const release = (late: NativeNode) => toNode(late).close();
-    return toNode(await ask((call) => bridge.openNode(call, given), { signal, release }));
+    const begin = (call: number) => bridge.openNode(call, given);
+    return toNode(await askToOpen(checked.directory, begin, { signal, release }));
   }
 
   /**

@@ -181,10 +181,10 @@ export function checkWait(
   return { milliseconds: Math.max(0, toTimeout('timeoutMs', timeoutMs)), signal };
 }
 
-/** @internal Refuses a second argument of a call whose first one holds the options. */
+/** @internal Refuses an argument after the one that holds the options of a call. */
 export function refuseSurplus(call: string, surplus: unknown): void {
   if (surplus === undefined) return;
-  throw invalidArgument(`${call} takes one object: put options such as \`signal\` into the first`);
+  throw invalidArgument(`${call} takes one object of options: put \`signal\` into the first`);
 }
 
 /** @internal */

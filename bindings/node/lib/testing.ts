@@ -18,7 +18,7 @@ import type { Group } from './group';
 import type { GroupOptions, InitialMember, NodeOptions } from './interface/options';
 import type { Awaitable, StateMachine } from './machine';
 import { Node } from './node';
-import { checked, signalOf, toId, toInteger, type Id, type Shape } from './options';
+import { checked, refuseSurplus, signalOf, toId, toInteger, type Id, type Shape } from './options';
 import type { Store } from './store/store';
 
 /** With the default of ten ticks, an election begins after 0.2 to 0.4 s. */
@@ -171,6 +171,7 @@ export class Cluster<T> implements AsyncDisposable {
     start: (node: ClusterNode) => Awaitable<T>,
     { signal, ...options }: ClusterOptions = {},
   ): Promise<Cluster<T>> {
+    refuseSurplus('Cluster.open', arguments[2]);
     if (typeof start !== 'function') {
       throw invalidArgument('`start` must be a function that starts what runs on a node');
     }
@@ -249,6 +250,7 @@ export class Cluster<T> implements AsyncDisposable {
     nodeIds: Id | readonly Id[],
     options: { wait?: boolean } & CallOptions = {},
   ): Promise<void> {
+    refuseSurplus('start', arguments[2]);
     const { wait = true, signal }: typeof options = checked('the options of start', options, START);
     throwIfAborted(signal);
     for (const id of this.#checked(nodeIds, false)) {

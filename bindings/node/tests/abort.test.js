@@ -271,3 +271,48 @@ test('an aborted call does not keep the process alive', async (t) => {
   const { stdout } = await promisify(execFile)(process.execPath, ['-e', program, folder(t)], options);
   assert.equal(stdout, 'AbortError\n');
 });
+
+test('a signal after the options of a call is refused, and not ignored', async (t) => {
+  const [store, o] = [await openStore(t), { signal: AbortSignal.abort() }];
+  const calls = [
+    () => store.put('k', '1', {}, o),
+    () => store.delete('k', {}, o),
+    () => store.compareAndSet('k', null, '1', {}, o),
+    () => store.increment('k', 1, {}, o),
+    () => store.lease(60_000, {}, o),
+    () => store.lock('l', {}, o),
+    () => store.tryLock('l', {}, o),
+    () => store.withLock('l', {}, o, () => {}),
+    () => libraft.findBackup(new MemoryStorage(), 1, {}, o),
+    () => Cluster.open(() => {}, {}, o),
+  ];
+  for (const call of calls) assert.match((await errorOf(call())).message, /takes one object/, `${call}`);
+});
+
+test('withLock does not wait for its unlock after an abort', async (t) => {
+  const start = (node) => node.startStore({ proposalTimeoutMs: 10 * TIMEOUT_MS });
+  const cluster = await Cluster.open(start, { directory: folder(t), size: 2 });
+  cleanup(t, () => cluster.close());
+  const controller = new AbortController();
+  const work = async () => {
+    await cluster.stop(2);
+    controller.abort();
+    return 'done';
+  };
+  let result;
+  void cluster.get(1).withLock('l', { signal: controller.signal }, work).then((it) => (result = it));
+  assert.equal(await eventually('it returns', () => result), 'done');
+});
+
+test('an open that follows an aborted one runs the node itself', async (t) => {
+  const options = { cluster: 'tests', nodeId: 1, directory: join(folder(t), 'node-1'), segmentBytes: 1 << 20 };
+  for (const Opened of [Node, Store, Node, Store]) {
+    const controller = new AbortController();
+    const aborted = errorOf(Opened.open(options, { signal: controller.signal }));
+    controller.abort();
+    await aborted;
+    const opened = await Opened.open(options);
+    (Opened === Store ? opened.group : opened).status();
+    await opened.close();
+  }
+});

@@ -118,6 +118,9 @@ test('results survive spreading, structuredClone and postMessage', async (t) => 
     await store.status(),
   ];
   for (const result of results) for (const copy of copiesOf(result)) assertSameData(copy, result);
+  for (const result of [group.status(), await store.range({ prefix: '' })]) {
+    assert.doesNotThrow(() => JSON.stringify(structuredClone(result.toJSON())));
+  }
   assert.deepEqual({ ...results[0] }.result, Buffer.from('1'));
 });
 
@@ -126,7 +129,7 @@ test('a clone of a completion does not copy the results of other calls', async (
   const { group } = await alone(t, Object.assign(new Recorder(), { apply }));
   const completions = await Promise.all(Array.from({ length: 200 }, () => group.propose('x'.repeat(1000))));
   for (const { result } of completions.map((it) => structuredClone(it))) {
-    assert.ok(result.buffer.byteLength <= Buffer.poolSize, `${result.buffer.byteLength} bytes`);
+    assert.equal(result.buffer.byteLength, 1000);
   }
 });
 

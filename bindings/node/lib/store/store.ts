@@ -1,7 +1,7 @@
 /** The store: keys, transactions, watches, leases and locks. */
 
 import { throwIfAborted, untilAborted, type CallOptions, type WaitOptions } from '../abort';
-import { ask, bridge, query } from '../bridge';
+import { ask, askToOpen, bridge, query } from '../bridge';
 import { invalidArgument } from '../error';
 import type { Group } from '../group';
 import type { Health } from '../health';
@@ -66,7 +66,9 @@ export class Store implements AsyncDisposable {
     const checked = checkStoreOptions(options);
     const lifetime = new Lifetime(checked);
     const given = { ...checked, ...lifetime.natives() };
-    return Store.#open((call) => bridge.openStore(call, given), lifetime, signal);
+    const begin = (call: number) => bridge.openStore(call, given);
+    const release = (late: NativeStore) => lifetime.close(late);
+    return new Store(await askToOpen(options.directory, begin, { signal, release }), lifetime);
   }
 
   /**
@@ -79,10 +81,7 @@ export class Store implements AsyncDisposable {
     const signal = signalOf('attach', options);
     const [path, id] = [toText('the directory', directory), toId('groupId', groupId)];
     const lifetime = new Lifetime({ groupId: id });
-    return Store.#open((call) => bridge.attachStore(call, path, id), lifetime, signal);
-  }
-
-  static async #open(begin: (call: number) => void, lifetime: Lifetime, signal?: AbortSignal) {
+    const begin = (call: number) => bridge.attachStore(call, path, id);
     const release = (late: NativeStore) => lifetime.close(late);
     return new Store(await ask(begin, { signal, release }), lifetime);
   }
@@ -140,6 +139,7 @@ export class Store implements AsyncDisposable {
 
   /** Creates or replaces a key. Resolves to the revision of the change. Rejects as `txn` does. */
   async put(key: Bytes, value: Bytes, options: PutOptions & WriteOptions = {}): Promise<bigint> {
+    refuseSurplus('put', arguments[3]);
     const { lease, ...write } = checkOptions('put', options, TYPES.keyedPut);
     const then = [Operation.put(key, value, { lease })];
     return (await this.#txn({ then, ...write })).revision;
@@ -147,6 +147,7 @@ export class Store implements AsyncDisposable {
 
   /** Deletes a key. Resolves to whether it existed. */
   async delete(key: Bytes, options: WriteOptions = {}): Promise<boolean> {
+    refuseSurplus('delete', arguments[2]);
     return (await this.#write('delete', Operation.delete(key), options)).count > 0;
   }
 
@@ -168,6 +169,7 @@ export class Store implements AsyncDisposable {
     value: Bytes,
     options: WriteOptions = {},
   ): Promise<boolean> {
+    refuseSurplus('compareAndSet', arguments[4]);
     const checked = checkOptions('compareAndSet', options, TYPES.write);
     const isAbsent = expected === undefined || expected === null;
     const compares = [isAbsent ? Compare.absent(key) : Compare.value(key, '==', expected)];
@@ -180,6 +182,7 @@ export class Store implements AsyncDisposable {
     amount: bigint | number = 1,
     options: WriteOptions = {},
   ): Promise<bigint> {
+    refuseSurplus('increment', arguments[3]);
     return (await this.#write('increment', Operation.increment(key, amount), options)).value;
   }
 
@@ -243,6 +246,7 @@ export class Store implements AsyncDisposable {
    * at least five election timeouts, or a change of leader may cost the lease.
    */
   async lease(ttlMs: number, options: LeaseOptions = {}): Promise<Lease> {
+    refuseSurplus('lease', arguments[2]);
     const ttl = toSize('ttlMs', ttlMs);
     const { autoRenew = true, signal } = checkOptions('lease', options, TYPES.lease);
     const begin = (call: number) => this.#native.lease(call, ttl, autoRenew);
@@ -292,6 +296,7 @@ export class Store implements AsyncDisposable {
    * Rejects with `TIMEOUT` and `QUOTA_EXCEEDED`. The call then leaves the queue.
    */
   async lock(name: Bytes, options: LockOptions = {}): Promise<Lock> {
+    refuseSurplus('lock', arguments[2]);
     const bytes = toBytes('the name', name);
     const { signal, ...checked } = checkOptions('lock', options, TYPES.lock);
     const begin = (call: number) => this.#native.lock(call, bytes, checked);
@@ -312,11 +317,14 @@ export class Store implements AsyncDisposable {
   withLock<T>(name: Bytes, options: LockOptions, work: (lock: Lock) => Awaitable<T>): Promise<T>;
   async withLock(name: Bytes, ...rest: unknown[]): Promise<unknown> {
     const work = toFunction('the last argument', rest.pop()) as (lock: Lock) => unknown;
-    const lock = await this.lock(name, rest[0] as LockOptions | undefined);
+    refuseSurplus('withLock', rest[1]);
+    const options = rest[0] as LockOptions | undefined;
+    const lock = await this.lock(name, options);
     try {
       return await work(lock);
     } finally {
-      await lock[Symbol.asyncDispose]();
+      // If the unlock fails, the lock expires.
+      await lock.unlock({ signal: options?.signal }).catch(() => undefined);
     }
   }
 
@@ -325,6 +333,7 @@ export class Store implements AsyncDisposable {
    * with `BUSY` while no lock is granted after a restore or a recovery.
    */
   async tryLock(name: Bytes, options: TryLockOptions = {}): Promise<Lock | undefined> {
+    refuseSurplus('tryLock', arguments[2]);
     const bytes = toBytes('the name', name);
     const { signal, ...checked } = checkOptions('tryLock', options, TYPES.tryLock);
     const release = (late: NativeLock | null) => (late ? new Lock(late).unlock() : undefined);
