@@ -52,8 +52,7 @@ class CallFuture<T> extends CompletableFuture<T> {
     }
 
     private <E extends Exception> void refuseDeadlock(Function<Throwable, E> wrap) throws E {
-        if (!isDone()
-                && (Thread.currentThread() == deliveryThread || NativeStore.isLibraryThread())) {
+        if (!isDone() && (Watchdog.isOn(deliveryThread) || NativeStore.isLibraryThread())) {
             throw wrap.apply(Pending.deadlock(isRead() ? Outcome.REJECTED : Outcome.UNKNOWN));
         }
     }

@@ -4,9 +4,12 @@ import java.lang.System.Logger.Level;
 import java.lang.ref.Cleaner;
 import java.nio.ByteBuffer;
 import java.nio.ByteOrder;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
+import java.util.concurrent.TimeUnit;
 
 /**
  * The delivery thread of a node. It takes completions and events from the native half, many at
@@ -22,12 +25,18 @@ final class Deliveries implements Runnable {
     private static final byte FAILED = 1;
     private static final byte EVENT = 2;
 
+    /** A delivery that takes longer fails the node's health. */
+    private static final long STALL_SECONDS = 5;
+
     private final long pointer;
     private final Cleaner.Cleanable collected;
     private final Executor executor;
     private final PendingCalls calls;
     private final Map<Long, GroupEvents> events = new ConcurrentHashMap<>();
     private final Thread thread;
+
+    /** When the thread has taken the deliveries that it is making; 0 while it waits for more. */
+    private volatile long busySinceNanos;
 
     /**
      * Takes ownership of the pointer. Without an executor, the thread does everything itself.
@@ -41,6 +50,8 @@ final class Deliveries implements Runnable {
         this.executor = executor;
         thread = new Thread(this, "libraft-delivery-" + name);
         calls = new PendingCalls(thread);
+        // Loads that class now, since a call may later find the heap full.
+        isCurrentThread();
         thread.setDaemon(true);
         thread.start();
     }
@@ -50,7 +61,24 @@ final class Deliveries implements Runnable {
     }
 
     boolean isCurrentThread() {
-        return thread == Thread.currentThread();
+        return Watchdog.isOn(thread);
+    }
+
+    /** Adds a stall of this thread, which the native half cannot see. */
+    Health addStall(Health health) {
+        long since = busySinceNanos;
+        long seconds = TimeUnit.NANOSECONDS.toSeconds(System.nanoTime() - since);
+        if (since == 0 || seconds < STALL_SECONDS) {
+            return health;
+        }
+        List<String> problems = new ArrayList<>(health.problems());
+        problems.add(
+                "continuations or listeners have occupied the thread "
+                        + thread.getName()
+                        + " for "
+                        + seconds
+                        + " s, and other calls do not complete meanwhile");
+        return new Health(false, health.canStop(), List.copyOf(problems));
     }
 
     /** Registers the events of a group, in place of those of an earlier group with the same id. */
@@ -94,10 +122,12 @@ final class Deliveries implements Runnable {
                 if (!chunk.fill()) {
                     break;
                 }
+                busySinceNanos = System.nanoTime();
                 handOver(chunk);
             } catch (Error e) {
                 Shortage.pauseAfter(e);
             }
+            busySinceNanos = 0;
         }
         end();
     }

@@ -139,7 +139,9 @@ final class NativeHolder {
     }
 
     private <T> Pending<T> call(int kind, Function<FlatReader, T> decode) {
-        return calls.urgent(token -> call(pointer, calls.handle.pointer(), token, kind), decode);
+        Pending.Effect effect = kind == LOST ? Pending.Effect.SIGNAL : Pending.Effect.WRITE;
+        return calls.urgent(
+                effect, token -> call(pointer, calls.handle.pointer(), token, kind), decode);
     }
 
     private native void own(long pointer);

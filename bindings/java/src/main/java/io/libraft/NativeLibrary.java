@@ -206,7 +206,7 @@ final class NativeLibrary {
                                 + ". Name a folder that can be written to and executed from with"
                                 + " -D"
                                 + FOLDER
-                                + "=FOLDER, or a copy of the library with -D"
+                                + "=FOLDER, or a copy of the jar's liblibraft_java with -D"
                                 + OVERRIDE
                                 + "=FILE");
         error.initCause(cause);

@@ -33,7 +33,7 @@ final class OpenNodes {
     /** Null while no node is open. */
     private static LogThread log;
 
-    /** Null while no node is open, and if the JVM is shutting down already. */
+    /** Null while no node is open, if it is turned off, or if the JVM is shutting down. */
     private static Thread hook;
 
     private OpenNodes() {}
@@ -95,6 +95,9 @@ final class OpenNodes {
     }
 
     private static Thread addHook() {
+        if ("false".equals(System.getProperty("io.libraft.shutdownHook"))) {
+            return null;
+        }
         Thread thread = thread(OpenNodes::closeAll, "libraft-shutdown");
         try {
             Runtime.getRuntime().addShutdownHook(thread);

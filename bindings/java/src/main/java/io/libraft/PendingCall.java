@@ -73,6 +73,11 @@ class PendingCall<T> extends CallFuture<T> {
         return false;
     }
 
+    /** Whether a future of the program may be waiting for this call: see {@link Watchdog}. */
+    boolean mayBeAwaited() {
+        return getNumberOfDependents() > 0;
+    }
+
     /** Reports the result, or an error that is not null. Repeated if it runs out of memory. */
     void report(T result, Throwable error) {
         if (error == null) {

@@ -25,8 +25,8 @@ final class PendingCalls {
     /** The calls that the delivery thread has made since its last delivery ended. */
     private final List<PendingCall<?>> ofThisDelivery = new ArrayList<>();
 
-    /** Saves a lock for each delivery. Only the delivery thread uses it. */
-    private boolean hasMadeCalls;
+    /** Saves a lock for each delivery. */
+    private volatile boolean hasMadeCalls;
 
     private boolean isWatched;
 
@@ -92,10 +92,10 @@ final class PendingCalls {
 
     synchronized int add(PendingCall<?> call) {
         call.deliveredBy(deliveryThread);
-        if (Thread.currentThread() == deliveryThread) {
+        if (Watchdog.isOn(deliveryThread)) {
             hasMadeCalls = true;
             ofThisDelivery.add(call);
-            isWatched = isWatched || new Watchdog(deliveryThread, this).start();
+            isWatched = isWatched || Watchdog.watch(deliveryThread, this);
         }
         int token;
         if (freeCount > 0) {
@@ -114,16 +114,16 @@ final class PendingCalls {
     /** Does not allocate. */
     void endDelivery() {
         if (Thread.currentThread() == deliveryThread && hasMadeCalls) {
-            hasMadeCalls = false;
             synchronized (this) {
+                hasMadeCalls = false;
                 ofThisDelivery.clear();
             }
         }
     }
 
-    synchronized List<PendingCall<?>> takeThoseOfThisDelivery() {
-        List<PendingCall<?>> taken = new ArrayList<>(ofThisDelivery);
-        ofThisDelivery.clear();
+    synchronized List<PendingCall<?>> takeAwaited() {
+        List<PendingCall<?>> taken = new ArrayList<>();
+        ofThisDelivery.removeIf(call -> call.mayBeAwaited() && taken.add(call));
         return taken;
     }
 

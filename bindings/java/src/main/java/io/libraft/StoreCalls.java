@@ -119,8 +119,8 @@ final class StoreCalls {
      * Makes a call of a lease or a lock. It does not count toward the limit, so that overload never
      * prevents a renewal or a release.
      */
-    <T> Pending<T> urgent(IntFunction<byte[]> make, Function<FlatReader, T> decode) {
-        return begin(pending(Effect.WRITE), null, make, decode, null);
+    <T> Pending<T> urgent(Effect effect, IntFunction<byte[]> make, Function<FlatReader, T> decode) {
+        return begin(pending(effect), null, make, decode, null);
     }
 
     /** A future that the Java half completes itself. */
@@ -203,6 +203,12 @@ final class StoreCalls {
         @Override
         boolean isGrant() {
             return holder != null;
+        }
+
+        @Override
+        boolean mayBeAwaited() {
+            // The failure of a signal would report the loss of a lock that is still renewed.
+            return pending.effect != Effect.SIGNAL && pending.getNumberOfDependents() > 0;
         }
 
         @Override

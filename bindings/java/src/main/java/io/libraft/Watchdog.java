@@ -1,6 +1,7 @@
 package io.libraft;
 
 import java.lang.System.Logger.Level;
+import java.util.Arrays;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
@@ -9,27 +10,34 @@ import java.util.concurrent.locks.LockSupport;
 /**
  * Ends a wait of the delivery thread for a future that libraft has not made, such as the result of
  * {@code allOf}. Such a future cannot refuse the wait, and its {@code join} ignores interrupts. So
- * the calls that the waiting code has made fail instead.
+ * the calls that the waiting code has made fail instead, if anything depends on them.
  *
  * <p>It has a thread only while code on the delivery thread makes calls.
  */
-final class Watchdog implements Runnable {
+final class Watchdog extends Thread {
     private static final long PERIOD_NANOS = TimeUnit.SECONDS.toNanos(1);
 
     private final Thread deliveryThread;
     private final PendingCalls calls;
 
-    Watchdog(Thread deliveryThread, PendingCalls calls) {
+    private Watchdog(Thread deliveryThread, PendingCalls calls) {
+        super("libraft-watchdog");
+        setDaemon(true);
         this.deliveryThread = deliveryThread;
         this.calls = calls;
     }
 
+    /** Whether this is that thread, or its watchdog, which runs the program's error handlers. */
+    static boolean isOn(Thread deliveryThread) {
+        Thread current = currentThread();
+        return current == deliveryThread
+                || current instanceof Watchdog watchdog && watchdog.deliveryThread == deliveryThread;
+    }
+
     /** Returns false if there is no thread to be had. */
-    boolean start() {
+    static boolean watch(Thread deliveryThread, PendingCalls calls) {
         try {
-            Thread thread = new Thread(this, "libraft-watchdog");
-            thread.setDaemon(true);
-            thread.start();
+            new Watchdog(deliveryThread, calls).start();
             return true;
         } catch (OutOfMemoryError e) {
             return false;
@@ -43,8 +51,8 @@ final class Watchdog implements Runnable {
             try {
                 LockSupport.parkNanos(PERIOD_NANOS);
                 Object wait = waitForFuture();
-                if (wait != null && wait == lastWait) {
-                    fail(calls.takeThoseOfThisDelivery());
+                if (wait != null && wait == lastWait && !isInHttpClient()) {
+                    fail(calls.takeAwaited());
                 }
                 lastWait = wait;
                 if (calls.endWatchIfIdle()) {
@@ -60,6 +68,12 @@ final class Watchdog implements Runnable {
     private Object waitForFuture() {
         Object blocker = LockSupport.getBlocker(deliveryThread);
         return blocker instanceof CompletableFuture.AsynchronousCompletionTask ? blocker : null;
+    }
+
+    /** Its synchronous calls wait for a future too, which needs no delivery. */
+    private boolean isInHttpClient() {
+        return Arrays.stream(deliveryThread.getStackTrace())
+                .anyMatch(frame -> "java.net.http".equals(frame.getModuleName()));
     }
 
     private void fail(List<PendingCall<?>> awaited) {

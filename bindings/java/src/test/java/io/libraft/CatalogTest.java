@@ -83,7 +83,7 @@ class CatalogTest {
         return open(OneNode.options(directory)).startCatalog(OneNode.groupOptions(), rooms);
     }
 
-    private static void waitFor(BooleanSupplier condition) throws InterruptedException {
+    static void waitFor(BooleanSupplier condition) throws InterruptedException {
         long deadline = System.nanoTime() + TIMEOUT.toNanos();
         while (!condition.getAsBoolean()) {
             assertTrue(System.nanoTime() < deadline, "it did not happen in time");
@@ -91,7 +91,7 @@ class CatalogTest {
         }
     }
 
-    private static void waitForProblem(Node node, String text) throws InterruptedException {
+    static void waitForProblem(Node node, String text) throws InterruptedException {
         waitFor(() -> node.health().problems().toString().contains(text));
     }
 

@@ -1,6 +1,7 @@
 package io.libraft;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertInstanceOf;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
@@ -13,6 +14,7 @@ import java.util.List;
 import java.util.Set;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.Executor;
@@ -22,6 +24,7 @@ import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Supplier;
 
 /** The threads on which futures are completed. */
 class DeliveryTest {
@@ -170,6 +173,69 @@ class DeliveryTest {
         assertEquals(Outcome.UNKNOWN, error.outcome());
         Completion next = OneNode.await(one.group.propose(OneNode.bytes("d")));
         assertEquals("4", OneNode.text(next.result()));
+        one.close();
+    }
+
+    /** Runs {@code code} on the delivery thread. */
+    private static <T> CompletableFuture<T> deliver(OneNode one, Supplier<T> code) {
+        CompletableFuture<Void> event = new CompletableFuture<>();
+        CompletableFuture<T> result = event.thenApply(done -> code.get());
+        one.group.addListener(
+                new GroupListener() {
+                    @Override
+                    public void onSnapshotTaken(long index, long bytes) {
+                        event.complete(null);
+                    }
+                });
+        one.propose("a");
+        one.group.takeSnapshot();
+        return result;
+    }
+
+    @Test
+    void aWaitOnTheDeliveryThreadAlsoEndsIfItsCallsAreRetriedAndSparesOthers() throws Exception {
+        OneNode one = new OneNode(new Ledger()).ready();
+        Supplier<CompletableFuture<Completion>> call = () -> one.group.propose(OneNode.bytes("b"));
+        Supplier<CompletableFuture<Completion>> code =
+                () -> {
+                    CompletableFuture<Completion> unawaited = call.get();
+                    CompletableFuture<?> both =
+                            CompletableFuture.allOf(
+                                    call.get().exceptionallyCompose(error -> call.get()),
+                                    call.get().exceptionally(error -> call.get().join()));
+                    assertThrows(CompletionException.class, both::join);
+                    return unawaited;
+                };
+        assertEquals("2", OneNode.text(OneNode.await(OneNode.await(deliver(one, code))).result()));
+        one.close();
+    }
+
+    @Test
+    void aWaitOnTheDeliveryThreadDoesNotReportItsLockAsLost() throws Exception {
+        try (Store store = OneStore.open(OneNode.folder())) {
+            Lock first = store.lock("x").await();
+            CompletableFuture<Lock> second =
+                    store.lock("x", new LockOptions().ttl(OneNode.TIMEOUT))
+                            .thenApply(
+                                    lock -> {
+                                        var all = CompletableFuture.allOf(store.get("k"));
+                                        assertThrows(CompletionException.class, all::join);
+                                        return lock;
+                                    });
+            first.unlock();
+            assertFalse(OneNode.await(second).lost().isDone());
+        }
+    }
+
+    @Test
+    void aBlockedDeliveryThreadFailsTheHealthOfItsNode() throws Exception {
+        OneNode one = new OneNode(new Ledger()).ready();
+        CompletableFuture<Void> release = new CompletableFuture<>();
+        deliver(one, release::join);
+        CatalogTest.waitForProblem(one.node, "libraft-delivery-1");
+        assertFalse(one.node.health().healthy());
+        release.complete(null);
+        CatalogTest.waitFor(() -> one.node.health().healthy());
         one.close();
     }
 

@@ -46,6 +46,12 @@ class StoreExitTest {
     }
 
     @Test
+    void aShutdownHookCanUseANodeIfThatOfTheLibraryIsTurnedOff() throws Exception {
+        Programs.Ended ended = run(OneNode.folder(), "own hook");
+        assertEquals(List.of("200"), ended.lines(), ended.err());
+    }
+
+    @Test
     void aResultThatExceedsTheHeapIsRefusedAndCallsLeaveNothingInIt() throws Exception {
         Programs.Ended ended = run(OneNode.folder(), "heap");
         assertEquals(List.of("TOO_LARGE", "40", "TOO_LARGE"), ended.lines(), ended.err());
@@ -117,6 +123,11 @@ class StoreExitTest {
                 abandonLocks(store);
                 return;
             }
+            if (arguments[0].equals("own hook")) {
+                store.close();
+                useNodeInHook();
+                return;
+            }
             if (arguments[0].equals("hook")) {
                 useInHook(store);
                 return;
@@ -130,6 +141,21 @@ class StoreExitTest {
             if (arguments[0].equals("exit")) {
                 System.exit(3);
             }
+        }
+
+        private static void useNodeInHook() {
+            System.setProperty("io.libraft.shutdownHook", "false");
+            Node node = Node.open(new NodeOptions("test", 1, Path.of("node")));
+            Store store = node.startStore(new GroupOptions(1).initialMember(1, "127.0.0.1:0"));
+            Runnable hook =
+                    () -> {
+                        for (int i = 1; i < 200; i++) {
+                            store.increment("requests").join();
+                        }
+                        System.out.println(store.increment("requests").join());
+                        node.close();
+                    };
+            Runtime.getRuntime().addShutdownHook(new Thread(hook));
         }
 
         private static void useInHook(Store store) throws InterruptedException {
