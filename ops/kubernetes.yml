@@ -132,6 +132,10 @@ spec:
             capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: data, mountPath: /var/lib/kv}
+            # Some commands of raftctl need it, and Java extracts its native library there.
+            - {name: tmp, mountPath: /tmp}
+      volumes:
+        - {name: tmp, emptyDir: {}}
   volumeClaimTemplates:
     # The default storage class must be a disk that honours syncs, not a network file system.
     - metadata:
