@@ -5,6 +5,7 @@
 const assert = require('node:assert/strict');
 const { execFile } = require('node:child_process');
 const { getEventListeners } = require('node:events');
+const { existsSync } = require('node:fs');
 const { join } = require('node:path');
 const test = require('node:test');
 const { promisify } = require('node:util');
@@ -305,12 +306,15 @@ test('withLock does not wait for its unlock after an abort', async (t) => {
 });
 
 test('an open that follows an aborted one runs the node itself', async (t) => {
-  const options = { cluster: 'tests', nodeId: 1, directory: join(folder(t), 'node-1'), segmentBytes: 1 << 20 };
-  for (const Opened of [Node, Store, Node, Store]) {
+  for (const Opened of [Node, Store]) {
+    const options = { cluster: 'tests', nodeId: 1, directory: join(folder(t), 'node-1'), segmentBytes: 1 << 20 };
     const controller = new AbortController();
     const aborted = errorOf(Opened.open(options, { signal: controller.signal }));
     controller.abort();
     await aborted;
+    // Blocks the event loop, so that the abandoned node opens and is not closed yet.
+    const deadline = Date.now() + TIMEOUT_MS;
+    while (!existsSync(join(options.directory, 'identity'))) assert.ok(Date.now() < deadline);
     const opened = await Opened.open(options);
     (Opened === Store ? opened.group : opened).status();
     await opened.close();
