@@ -77,6 +77,24 @@ fn a_replica_that_was_recovered_by_mistake_does_not_carry_out_a_pending_move() {
 }
 
 #[test]
+fn a_set_members_from_before_a_recovery_does_not_adopt_the_recovered_replica() {
+    let mut cluster = Cluster::with_catalog("recovered-late", 5);
+    cluster.raftctl(1, "create 7 2 3 4");
+    cluster.write(4, 7, "outdated");
+    [4, 5].into_iter().for_each(|node_id| cluster.close(node_id));
+    cluster.open_with_catalog_timeout(5, Duration::from_secs(2));
+    cluster.until(5, "set-members 7 4", "has not settled yet");
+    let latest = cluster.write(3, 7, "latest");
+
+    cluster.raftctl(4, "recover --group 7 --yes");
+    cluster.open_with_catalog(4);
+    cluster.until(4, "health", "group 7: it was recovered");
+    // This only waits for the pending move.
+    cluster.refused(5, "move 7 3 4 --timeout 2");
+    assert_eq!((cluster.read(3, 7), cluster.deleted_on(3)), (latest, vec![]));
+}
+
+#[test]
 fn a_recovered_catalog_that_lacks_its_latest_decisions_loses_no_group() {
     let mut cluster = Cluster::with_catalog("catalog-lost", 5);
     cluster.raftctl(4, "create 7 4 5");

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::pin::pin;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use super::machine::{entry_of, outcome_of, Applied};
@@ -13,8 +13,8 @@ use crate::runtime::NodeHandle;
 use crate::store::waiting::{unless, Deadline, Latch};
 use crate::types::charter::{Generation, Site};
 use crate::{
-    Change, ChangeKind, Code, Error, Group, GroupId, GroupStatus, Member, MemberRole, Metric,
-    NodeId, Result, Scheduler, Uuid,
+    Change, ChangeKind, Code, Error, Group, GroupId, GroupStatus, Index, Member, MemberRole,
+    Metric, NodeId, Result, Scheduler, Uuid,
 };
 
 /// The first pause before something is tried again. Each further one is twice as long.
@@ -34,6 +34,8 @@ pub struct Agent {
     /// A linearizable read has succeeded. Until then the state may be older than what this node has
     /// already acted on, before a restart.
     pub caught_up: Latch,
+    /// The index of that read.
+    caught_up_at: OnceLock<Index>,
     /// In addition, each of this node's groups has been started, or has failed to start. A node
     /// that is outside the catalog gets a new latch.
     ready: Mutex<Arc<Latch>>,
@@ -89,8 +91,19 @@ impl Agent {
         applied: Arc<Applied>,
         timeout: Duration,
     ) -> Agent {
-        let (caught_up, ready, has_left, work) = Default::default();
-        Agent { node, group, scheduler, applied, timeout, caught_up, ready, has_left, work }
+        let (caught_up, caught_up_at, ready, has_left, work) = Default::default();
+        Agent {
+            node,
+            group,
+            scheduler,
+            applied,
+            timeout,
+            caught_up,
+            caught_up_at,
+            ready,
+            has_left,
+            work,
+        }
     }
 
     pub fn node_id(&self) -> NodeId {
@@ -144,6 +157,19 @@ impl Agent {
     /// Brings the state up to date.
     pub async fn read(&self) -> Result<()> {
         self.group.read_index().await.map(drop)
+    }
+
+    /// Like [`Agent::read`], and sets `caught_up`.
+    pub async fn catch_up(&self) -> Result<()> {
+        let index = self.group.read_index().await?.index;
+        self.caught_up_at.get_or_init(|| index);
+        self.caught_up.set();
+        Ok(())
+    }
+
+    /// Whether the command at `index` is known to have committed after this node was opened.
+    pub fn is_since_start(&self, index: Index) -> bool {
+        self.caught_up_at.get().is_some_and(|caught_up_at| index > *caught_up_at)
     }
 
     pub fn deadline(&self) -> Deadline<'_> {

@@ -112,12 +112,15 @@ impl StateMachine for CatalogMachine {
         let mut apply = |entry: &AppliedEntry| {
             let before = changed.len();
             // Anything else was proposed to the catalog's group by mistake.
-            if let Some((MAGIC, command)) = decode(&entry.data) {
+            if let Some(command) = entry.data.strip_prefix(&MAGIC) {
+                let command = decode(command).ok_or_else(|| {
+                    MachineError::new("the catalog has a command of a newer libraft: upgrade")
+                })?;
                 changed.extend(state.apply(entry.index, command));
             }
             let generation = |id| state.record(id).map_or(0, |record| record.charter.generation);
             let outcome = changed[before..].last().map(|id| generation(*id).to_be_bytes());
-            outcome.map_or(Bytes::new(), |bytes| Bytes::copy_from_slice(&bytes))
+            Ok(outcome.map_or(Bytes::new(), |bytes| Bytes::copy_from_slice(&bytes)))
         };
         let results = entries.iter().map(&mut apply).collect();
         let node_id = self.0.node_id;
@@ -129,7 +132,7 @@ impl StateMachine for CatalogMachine {
         drop(state);
         self.0.make_due(due);
         changed.into_iter().for_each(|group_id| self.0.wake_watchers(group_id));
-        Ok(results)
+        results
     }
 
     fn save_snapshot(&mut self, writer: &mut dyn SnapshotWriter) -> MachineResult<()> {

@@ -231,9 +231,11 @@ impl Attempt<'_> {
         let group_id = self.group.group_id();
         let appointed = agent.applied.state().record(group_id).and_then(|it| it.appointed);
         let may_stay = self.wanted().is_some_and(|wanted| wanted.evicted.is_empty());
-        if appointed != Some(agent.node_id()) || !may_stay {
+        // An earlier appointment may precede the recovery, and so be no consent to it.
+        if appointed != Some(agent.node_id()) || !agent.is_since_start(revision) || !may_stay {
             return Ok(false);
         }
+        self.group.read_index().await?;
         Ok(agent.propose(Command::Adopt { group_id, revision, formation }).await?.is_some())
     }
 

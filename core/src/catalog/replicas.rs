@@ -31,7 +31,7 @@ use crate::{Code, Error, Events, GroupId, GroupOptions, Index, Pending, Result};
 /// How many groups are started or deleted at a time.
 const BUSY_MAX: usize = 32;
 
-/// For how many election timeouts the replicas that a node holds wait for a catalog without a leader.
+/// For how many election timeouts a node's replicas wait for a catalog without a leader.
 const PATIENCE_ELECTIONS: u32 = 3;
 
 #[derive(Clone)]
@@ -127,7 +127,7 @@ impl Replicas {
         }
     }
 
-    /// Stops the group's replica if it must not serve, and otherwise begins the tasks that it needs.
+    /// Stops the group's replica if it must not serve, and otherwise begins its tasks.
     fn supervise(&self, group_id: GroupId) {
         let Some(replica) = self.agent.replica(group_id, |_| true) else { return };
         let Some(reason) = self.reason_to_stop(group_id, replica.generation()) else {
@@ -301,12 +301,11 @@ impl Replicas {
 
 async fn catch_up(agent: Arc<Agent>) {
     let mut backoff = agent.backoff();
-    while agent.read().await.is_err() {
+    while agent.catch_up().await.is_err() {
         if backoff.pause().await.is_err() {
             return;
         }
     }
-    agent.caught_up.set();
     agent.applied.make_due([]);
 }
 

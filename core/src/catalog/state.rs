@@ -36,7 +36,7 @@ pub struct Record {
     /// The index of the command that has last set `members`.
     pub revision: Index,
     pub progress: Progress,
-    /// The node that `set_members` has named as the only member, until the next move.
+    /// The node that `set_members` has named as the only member, in this revision.
     pub appointed: Option<NodeId>,
     /// The recovered formation that has last taken the group's place.
     pub adopted: Option<[u8; 16]>,
@@ -305,6 +305,7 @@ impl State {
         let rejoin = |(group_id, record): (&GroupId, &mut Record)| {
             record.members.iter_mut().find(is_replaced)?.clone_from(site);
             (record.revision, record.progress) = (index, Progress::Working(index));
+            record.appointed = None;
             Some(*group_id)
         };
         self.groups.iter_mut().filter_map(rejoin).collect()

@@ -204,6 +204,14 @@ fn bad_calls_are_refused_and_change_nothing() {
 }
 
 #[test]
+fn a_command_of_a_newer_version_stops_the_catalog_instead_of_being_skipped() {
+    let folder = Folder::new();
+    let hosts = hosts(&folder, 3);
+    let error = propose(hosts[0].catalog.group(), "cat\x01\x7f").unwrap_err();
+    assert!(error.message.contains("a newer libraft"), "{error}");
+}
+
+#[test]
 fn a_replica_moves_away_and_back_and_its_old_node_deletes_it() {
     let folder = Folder::new();
     let hosts = hosts(&folder, 4);
