@@ -233,8 +233,8 @@ pub fn recover(target: &StoppedTarget, group_id: Option<u64>, yes: bool) -> Outc
     node.recover(group_id)?;
     let next = match &node.undecided_groups()?[..] {
         [] if group.generation != 0 => format!(
-            "start it, tell the catalog with `raftctl set-members {group_id} {node_id}`, and then \
-             name all members in the same way"
+            "start it, wait until `raftctl health` says that the group was recovered, tell the \
+             catalog with `raftctl set-members {group_id} {node_id}`, and then name all members in the same way"
         ),
         [] => "start it, and add others with `raftctl add`".to_string(),
         undecided => format!(

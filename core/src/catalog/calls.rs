@@ -360,9 +360,9 @@ impl Agent {
             () => None,
         };
         let advice = format!(
-            "it may wait for other moves to the same nodes, or have no leader, or its leader may \
-             be cut off from the catalog and need `raftctl drain`: the health of the nodes \
-             {nodes:?} says which"
+            "it may wait for other moves to the same nodes, have no leader, have a leader that is \
+             cut off from the catalog (`raftctl drain`), or have been recovered (`raftctl \
+             set-members`, again): the health of the nodes {nodes:?} says which"
         );
         nodes.iter().filter_map(describe).chain([advice]).collect::<Vec<String>>().join("; ")
     }
