@@ -50,7 +50,7 @@ final class Deliveries implements Runnable {
         this.executor = executor;
         thread = new Thread(this, "libraft-delivery-" + name);
         calls = new PendingCalls(thread);
-        // Loads that class now, since a call may later find the heap full.
+        // Loads `Watchdog` now, since a call may later find the heap full.
         isCurrentThread();
         thread.setDaemon(true);
         thread.start();
