@@ -207,7 +207,7 @@ pub fn recover(target: &StoppedTarget, group_id: Option<u64>, yes: bool) -> Outc
     say(&format!("Node {node_id} becomes the only member. Entries that only the others have are lost: those after {position}."));
     say(match group.generation {
         0 => "The others are refused until `raftctl forget-group` was run on them, and they were added again.",
-        _ => "The others are refused, and delete their replicas once the catalog has this node as the only member.",
+        _ => "The others are refused, and delete their replicas after `raftctl adopt`.",
     });
     if let Some(warning) = missing_snapshot(group) {
         say(&warning);
@@ -233,8 +233,8 @@ pub fn recover(target: &StoppedTarget, group_id: Option<u64>, yes: bool) -> Outc
     node.recover(group_id)?;
     let next = match &node.undecided_groups()?[..] {
         [] if group.generation != 0 => format!(
-            "start it, wait until `raftctl health` says that the group was recovered, tell the \
-             catalog with `raftctl set-members {group_id} {node_id}`, and then name all members in the same way"
+            "start it, run `raftctl adopt {group_id}` on it, and then name all members with \
+             `raftctl set-members`"
         ),
         [] => "start it, and add others with `raftctl add`".to_string(),
         undecided => format!(

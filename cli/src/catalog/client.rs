@@ -45,6 +45,11 @@ impl Catalog {
         self.call(&Request::List).map_err(|error| format!("the catalog: {error}").into())
     }
 
+    pub fn group(&self, group_id: u64) -> Outcome<CatalogGroup> {
+        let found = self.list()?.into_iter().find(|group| group.group_id == group_id);
+        found.ok_or_else(|| format!("the catalog has no group {group_id}").into())
+    }
+
     /// The id of the catalog's own group, and how many replicas its nodes have yet to delete.
     pub fn id_and_evictions(&self) -> Outcome<(u64, u64)> {
         let metrics = ask(&self.directory, &["metrics"])?;

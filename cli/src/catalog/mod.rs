@@ -1,4 +1,4 @@
-//! The commands for a catalog: `groups`, `create`, `move`, `set-members` and `delete-group`.
+//! The commands for a catalog.
 
 mod arguments;
 mod client;
@@ -30,6 +30,7 @@ pub fn run(command: CatalogCommand) -> Outcome<()> {
         CatalogCommand::SetMembers { target, group, nodes } => {
             place(&target, &Request::SetMembers { group_id: group, members: nodes })
         }
+        CatalogCommand::Adopt { target, group, yes } => adopt(&target, group, yes),
         CatalogCommand::DeleteGroup { target, group, yes } => delete(&target, group, yes),
     }
 }
@@ -82,26 +83,36 @@ fn place(target: &Target, request: &Request) -> Outcome<()> {
     Ok(())
 }
 
+fn adopt(target: &Target, group_id: u64, yes: bool) -> Outcome<()> {
+    let group = Catalog::connect(&target.directory)?.group(group_id)?;
+    let say = |line: &str| explain(target.json, line);
+    say(&format!("Group {group_id} has replicas on the nodes {}.", nodes_of(&group)));
+    say("All but the one on this node are deleted for good, with the entries that only they have.");
+    say("If nodes that are down can be brought back to form a majority, do that instead.");
+    if !yes && !confirm(&group_id.to_string())? {
+        return Err("nothing was changed".into());
+    }
+    say("Checking that the other replicas have no majority. This takes 10 s by default.");
+    place(target, &Request::Adopt(group_id))?;
+    say("Give it further members with `raftctl set-members`.");
+    Ok(())
+}
+
 fn delete(target: &Target, group_id: u64, yes: bool) -> Outcome<()> {
     let catalog = Catalog::connect(&target.directory)?;
-    let find = || -> Outcome<CatalogGroup> {
-        let found = catalog.list()?.into_iter().find(|group| group.group_id == group_id);
-        found.ok_or_else(|| format!("the catalog has no group {group_id}").into())
-    };
-    let (group, say) = (find()?, |line: &str| explain(target.json, line));
+    let (group, say) = (catalog.group(group_id)?, |line: &str| explain(target.json, line));
     let data = match group.data.is_empty() {
         true => String::new(),
         false => format!(" ('{}')", short_data(&group)),
     };
-    let nodes = listed(&[&group.members[..], &group.leaving].concat());
-    say(&format!("Group {group_id}{data} has replicas on the nodes {nodes}."));
+    say(&format!("Group {group_id}{data} has replicas on the nodes {}.", nodes_of(&group)));
     say("Each of them deletes its log, its snapshots and its state for good. Only backups stay.");
     if !yes {
         if !confirm(&group_id.to_string())? {
             return Err("nothing was deleted".into());
         }
         // The question may have been open for long.
-        if find()?.generation != group.generation {
+        if catalog.group(group_id)?.generation != group.generation {
             return Err("nothing was deleted: another group has this id by now".into());
         }
     }
@@ -113,6 +124,10 @@ fn delete(target: &Target, group_id: u64, yes: bool) -> Outcome<()> {
         }
     }
     Ok(())
+}
+
+fn nodes_of(group: &CatalogGroup) -> String {
+    listed(&[&group.members[..], &group.leaving].concat())
 }
 
 fn short_data(group: &CatalogGroup) -> String {

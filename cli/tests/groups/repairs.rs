@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use serde_json::json;
+
 use crate::cluster::{Cluster, CATALOG};
 
 #[test]
@@ -13,22 +15,28 @@ fn a_group_of_the_catalog_that_lost_its_majority_is_recovered_and_gets_its_membe
     [5, 1].into_iter().for_each(|node_id| cluster.close(node_id));
 
     let said = cluster.raftctl(1, "recover --group 7 --yes");
-    assert!(said.contains("`raftctl set-members 7 1`"), "{said}");
-    cluster.open_with_catalog(1);
+    assert!(said.contains("`raftctl adopt 7`"), "{said}");
+    cluster.open_with_catalog_timeout(1, Duration::from_secs(2));
     assert_eq!(cluster.read(1, 7), "hello");
-    cluster.until(1, "health", "group 7: it was recovered, and this is its only replica");
-    cluster.until(1, "set-members 7 1", "group 7 has the voters 1\n");
+    cluster.until(1, "health", "run `raftctl adopt 7` on this node");
+    cluster.until(2, "adopt 7 --yes", "this replica does not await an adoption");
+    cluster.until(1, "adopt 7", "nothing was changed");
+    assert_eq!(cluster.json(1, "groups")["groups"][0]["members"], json!([1, 2, 3, 4, 5]));
+    for _ in 0..2 {
+        cluster.until(1, "adopt 7 --yes", "group 7 has the voters 1\n");
+    }
     // Node 2 has survived with a replica of the old formation, and node 5 returns with one.
     cluster.until_deleted(2, &[7]);
     (3..=5).for_each(|node_id| cluster.open_with_catalog(node_id));
     (3..=5).for_each(|node_id| cluster.until_deleted(node_id, &[7]));
     (1..=5).for_each(|node_id| cluster.until_healthy(node_id));
 
-    cluster.raftctl(1, "set-members 7 1 2 3 4 5");
+    cluster.raftctl(2, "set-members 7 1 2 3 4 5");
     for node_id in 1..=5 {
         assert_eq!(cluster.read(node_id, 7), "hello");
         cluster.until_healthy(node_id);
     }
+    cluster.until(1, "adopt 7 --yes", "this replica does not await an adoption");
     assert_eq!(cluster.deleted_on(1), [0; 0]);
 }
 
@@ -45,6 +53,7 @@ fn a_recovered_replica_that_was_moved_away_is_kept_and_does_not_displace_its_gro
     cluster.open_with_catalog_timeout(4, Duration::from_secs(2));
     cluster.until(4, "health", "group 7 was recovered on this node, but the catalog has moved it");
     cluster.until(4, "move 7 3 4", "has not settled yet: on this node, group 7 was recovered");
+    cluster.until(4, "adopt 7 --yes", "the catalog runs no replica here");
     assert_eq!(cluster.read(3, 7), latest);
 
     let kept = cluster.start_group(4, 7, &[]);
@@ -77,7 +86,7 @@ fn a_replica_that_was_recovered_by_mistake_does_not_carry_out_a_pending_move() {
 }
 
 #[test]
-fn a_set_members_from_before_a_recovery_does_not_adopt_the_recovered_replica() {
+fn a_replica_that_was_recovered_beside_a_majority_is_not_adopted() {
     let mut cluster = Cluster::with_catalog("recovered-late", 5);
     cluster.raftctl(1, "create 7 2 3 4");
     cluster.write(4, 7, "outdated");
@@ -89,9 +98,32 @@ fn a_set_members_from_before_a_recovery_does_not_adopt_the_recovered_replica() {
     cluster.raftctl(4, "recover --group 7 --yes");
     cluster.open_with_catalog(4);
     cluster.until(4, "health", "group 7: it was recovered");
-    // This only waits for the pending move.
-    cluster.refused(5, "move 7 3 4 --timeout 2");
+    cluster.until(4, "groups", "unsettled");
+    cluster.refused(5, "set-members 7 4");
+    let said = cluster.refused(4, "adopt 7 --yes");
+    assert!(said.contains("it still has a majority"), "{said}");
     assert_eq!((cluster.read(3, 7), cluster.deleted_on(3)), (latest, vec![]));
+}
+
+#[test]
+fn of_two_recovered_replicas_one_is_adopted_and_the_other_is_kept() {
+    let mut cluster = Cluster::with_catalog("recovered-twice", 5);
+    cluster.raftctl(1, "create 7 4 5");
+    cluster.write(4, 7, "common");
+    cluster.read(5, 7);
+    [4, 5].into_iter().for_each(|node_id| cluster.close(node_id));
+    for node_id in [4, 5] {
+        cluster.raftctl(node_id, "recover --group 7 --yes");
+        cluster.open_with_catalog_timeout(node_id, Duration::from_secs(2));
+        cluster.until(node_id, "health", "raftctl adopt 7");
+    }
+    let latest = cluster.write(4, 7, "latest");
+
+    cluster.until(4, "adopt 7 --yes", "group 7 has the voters 4\n");
+    cluster.refused(5, "adopt 7 --yes");
+    cluster.until(5, "health", "Its data is kept");
+    cluster.raftctl(1, "set-members 7 1 2 3");
+    assert_eq!((cluster.read(1, 7), cluster.deleted_on(5)), (latest, vec![]));
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::pin::pin;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use super::machine::{entry_of, outcome_of, Applied};
@@ -13,8 +13,8 @@ use crate::runtime::NodeHandle;
 use crate::store::waiting::{unless, Deadline, Latch};
 use crate::types::charter::{Generation, Site};
 use crate::{
-    Change, ChangeKind, Code, Error, Group, GroupId, GroupStatus, Index, Member, MemberRole,
-    Metric, NodeId, Result, Scheduler, Uuid,
+    Change, ChangeKind, Code, Error, Group, GroupId, GroupStatus, Member, MemberRole, Metric,
+    NodeId, Result, Scheduler, Uuid,
 };
 
 /// The first pause before something is tried again. Each further one is twice as long.
@@ -34,8 +34,6 @@ pub struct Agent {
     /// A linearizable read has succeeded. Until then the state may be older than what this node has
     /// already acted on, before a restart.
     pub caught_up: Latch,
-    /// The index of that read.
-    caught_up_at: OnceLock<Index>,
     /// In addition, each of this node's groups has been started, or has failed to start. A node
     /// that is outside the catalog gets a new latch.
     ready: Mutex<Arc<Latch>>,
@@ -69,6 +67,16 @@ pub struct Turns {
     pub advances: u64,
 }
 
+/// What the catalog makes of a replica's formation. Only the current one acts for the group.
+#[derive(PartialEq)]
+pub enum Standing {
+    Current,
+    /// It was recovered, and awaits its adoption.
+    Unadopted(Uuid),
+    /// Another one was adopted in its place.
+    Superseded,
+}
+
 /// Pauses that grow up to half an election timeout.
 pub struct Backoff<'a>(&'a Agent, Duration);
 
@@ -91,19 +99,8 @@ impl Agent {
         applied: Arc<Applied>,
         timeout: Duration,
     ) -> Agent {
-        let (caught_up, caught_up_at, ready, has_left, work) = Default::default();
-        Agent {
-            node,
-            group,
-            scheduler,
-            applied,
-            timeout,
-            caught_up,
-            caught_up_at,
-            ready,
-            has_left,
-            work,
-        }
+        let (caught_up, ready, has_left, work) = Default::default();
+        Agent { node, group, scheduler, applied, timeout, caught_up, ready, has_left, work }
     }
 
     pub fn node_id(&self) -> NodeId {
@@ -157,19 +154,6 @@ impl Agent {
     /// Brings the state up to date.
     pub async fn read(&self) -> Result<()> {
         self.group.read_index().await.map(drop)
-    }
-
-    /// Like [`Agent::read`], and sets `caught_up`.
-    pub async fn catch_up(&self) -> Result<()> {
-        let index = self.group.read_index().await?.index;
-        self.caught_up_at.get_or_init(|| index);
-        self.caught_up.set();
-        Ok(())
-    }
-
-    /// Whether the command at `index` is known to have committed after this node was opened.
-    pub fn is_since_start(&self, index: Index) -> bool {
-        self.caught_up_at.get().is_some_and(|caught_up_at| index > *caught_up_at)
     }
 
     pub fn deadline(&self) -> Deadline<'_> {
@@ -255,29 +239,35 @@ impl Agent {
         is_back
     }
 
-    /// The formation of a replica that was recovered, unless the catalog has adopted it. It may be
-    /// outdated, beside a majority that still serves, so it must not act for the group.
-    pub fn unadopted_formation(&self, group: &Group) -> Result<Option<Uuid>> {
+    pub fn standing(&self, group: &Group) -> Result<Standing> {
         let GroupStatus { has_predecessor, formation, .. } = group.status()?;
+        let state = self.applied.state();
+        let Some(record) = state.record_of(group.group_id(), group.generation()) else {
+            return Ok(Standing::Superseded);
+        };
+        let recovered = has_predecessor.then_some(&formation.0);
+        if recovered == record.adopted.last() {
+            return Ok(Standing::Current);
+        }
+        if recovered.is_none_or(|formation| record.adopted.contains(formation)) {
+            return Ok(Standing::Superseded);
+        }
+        drop(state);
         // One with further voters was adopted, even if a recovery of the catalog has lost that.
         let votes = |member: &&Member| member.role != MemberRole::Learner;
-        if !has_predecessor || group.members()?.iter().filter(votes).count() != 1 {
-            return Ok(None);
-        }
-        let state = self.applied.state();
-        let record = state.record_of(group.group_id(), group.generation());
-        Ok(record.filter(|it| it.adopted != Some(formation.0)).map(|_| formation))
+        let is_alone = group.members()?.iter().filter(votes).count() == 1;
+        Ok(if is_alone { Standing::Unadopted(formation) } else { Standing::Current })
     }
 
     /// `raftctl recover` changes the members of a group without the catalog.
     fn recoveries(&self) -> Vec<String> {
         let describe = |group: Group| {
-            self.unadopted_formation(&group).ok()??;
+            let Ok(Standing::Unadopted(_)) = self.standing(&group) else { return None };
+            let id = group.group_id();
             Some(format!(
-                "group {}: it was recovered, and this is its only replica: if the old majority is lost \
-                 for good, run `raftctl set-members` with this node alone, which deletes all other \
-                 replicas, and then with all members that it should have",
-                group.group_id()
+                "group {id}: it was recovered, and the catalog has not adopted it: if the old \
+                 majority is lost for good, run `raftctl adopt {id}` on this node, which deletes \
+                 all other replicas"
             ))
         };
         let groups = self.node.groups().into_iter().filter(|group| group.charter.is_some());

@@ -3,12 +3,13 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::adoption;
 use super::agent::Agent;
 use super::group::{CatalogGroup, GroupSpec, DATA_BYTES_MAX, MEMBERS_MAX};
 use super::state::{Command, Progress, Record, State};
 use crate::store::command::{decode, encode};
 use crate::types::charter::{Charter, Generation, Site};
-use crate::{Bytes, Code, Error, GroupId, GroupOptions, Index, NodeId, Outcome, Result, Uuid};
+use crate::{Bytes, Code, Error, GroupId, GroupOptions, NodeId, Outcome, Result, Uuid};
 
 /// The name of the catalog's control handler.
 pub const HANDLER_NAME: &str = "libraft-catalog";
@@ -33,6 +34,8 @@ pub enum Request {
         group_id: GroupId,
         node_id: NodeId,
     },
+    /// Replaces the group by the replica that was recovered on this node.
+    Adopt(GroupId),
 }
 
 impl Request {
@@ -61,6 +64,7 @@ impl Agent {
             }
             Request::Delete(group_id) => self.delete(group_id).await.map(|()| Vec::new())?,
             Request::Probe { group_id, node_id } => vec![self.probe(group_id, node_id).await?],
+            Request::Adopt(group_id) => vec![self.adopt(group_id).await?],
             Request::List => self.list().await?,
         };
         Ok(encode(&groups))
@@ -137,17 +141,12 @@ impl Agent {
             Ok(Some(members))
         };
         let is_done = |members: &[NodeId]| members.contains(&to) && !members.contains(&from);
-        let command = |group_id, revision, members| Command::Place { group_id, revision, members };
-        self.place(id, place, command, is_done).await
+        self.place(id, place, is_done).await
     }
 
     pub async fn set_members(&self, id: GroupId, mut members: Vec<NodeId>) -> Result<CatalogGroup> {
         members.sort_unstable();
-        let command = |group_id, revision, members: Vec<Site>| match &members[..] {
-            [member] => Command::Appoint { group_id, revision, member: member.clone() },
-            _ => Command::Place { group_id, revision, members },
-        };
-        self.place(id, |_| Ok(Some(members.clone())), command, |settled| settled == members).await
+        self.place(id, |_| Ok(Some(members.clone())), |settled| settled == members).await
     }
 
     /// `choose` returns the new members, or `None` to keep them. `is_done` judges those with which
@@ -156,7 +155,6 @@ impl Agent {
         &self,
         group_id: GroupId,
         choose: impl Fn(&Record) -> Result<Option<Vec<NodeId>>>,
-        command: fn(GroupId, Index, Vec<Site>) -> Command,
         is_done: impl Fn(&[NodeId]) -> bool,
     ) -> Result<CatalogGroup> {
         let first = self.read_record(group_id).await?;
@@ -168,7 +166,8 @@ impl Agent {
                 kept.cloned().map_or_else(|| self.site_of(node_id), Ok)
             };
             let members = checked(members)?.into_iter().map(site).collect::<Result<_>>()?;
-            if self.propose(command(group_id, record.revision, members)).await?.is_some() {
+            let command = Command::Place { group_id, revision: record.revision, members };
+            if self.propose(command).await?.is_some() {
                 break;
             }
             // Another call came first.
@@ -184,6 +183,12 @@ impl Agent {
             return Err(Error::unknown(Code::Overwritten, message));
         }
         Ok(group)
+    }
+
+    async fn adopt(&self, group_id: GroupId) -> Result<CatalogGroup> {
+        let record = self.read_record(group_id).await?;
+        adoption::adopt(self, group_id, &record).await?;
+        self.wait_settled(group_id, record.charter.generation, "is adopted").await
     }
 
     async fn probe(&self, group_id: GroupId, node_id: NodeId) -> Result<CatalogGroup> {
@@ -361,8 +366,8 @@ impl Agent {
         };
         let advice = format!(
             "it may wait for other moves to the same nodes, have no leader, have a leader that is \
-             cut off from the catalog (`raftctl drain`), or have been recovered (`raftctl \
-             set-members`, again): the health of the nodes {nodes:?} says which"
+             cut off from the catalog (`raftctl drain`), or have been recovered and not adopted: \
+             the health of the nodes {nodes:?} says which"
         );
         nodes.iter().filter_map(describe).chain([advice]).collect::<Vec<String>>().join("; ")
     }

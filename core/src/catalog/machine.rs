@@ -11,8 +11,10 @@ use crate::store::waiting::Latch;
 use crate::types::charter::Generation;
 use crate::{Bytes, GroupId, NodeId, StateMachine};
 
-/// Begins every command and snapshot. The last byte is the version of their format.
+/// Begins every command. The last byte is the version of the format.
 const MAGIC: [u8; 4] = *b"cat\x01";
+/// The same for a snapshot.
+const SNAPSHOT_MAGIC: [u8; 4] = *b"cat\x02";
 
 pub struct CatalogMachine(pub Arc<Applied>);
 
@@ -136,14 +138,14 @@ impl StateMachine for CatalogMachine {
     }
 
     fn save_snapshot(&mut self, writer: &mut dyn SnapshotWriter) -> MachineResult<()> {
-        let bytes = encode(&(MAGIC, &*self.0.state()));
+        let bytes = encode(&(SNAPSHOT_MAGIC, &*self.0.state()));
         Ok(writer.write_all(&bytes)?)
     }
 
     fn restore_snapshot(&mut self, reader: &mut SnapshotReader) -> MachineResult<()> {
         let mut bytes = Vec::new();
         std::io::Read::read_to_end(reader, &mut bytes)?;
-        let Some((MAGIC, restored)) = decode(&bytes) else {
+        let Some((SNAPSHOT_MAGIC, restored)) = decode(&bytes) else {
             return Err(MachineError::new(
                 "the snapshot is not one of a catalog of this version: check the group's id",
             ));

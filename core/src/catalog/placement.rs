@@ -13,7 +13,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::agent::Agent;
+use super::agent::{Agent, Standing};
 use super::state::{Command, Record, State};
 use crate::os::lock::Mutex;
 use crate::runtime::Asker;
@@ -203,8 +203,9 @@ impl Attempt<'_> {
     async fn run(&self) -> Result<bool> {
         let Attempt { agent, group, term, revision, .. } = *self;
         agent.read().await?;
-        if let Some(formation) = agent.unadopted_formation(group)? {
-            return self.adopt(formation).await;
+        // This holds for the whole attempt, since an adoption ends the revision.
+        if agent.standing(group)? != Standing::Current {
+            return Ok(false);
         }
         let Some(wanted) = self.wanted() else { return Ok(false) };
         let purposes = wanted.purposes(&group.members()?);
@@ -223,20 +224,6 @@ impl Attempt<'_> {
             return Ok(false);
         }
         Ok(agent.propose(Command::Settle { group_id: group.group_id(), revision }).await?.is_some())
-    }
-
-    /// Returns whether this recovered replica has taken the group's place.
-    async fn adopt(&self, Uuid(formation): Uuid) -> Result<bool> {
-        let Attempt { agent, revision, .. } = *self;
-        let group_id = self.group.group_id();
-        let appointed = agent.applied.state().record(group_id).and_then(|it| it.appointed);
-        let may_stay = self.wanted().is_some_and(|wanted| wanted.evicted.is_empty());
-        // An earlier appointment may precede the recovery, and so be no consent to it.
-        if appointed != Some(agent.node_id()) || !agent.is_since_start(revision) || !may_stay {
-            return Ok(false);
-        }
-        self.group.read_index().await?;
-        Ok(agent.propose(Command::Adopt { group_id, revision, formation }).await?.is_some())
     }
 
     /// Returns when no step is left for the purpose, or the attempt is outdated.

@@ -1,12 +1,13 @@
 //! A *probe* asks a node to prove that it serves a group. A settled record does not prove that: a
 //! founder votes even if it has never started.
 //!
-//! `raftctl replace` makes probes. So does a move back to a node that was leaving, which does not
-//! settle without the answer. A probe stays until it is answered, or its node has left the group.
+//! `raftctl replace` and an adoption make probes. So does a move back to a node that was leaving,
+//! which does not settle without the answer. A probe stays until it is answered, or its node has
+//! left the group.
 
 use std::sync::Arc;
 
-use super::agent::Agent;
+use super::agent::{Agent, Standing};
 use super::state::Command;
 use crate::store::waiting::detach;
 use crate::{Group, GroupId, Index, MemberRole, Result};
@@ -47,7 +48,7 @@ async fn answer(agent: &Agent, group: &Group, index: Index) -> Result<bool> {
     members.retain(|member| member.node_id == own.node_id);
     let [member] = &members[..] else { return Ok(false) };
     if (member.role, member.incarnation.0) != (MemberRole::Voter, own.incarnation)
-        || agent.unadopted_formation(group)?.is_some()
+        || agent.standing(group)? != Standing::Current
     {
         return Ok(false);
     }

@@ -301,11 +301,12 @@ impl Replicas {
 
 async fn catch_up(agent: Arc<Agent>) {
     let mut backoff = agent.backoff();
-    while agent.catch_up().await.is_err() {
+    while agent.read().await.is_err() {
         if backoff.pause().await.is_err() {
             return;
         }
     }
+    agent.caught_up.set();
     agent.applied.make_due([]);
 }
 

@@ -36,10 +36,8 @@ pub struct Record {
     /// The index of the command that has last set `members`.
     pub revision: Index,
     pub progress: Progress,
-    /// The node that `set_members` has named as the only member, in this revision.
-    pub appointed: Option<NodeId>,
-    /// The recovered formation that has last taken the group's place.
-    pub adopted: Option<[u8; 16]>,
+    /// The recovered formations that have taken the group's place, oldest first.
+    pub adopted: Vec<[u8; 16]>,
 }
 
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
@@ -114,16 +112,11 @@ pub enum Command {
         node_id: NodeId,
         index: Index,
     },
-    /// Like `Place`, for one member. If the group was recovered there, that formation is adopted.
-    Appoint {
-        group_id: GroupId,
-        revision: Index,
-        member: Site,
-    },
-    /// From the node that was appointed.
+    /// From a recovered replica, which becomes the only one. All other nodes are evicted.
     Adopt {
         group_id: GroupId,
-        revision: Index,
+        generation: Generation,
+        member: Site,
         formation: [u8; 16],
     },
 }
@@ -136,17 +129,10 @@ impl State {
                 self.create(index, group_id, charter, data).map(|()| group_id)
             }
             Command::Place { group_id, revision, members } => {
-                self.place(index, group_id, revision, members, None).map(|()| group_id)
+                self.place(index, group_id, revision, members).map(|()| group_id)
             }
-            Command::Appoint { group_id, revision, member } => {
-                let appointed = Some(member.node_id);
-                self.place(index, group_id, revision, vec![member], appointed).map(|()| group_id)
-            }
-            Command::Adopt { group_id, revision, formation } => {
-                self.unsettled(group_id, revision).map(|record| {
-                    record.adopted = Some(formation);
-                    group_id
-                })
+            Command::Adopt { group_id, generation, member, formation } => {
+                self.adopt(index, group_id, generation, member, formation).map(|()| group_id)
             }
             Command::Delete { group_id, generation } => {
                 self.delete(index, group_id, generation).map(|()| group_id)
@@ -262,21 +248,13 @@ impl State {
             former_founders,
             revision,
             progress,
-            appointed: None,
-            adopted: None,
+            adopted: Vec::new(),
         };
         self.groups.insert(id, record);
         Some(())
     }
 
-    fn place(
-        &mut self,
-        index: Index,
-        id: GroupId,
-        revision: Index,
-        new: Vec<Site>,
-        appointed: Option<NodeId>,
-    ) -> Option<()> {
+    fn place(&mut self, index: Index, id: GroupId, revision: Index, new: Vec<Site>) -> Option<()> {
         let record = self.groups.get_mut(&id).filter(|record| record.revision == revision)?;
         let is_left = |node_id: &NodeId| new.iter().all(|site| site.node_id != *node_id);
         // A node that stays after all may still have its vote, and then no change checks its state.
@@ -284,11 +262,33 @@ impl State {
         self.probes
             .extend(staying.map(|node_id| ((id, *node_id), Probe { index, is_for_move: true })));
         record.leaving = record.nodes().filter(is_left).collect();
-        (record.members, record.revision, record.appointed) = (new, index, appointed);
+        (record.members, record.revision) = (new, index);
         record.progress = Progress::Working(index);
         if is_on(Bug::EvictBeforeTheRemoval) {
             self.evict_leaving(index, id);
         }
+        Some(())
+    }
+
+    /// Evicts in the same step, so that no later move can keep a replica of the old formation.
+    fn adopt(
+        &mut self,
+        index: Index,
+        id: GroupId,
+        generation: Generation,
+        member: Site,
+        formation: [u8; 16],
+    ) -> Option<()> {
+        let record = self.record_of(id, generation)?;
+        if record.adopted.contains(&formation) {
+            return (record.adopted.last() == Some(&formation)).then_some(());
+        }
+        if !record.is_on(member.node_id) || self.is_evicted(member.node_id, id, generation) {
+            return None;
+        }
+        self.place(index, id, record.revision, vec![member])?;
+        self.groups.get_mut(&id)?.adopted.push(formation);
+        self.evict_leaving(index, id);
         Some(())
     }
 
@@ -305,7 +305,6 @@ impl State {
         let rejoin = |(group_id, record): (&GroupId, &mut Record)| {
             record.members.iter_mut().find(is_replaced)?.clone_from(site);
             (record.revision, record.progress) = (index, Progress::Working(index));
-            record.appointed = None;
             Some(*group_id)
         };
         self.groups.iter_mut().filter_map(rejoin).collect()
