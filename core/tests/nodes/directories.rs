@@ -291,7 +291,10 @@ fn a_node_whose_data_or_log_directory_is_emptied_while_it_runs_stops_acknowledgi
 #[test]
 fn a_node_whose_log_files_are_no_longer_the_ones_that_it_opened_stops_acknowledging() {
     type Change = fn(&std::path::Path);
-    let delete: Change = |path| fs::remove_file(path).or(fs::remove_dir_all(path)).unwrap();
+    // The node may create a segment in the folder meanwhile.
+    let delete: Change = |path| {
+        eventually("the deletion", || fs::remove_file(path).or(fs::remove_dir_all(path)).ok());
+    };
     let rename: Change = |path| fs::rename(path, path.with_file_name("moved")).unwrap();
     let truncate: Change = |path| fs::write(path, "").unwrap();
     let replace: Change = |path| {
