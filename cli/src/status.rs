@@ -145,7 +145,8 @@ fn print_groups(status: &Value) {
 fn sum_up(status: &Value) -> String {
     let counts = &status["counts"];
     if counts["troubled"] == 0 {
-        return "no group has a problem; `raftctl status --all` lists them".to_string();
+        return "no running replica reports a problem; `raftctl status --all` lists them"
+            .to_string();
     }
     let kinds = [
         ("failed", "out of service"),

@@ -33,7 +33,7 @@ fn status_health_and_metrics_stay_short_with_hundreds_of_groups_and_of_problems(
     cluster.open(1);
     let groups: Vec<Group> = (1..=half).map(|id| cluster.start_group(1, id, &[1])).collect();
     groups.iter().for_each(|group| group.wait_ready(TIMEOUT).wait().expect("it forms"));
-    let status = cluster.until(1, "status", "no group has a problem");
+    let status = cluster.until(1, "status", "no running replica reports a problem");
     assert_eq!(status.lines().count(), 4, "{status}");
     let quiet = cluster.raftctl(1, "metrics");
     assert!(!quiet.contains("group=\""), "{quiet}");

@@ -101,7 +101,7 @@ fn a_replica_that_was_recovered_beside_a_majority_is_not_adopted() {
     cluster.until(4, "groups", "unsettled");
     cluster.refused(5, "set-members 7 4");
     let said = cluster.refused(4, "adopt 7 --yes");
-    assert!(said.contains("it still has a majority"), "{said}");
+    assert!(said.contains("another formation of it has a leader"), "{said}");
     assert_eq!((cluster.read(3, 7), cluster.deleted_on(3)), (latest, vec![]));
 }
 
@@ -124,6 +124,35 @@ fn of_two_recovered_replicas_one_is_adopted_and_the_other_is_kept() {
     cluster.until(5, "health", "Its data is kept");
     cluster.raftctl(1, "set-members 7 1 2 3");
     assert_eq!((cluster.read(1, 7), cluster.deleted_on(5)), (latest, vec![]));
+}
+
+#[test]
+fn a_directory_that_returns_after_an_adoption_does_not_serve_its_old_replica() {
+    let mut cluster = Cluster::with_catalog("superseded", 5);
+    cluster.raftctl(1, "create 7 4 5");
+    cluster.write(4, 7, "common");
+    cluster.read(5, 7);
+    [4, 5].into_iter().for_each(|node_id| cluster.close(node_id));
+    let volume = cluster.directory(6);
+    std::fs::rename(cluster.directory(5), &volume).unwrap();
+    cluster.raftctl(4, "recover --group 7 --yes");
+    cluster.open_with_catalog_timeout(4, Duration::from_secs(2));
+    cluster.until(4, "adopt 7 --yes", "group 7 has the voters 4\n");
+    let latest = cluster.write(4, 7, "latest");
+    // An empty directory carries out the eviction.
+    cluster.open_with_catalog(5);
+    cluster.until_deleted(5, &[7]);
+    cluster.raftctl(1, "set-members 7 1 2 5");
+
+    cluster.lose(5);
+    std::fs::rename(&volume, cluster.directory(5)).unwrap();
+    cluster.open_with_catalog(5);
+    cluster.until(5, "health", "group 7: a recovered replica was adopted in the place of");
+    assert!(cluster.node(5).group(7).is_none());
+    cluster.close(5);
+    cluster.raftctl(5, "forget-group 7 --force");
+    cluster.open_with_catalog(5);
+    assert_eq!(cluster.read(5, 7), latest);
 }
 
 #[test]

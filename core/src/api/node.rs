@@ -73,7 +73,7 @@ impl Node {
         options.check()?;
         let handle = &self.inner.handle;
         handle.check_process()?;
-        if handle.recovered_generation(options.group_id).is_none() {
+        if handle.recovered_lineage(options.group_id).is_none() {
             check_named(handle.identity.node_id, &options)?;
         }
         let group = handle.start_group(options, None, machine.into())?;

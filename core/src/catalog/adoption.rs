@@ -1,83 +1,141 @@
 //! `raftctl recover` gives a group a second formation, without the catalog. That one may be
 //! outdated, beside a majority that still serves. So it replaces the first only by an *adoption*,
 //! which the operator orders on its node, and which no call of a program implies.
+//!
+//! The node first records a *challenge*. A leader of the current formation *objects* to it,
+//! whatever its state machine is doing. The adoption takes effect only if the challenge still
+//! stands. That only guards against a mistake: a majority may also be down, or cut off.
 
-use super::agent::{Agent, Standing};
+use std::sync::Arc;
+
+use super::agent::{Agent, Duty, Standing};
 use super::state::{Command, Record, State};
-use crate::{Code, Error, GroupId, NodeId, Outcome, Result, Role, Uuid};
+use crate::{Code, Error, Group, GroupId, Index, Outcome, Result, Role, Uuid};
 
-/// Makes this node the only member of the group, and evicts all others. `record` is up to date.
-pub async fn adopt(agent: &Agent, group_id: GroupId, record: &Record) -> Result<()> {
-    let (generation, member) = (record.charter.generation, agent.own_site());
-    let refuse = |code, why: &str| {
-        let node_id = member.node_id;
-        Error::rejected(code, format!("group {group_id} is not adopted on node {node_id}: {why}"))
-    };
-    let Some(group) = agent.replica(group_id, |running| running == generation) else {
-        let why = "the catalog runs no replica here. If it was recovered here, the health says why";
-        return Err(refuse(Code::GroupNotFound, why));
-    };
-    let not_recovered = || {
-        let why = "this replica does not await an adoption. Run this after `raftctl recover`, on \
-                   the same node";
-        refuse(Code::InvalidArgument, why)
-    };
-    let formation = match agent.standing(&group)? {
-        Standing::Unadopted(Uuid(formation)) => formation,
-        // The call is repeated.
-        Standing::Current if !record.adopted.is_empty() && record.nodes().eq([member.node_id]) => {
-            return Ok(())
-        }
-        Standing::Current | Standing::Superseded => return Err(not_recovered()),
-    };
-    if let Some(node_id) = serving_node(agent, group_id, record).await? {
-        let why = format!(
-            "it still has a majority, with node {node_id}, whose writes would be lost. The \
-             recovery was a mistake: back this replica up, stop this node, and run `raftctl \
-             forget-group {group_id} --force` here"
-        );
-        return Err(refuse(Code::GroupExists, &why));
-    }
-    // All other copies are about to go, so this one must have its state.
-    group.read_index().await.map_err(|error| {
-        refuse(error.code, &format!("the recovered replica does not serve: {}", error.message))
-    })?;
-    if group.status()?.role != Role::Leader {
-        return Err(not_recovered());
-    }
-    let command = Command::Adopt { group_id, generation, member: member.clone(), formation };
-    match agent.propose(command).await {
-        Ok(Some(_)) => Ok(()),
-        Ok(None) => Err(refuse(Code::Overwritten, "the catalog has evicted this replica")),
-        Err(error) if error.outcome == Outcome::Unknown => {
-            let message = format!(
-                "the adoption of group {group_id} may still take effect, so keep this replica and \
-                 repeat the command: {}",
-                error.message
-            );
-            Err(Error { message, ..error })
-        }
-        Err(error) => Err(error),
-    }
+const NOT_RECOVERED: &str =
+    "this replica does not await an adoption. Run this after `raftctl recover`, on the same node";
+const STILL_LED: &str =
+    "another formation of it has a leader, or has just had one, and its writes \
+    would be lost. Compare both sides before you delete anything: see \"A group of the catalog has \
+    lost its majority\" in docs/operations.md";
+
+/// Makes sure that a task objects to the group's challenge, if it has one, once this replica leads.
+pub fn begin_objecting(agent: &Arc<Agent>, group_id: GroupId) {
+    agent.attend(Duty::Object, group_id, |agent, group_id| {
+        let state = agent.applied.state();
+        let record = state.record(group_id)?;
+        let (challenge, generation) = (record.challenge?, record.charter.generation);
+        drop(state);
+        let group = agent.replica(group_id, |running| running == generation)?;
+        Some(async move {
+            if group.status()?.role != Role::Leader || agent.standing(&group)? != Standing::Current
+            {
+                return Ok(false);
+            }
+            agent.propose(Command::Object { group_id, challenge }).await.map(|_| true)
+        })
+    });
 }
 
-/// Another node on which the group answers a probe. That none does is no proof of a lost majority:
-/// this only guards against a mistake.
-async fn serving_node(agent: &Agent, group_id: GroupId, record: &Record) -> Result<Option<NodeId>> {
-    let mut probed = Vec::new();
-    for node_id in record.nodes().filter(|node_id| *node_id != agent.node_id()) {
-        probed.extend(agent.propose(Command::Probe { group_id, node_id }).await?.map(|_| node_id));
+/// One call of `raftctl adopt`.
+pub struct Adoption<'a> {
+    pub agent: &'a Agent,
+    pub group_id: GroupId,
+    /// As of a linearizable read.
+    pub record: &'a Record,
+}
+
+impl Adoption<'_> {
+    /// Makes this node the only member of the group, and evicts all others.
+    pub async fn run(&self) -> Result<()> {
+        let Adoption { agent, group_id, record } = *self;
+        let group = self.replica().await?;
+        let formation = match agent.standing(&group)? {
+            Standing::Unadopted(Uuid(formation)) => formation,
+            // The call is repeated.
+            Standing::Current if !record.adopted.is_empty() && self.is_alone() => return Ok(()),
+            _ => return Err(self.refusal(Code::InvalidArgument, NOT_RECOVERED)),
+        };
+        let challenge = self.challenge().await.map_err(|error| {
+            self.refusal(error.code, &format!("the catalog does not serve: {}", error.message))
+        })?;
+        self.check_fitness(&group).await?;
+        let member = agent.own_site();
+        match agent.propose(Command::Adopt { group_id, challenge, member, formation }).await {
+            Ok(Some(_)) => Ok(()),
+            Ok(None) if self.is_hosted() => Err(self.refusal(Code::GroupExists, STILL_LED)),
+            Ok(None) => {
+                Err(self.refusal(Code::Overwritten, "the catalog has evicted this replica"))
+            }
+            Err(error) => {
+                let message = format!(
+                    "the adoption of group {group_id} may still take effect, so keep this replica \
+                     and repeat the command. The catalog does not serve: {}",
+                    error.message
+                );
+                Err(Error { message, outcome: Outcome::Unknown, ..error })
+            }
+        }
     }
-    if probed.is_empty() {
-        return Ok(None);
+
+    /// Waits for one that the node is still starting.
+    async fn replica(&self) -> Result<Group> {
+        let Adoption { agent, group_id, record } = *self;
+        let (end, mut backoff) = (agent.deadline(), agent.backoff());
+        let has_formed = |group: &Group| group.status().is_ok_and(|it| !it.formation.is_nil());
+        while self.is_hosted() && !end.has_passed() {
+            match agent.replica(group_id, |it| it == record.charter.generation).filter(has_formed) {
+                Some(group) => return Ok(group),
+                None => backoff.pause().await?,
+            }
+        }
+        let why = "the catalog runs no replica here. If it was recovered here, the health says why";
+        Err(self.refusal(Code::GroupNotFound, why))
     }
-    let answering = |state: &State| {
-        // An eviction ends a probe too, and a node may return after that of another adoption.
-        let now = state.record_of(group_id, record.charter.generation);
-        let now = now.filter(|now| now.adopted == record.adopted)?;
-        probed.iter().copied().find(|id| now.is_on(*id) && state.probe(group_id, *id).is_none())
-    };
-    agent.wait_for(group_id, agent.deadline(), answering).await?;
-    agent.read().await?;
-    Ok(answering(&agent.applied.state()))
+
+    /// Gives the other nodes time to object. Returns the challenge, or 0 if it has ended at once.
+    async fn challenge(&self) -> Result<Index> {
+        let Adoption { agent, group_id, record } = *self;
+        let generation = record.charter.generation;
+        agent.propose(Command::Challenge { group_id, generation }).await?;
+        let standing = |state: &State| state.record_of(group_id, generation)?.challenge;
+        let Some(challenge) = standing(&agent.applied.state()) else { return Ok(0) };
+        if !self.is_alone() {
+            let has_ended = |state: &State| (standing(state) != Some(challenge)).then_some(());
+            agent.wait_for(group_id, agent.deadline(), has_ended).await?;
+        }
+        agent.read().await?;
+        Ok(challenge)
+    }
+
+    /// All other copies are about to go, so this one must have its state.
+    async fn check_fitness(&self, group: &Group) -> Result<()> {
+        group.read_index().await.map_err(|error| {
+            let why = format!("the recovered replica does not serve: {}", error.message);
+            self.refusal(error.code, &why)
+        })?;
+        let status = group.status()?;
+        if status.role != Role::Leader {
+            return Err(self.refusal(Code::InvalidArgument, NOT_RECOVERED));
+        }
+        // A leader that cannot reach the catalog may still reach this replica.
+        match status.warning.filter(|warning| warning.code == Code::WrongIdentity) {
+            Some(_) => Err(self.refusal(Code::GroupExists, STILL_LED)),
+            None => Ok(()),
+        }
+    }
+
+    fn is_alone(&self) -> bool {
+        self.record.nodes().eq([self.agent.node_id()])
+    }
+
+    fn is_hosted(&self) -> bool {
+        let (node_id, generation) = (self.agent.node_id(), self.record.charter.generation);
+        self.agent.applied.state().is_hosted(node_id, self.group_id, generation)
+    }
+
+    fn refusal(&self, code: Code, why: &str) -> Error {
+        let (group_id, node_id) = (self.group_id, self.agent.node_id());
+        Error::rejected(code, format!("group {group_id} is not adopted on node {node_id}: {why}"))
+    }
 }

@@ -1,6 +1,7 @@
 //! What the tasks of a catalog on one node share.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::future::Future;
 use std::pin::pin;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
@@ -10,7 +11,7 @@ use super::machine::{entry_of, outcome_of, Applied};
 use super::state::{Command, State};
 use crate::os::lock::Mutex;
 use crate::runtime::NodeHandle;
-use crate::store::waiting::{unless, Deadline, Latch};
+use crate::store::waiting::{detach, unless, Deadline, Latch};
 use crate::types::charter::{Generation, Site};
 use crate::{
     Change, ChangeKind, Code, Error, Group, GroupId, GroupStatus, Member, MemberRole, Metric,
@@ -51,12 +52,18 @@ pub struct Work {
     pub has_due: bool,
     /// Why a group could not be started or deleted here.
     pub failures: BTreeMap<GroupId, Error>,
-    /// The groups that have a task in `placement.rs`.
-    pub settling: BTreeSet<GroupId>,
-    /// Those of them that change the members, by the nodes that they add.
+    /// The tasks of [`Agent::attend`].
+    duties: BTreeSet<(GroupId, Duty)>,
+    /// The changes of members, by the nodes that they add.
     pub changes: BTreeMap<Vec<NodeId>, Turns>,
-    /// The groups that have a task in `probe.rs`.
-    pub probed: BTreeSet<GroupId>,
+}
+
+/// What a running replica may owe the catalog.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Duty {
+    Settle,
+    AnswerProbe,
+    Object,
 }
 
 /// The changes that add the same nodes.
@@ -164,6 +171,36 @@ impl Agent {
         Backoff(self, PAUSE_MIN)
     }
 
+    /// Makes sure that one task runs the attempts that `next` returns, until it returns none. An
+    /// attempt returns whether it has made progress. If not, a pause follows.
+    pub fn attend<F: Future<Output = Result<bool>> + Send + 'static>(
+        self: &Arc<Agent>,
+        duty: Duty,
+        group_id: GroupId,
+        next: fn(Arc<Agent>, GroupId) -> Option<F>,
+    ) {
+        let due = move |agent: &Arc<Agent>| {
+            next(agent.clone(), group_id).filter(|_| !agent.applied.ended.is_set())
+        };
+        if due(self).is_none() || !self.work.lock().duties.insert((group_id, duty)) {
+            return;
+        }
+        let agent = self.clone();
+        detach(&self.scheduler, async move {
+            let mut backoff = agent.backoff();
+            while let Some(attempt) = due(&agent).map(Box::pin) {
+                if attempt.await.unwrap_or(false) {
+                    backoff = agent.backoff();
+                } else if backoff.pause().await.is_err() {
+                    return;
+                }
+            }
+            agent.work.lock().duties.remove(&(group_id, duty));
+            // The state may have changed since the last look.
+            agent.attend(duty, group_id, next);
+        });
+    }
+
     /// Calls `look` at each change of a group, until it returns something, or until `end`.
     ///
     /// **Errors**: `Stopped` or `Closed`, as soon as the catalog ends.
@@ -242,15 +279,13 @@ impl Agent {
     pub fn standing(&self, group: &Group) -> Result<Standing> {
         let GroupStatus { has_predecessor, formation, .. } = group.status()?;
         let state = self.applied.state();
-        let Some(record) = state.record_of(group.group_id(), group.generation()) else {
+        let record = state.record_of(group.group_id(), group.generation());
+        let Some(record) = record.filter(|it| !it.has_superseded(group.group_id(), formation))
+        else {
             return Ok(Standing::Superseded);
         };
-        let recovered = has_predecessor.then_some(&formation.0);
-        if recovered == record.adopted.last() {
+        if !has_predecessor || record.adopted.last() == Some(&formation.0) {
             return Ok(Standing::Current);
-        }
-        if recovered.is_none_or(|formation| record.adopted.contains(formation)) {
-            return Ok(Standing::Superseded);
         }
         drop(state);
         // One with further voters was adopted, even if a recovery of the catalog has lost that.

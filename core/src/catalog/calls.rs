@@ -3,7 +3,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::adoption;
+use super::adoption::Adoption;
 use super::agent::Agent;
 use super::group::{CatalogGroup, GroupSpec, DATA_BYTES_MAX, MEMBERS_MAX};
 use super::state::{Command, Progress, Record, State};
@@ -187,7 +187,7 @@ impl Agent {
 
     async fn adopt(&self, group_id: GroupId) -> Result<CatalogGroup> {
         let record = self.read_record(group_id).await?;
-        adoption::adopt(self, group_id, &record).await?;
+        Adoption { agent: self, group_id, record: &record }.run().await?;
         self.wait_settled(group_id, record.charter.generation, "is adopted").await
     }
 

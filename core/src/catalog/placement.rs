@@ -13,11 +13,11 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::agent::{Agent, Standing};
+use super::agent::{Agent, Duty, Standing};
 use super::state::{Command, Record, State};
 use crate::os::lock::Mutex;
 use crate::runtime::Asker;
-use crate::store::waiting::{detach, join_all, unless, Deadline};
+use crate::store::waiting::{join_all, unless, Deadline};
 use crate::types::charter::Site;
 use crate::{
     Cancellation, Change, Code, Group, GroupId, Index, Member, MemberRole, NodeId, Result, Role,
@@ -32,35 +32,18 @@ const PROBLEM_CHARS_MAX: usize = 512;
 
 /// Makes sure that a task attends to the group, if it runs here and has not settled.
 pub fn begin(agent: &Arc<Agent>, group_id: GroupId) {
-    if unsettled(agent, group_id).is_some() && agent.work.lock().settling.insert(group_id) {
-        detach(&agent.scheduler, settle(agent.clone(), group_id));
-    }
-}
-
-fn unsettled(agent: &Agent, group_id: GroupId) -> Option<(Group, Record)> {
-    let record = agent.applied.state().record(group_id).filter(|it| !it.is_settled())?.clone();
-    let group = agent.replica(group_id, |running| running == record.charter.generation)?;
-    (!agent.applied.ended.is_set()).then_some((group, record))
-}
-
-async fn settle(agent: Arc<Agent>, group_id: GroupId) {
-    let mut backoff = agent.backoff();
-    while let Some((group, record)) = unsettled(&agent, group_id) {
-        if let Some(term) = leader_term(&group) {
-            let (revision, pursued) = (record.revision, Mutex::default());
-            let attempt = Attempt { agent: &agent, group: &group, term, revision, pursued };
-            if attempt.run().await.unwrap_or(false) {
-                backoff = agent.backoff();
-                continue;
-            }
-        }
-        if backoff.pause().await.is_err() {
-            return;
-        }
-    }
-    agent.work.lock().settling.remove(&group_id);
-    // The record may have changed since the last look.
-    begin(&agent, group_id);
+    agent.attend(Duty::Settle, group_id, |agent, group_id| {
+        let state = agent.applied.state();
+        let record = state.record(group_id).filter(|it| !it.is_settled())?;
+        let (revision, generation) = (record.revision, record.charter.generation);
+        drop(state);
+        let group = agent.replica(group_id, |running| running == generation)?;
+        Some(async move {
+            let Some(term) = leader_term(&group) else { return Ok(false) };
+            let pursued = Mutex::default();
+            Attempt { agent: &agent, group: &group, term, revision, pursued }.run().await
+        })
+    });
 }
 
 fn leader_term(group: &Group) -> Option<Term> {

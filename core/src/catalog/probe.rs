@@ -1,43 +1,25 @@
 //! A *probe* asks a node to prove that it serves a group. A settled record does not prove that: a
 //! founder votes even if it has never started.
 //!
-//! `raftctl replace` and an adoption make probes. So does a move back to a node that was leaving,
-//! which does not settle without the answer. A probe stays until it is answered, or its node has
-//! left the group.
+//! `raftctl replace` makes probes. So does a move back to a node that was leaving, which does not
+//! settle without the answer. A probe stays until it is answered, or its node has left the group.
 
 use std::sync::Arc;
 
-use super::agent::{Agent, Standing};
+use super::agent::{Agent, Duty, Standing};
 use super::state::Command;
-use crate::store::waiting::detach;
 use crate::{Group, GroupId, Index, MemberRole, Result};
 
 /// Makes sure that a task answers this node's probe of the group, if there is one.
 pub fn begin(agent: &Arc<Agent>, group_id: GroupId) {
-    if pending(agent, group_id).is_some() && agent.work.lock().probed.insert(group_id) {
-        detach(&agent.scheduler, attend(agent.clone(), group_id));
-    }
-}
-
-fn pending(agent: &Agent, group_id: GroupId) -> Option<(Group, Index)> {
-    let state = agent.applied.state();
-    let index = state.probe(group_id, agent.node_id())?;
-    let generation = state.record(group_id)?.charter.generation;
-    drop(state);
-    let group = agent.replica(group_id, |running| running == generation)?;
-    (agent.caught_up.is_set() && !agent.applied.ended.is_set()).then_some((group, index))
-}
-
-async fn attend(agent: Arc<Agent>, group_id: GroupId) {
-    let mut backoff = agent.backoff();
-    while let Some((group, index)) = pending(&agent, group_id) {
-        if !answer(&agent, &group, index).await.unwrap_or(false) && backoff.pause().await.is_err() {
-            return;
-        }
-    }
-    agent.work.lock().probed.remove(&group_id);
-    // Another probe may have come since the last look.
-    begin(&agent, group_id);
+    agent.attend(Duty::AnswerProbe, group_id, |agent, group_id| {
+        let state = agent.applied.state();
+        let index = state.probe(group_id, agent.node_id())?;
+        let generation = state.record(group_id)?.charter.generation;
+        drop(state);
+        let group = agent.replica(group_id, |running| running == generation)?;
+        agent.caught_up.is_set().then_some(async move { answer(&agent, &group, index).await })
+    });
 }
 
 /// Returns false if the replica has no vote yet in the formation that counts.

@@ -20,8 +20,8 @@ use std::sync::Arc;
 
 use super::agent::{Agent, Work};
 use super::group::{CatalogGroup, GroupFactory};
-use super::state::{Command, Eviction, Record};
-use super::{placement, probe};
+use super::state::{Command, Eviction, Record, State};
+use super::{adoption, placement, probe};
 use crate::deliberate::{is_on, Bug};
 use crate::machine::{MachineError, MachineResult};
 use crate::store::waiting::{detach, unless, Latch};
@@ -33,6 +33,16 @@ const BUSY_MAX: usize = 32;
 
 /// For how many election timeouts a node's replicas wait for a catalog without a leader.
 const PATIENCE_ELECTIONS: u32 = 3;
+
+const NOT_GIVEN: &str = "this node holds a replica that the catalog has not given it, and has \
+    stopped it. If the group was deleted or moved while this directory was away, stop the node and \
+    run `raftctl forget-group --force`, and delete the program's state. If the catalog was \
+    recovered or restored, this may be the only copy: `raftctl set-members` brings it back if the \
+    catalog has its generation, and otherwise the program can run it with `start_group`";
+const SUPERSEDED: &str = "a recovered replica was adopted in the place of the one that this node \
+    holds, which is stopped. It may have entries that the group lacks. Stop the node, copy its \
+    directory if you may need them, run `raftctl forget-group --force`, and delete the program's \
+    state";
 
 #[derive(Clone)]
 pub struct Replicas {
@@ -48,8 +58,8 @@ enum Step {
     Evict(Index, Eviction),
     /// The record names an earlier directory of this node.
     Rejoin,
-    /// This node holds a replica that the catalog has not given it.
-    Disown,
+    /// This node holds a replica that must not run, and has no eviction for it. The text says why.
+    Disown(&'static str),
 }
 
 /// The groups that wait for a place among the busy ones. They are taken round-robin, or those whose
@@ -131,6 +141,7 @@ impl Replicas {
     fn supervise(&self, group_id: GroupId) {
         let Some(replica) = self.agent.replica(group_id, |_| true) else { return };
         let Some(reason) = self.reason_to_stop(group_id, replica.generation()) else {
+            adoption::begin_objecting(&self.agent, group_id);
             placement::begin(&self.agent, group_id);
             return probe::begin(&self.agent, group_id);
         };
@@ -150,13 +161,20 @@ impl Replicas {
         let (is_caught_up, state) = (agent.caught_up.is_set(), agent.applied.state());
         let record = state.record_of(group_id, generation);
         match (state.is_evicted(node_id, group_id, generation), record) {
-            // No later state undoes a deletion.
+            // No later state undoes a deletion or an adoption.
             (true, None) => Some("the group is deleted"),
+            _ if self.holds_superseded(&state, group_id) => Some("a recovered replica was adopted"),
             _ if !is_caught_up => None,
             (true, Some(_)) => Some("the group has moved away"),
             (false, Some(record)) if record.is_on(node_id) => None,
             (false, _) => Some("the catalog has not given it to this node"),
         }
+    }
+
+    /// Whether the node was opened with a replica in whose place another one has been adopted.
+    fn holds_superseded(&self, state: &State, group_id: GroupId) -> bool {
+        let held = state.record(group_id).zip(self.agent.node.recovered_lineage(group_id));
+        held.is_some_and(|(record, held)| record.has_superseded(group_id, held.formation))
     }
 
     /// Takes the groups for which there is room. Also returns whether no work is left.
@@ -174,7 +192,7 @@ impl Replicas {
             None => Ok(()),
             Some(Step::Start(record)) => self.start(group_id, record).await,
             Some(Step::Evict(index, eviction)) => self.evict(group_id, index, eviction).await,
-            Some(Step::Disown) => self.disown(group_id).await,
+            Some(Step::Disown(why)) => self.disown(group_id, why).await,
             Some(Step::Rejoin) => agent.propose(Command::Rejoin(agent.own_site())).await.map(drop),
         };
         {
@@ -209,11 +227,14 @@ impl Replicas {
             let is_due = is_caught_up || is_on(Bug::EvictWhileReplaying);
             return is_due.then(|| Step::Evict(index, eviction.clone()));
         }
+        if self.holds_superseded(&state, group_id) {
+            return is_caught_up.then_some(Step::Disown(SUPERSEDED));
+        }
         let record = state.record(group_id).filter(|record| record.is_on(own.node_id));
         let generation = record.map_or(0, |record| record.charter.generation);
-        let held = agent.node.recovered_generation(group_id).unwrap_or(0);
+        let held = agent.node.recovered_lineage(group_id).unwrap_or_default().generation;
         if is_caught_up && held != 0 && held != generation {
-            return Some(Step::Disown);
+            return Some(Step::Disown(NOT_GIVEN));
         }
         let record = record?;
         let is_replaced = (record.members.iter())
@@ -252,18 +273,13 @@ impl Replicas {
     }
 
     /// Fails, and so is repeated, until the program runs the group itself.
-    async fn disown(&self, group_id: GroupId) -> Result<()> {
+    async fn disown(&self, group_id: GroupId, why: &str) -> Result<()> {
         match self.agent.replica(group_id, |_| true) {
             Some(replica) => replica.abandon().await?,
             None if self.agent.node.group(group_id).is_some() => return Ok(()),
             None => {}
         }
-        let message = "this node holds a replica that the catalog has not given it, and has stopped \
-            it. If the group was deleted or moved while this directory was away, stop the node and run \
-            `raftctl forget-group --force`, and delete the program's state. If the catalog was \
-            recovered or restored, this may be the only copy: `raftctl set-members` brings it back \
-            if the catalog has its generation, and otherwise the program can run it with `start_group`";
-        Err(Error::rejected(Code::GroupExists, message))
+        Err(Error::rejected(Code::GroupExists, why))
     }
 
     /// The eviction stays in the catalog until all of it is done, so a crash repeats it.

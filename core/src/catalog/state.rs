@@ -10,8 +10,9 @@ use serde::{Deserialize, Serialize};
 
 use super::group::CatalogGroup;
 use crate::deliberate::{is_on, Bug};
+use crate::replica::chartered_formation_id;
 use crate::types::charter::{Charter, Generation, Site, GENERATION_MAX};
-use crate::{Bytes, GroupId, Index, NodeId};
+use crate::{Bytes, GroupId, Index, NodeId, Uuid};
 
 #[derive(Default, Serialize, Deserialize)]
 pub struct State {
@@ -38,6 +39,8 @@ pub struct Record {
     pub progress: Progress,
     /// The recovered formations that have taken the group's place, oldest first.
     pub adopted: Vec<[u8; 16]>,
+    /// The index of a challenge to which no leader has objected: see `adoption.rs`.
+    pub challenge: Option<Index>,
 }
 
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
@@ -115,9 +118,19 @@ pub enum Command {
     /// From a recovered replica, which becomes the only one. All other nodes are evicted.
     Adopt {
         group_id: GroupId,
-        generation: Generation,
+        challenge: Index,
         member: Site,
         formation: [u8; 16],
+    },
+    /// Announces an adoption. A challenge that stands keeps its index.
+    Challenge {
+        group_id: GroupId,
+        generation: Generation,
+    },
+    /// From a leader of the current formation. It ends the challenge.
+    Object {
+        group_id: GroupId,
+        challenge: Index,
     },
 }
 
@@ -131,8 +144,17 @@ impl State {
             Command::Place { group_id, revision, members } => {
                 self.place(index, group_id, revision, members).map(|()| group_id)
             }
-            Command::Adopt { group_id, generation, member, formation } => {
-                self.adopt(index, group_id, generation, member, formation).map(|()| group_id)
+            Command::Adopt { group_id, challenge, member, formation } => {
+                self.adopt(index, group_id, challenge, member, formation).map(|()| group_id)
+            }
+            Command::Challenge { group_id, generation } => {
+                let record = self.groups.get_mut(&group_id);
+                let record = record.filter(|it| it.charter.generation == generation);
+                record.map(|it| it.challenge.get_or_insert(index)).map(|_| group_id)
+            }
+            Command::Object { group_id, challenge } => {
+                let record = self.groups.get_mut(&group_id);
+                record.and_then(|it| it.challenge.take_if(|at| *at == challenge)).map(|_| group_id)
             }
             Command::Delete { group_id, generation } => {
                 self.delete(index, group_id, generation).map(|()| group_id)
@@ -202,6 +224,12 @@ impl State {
         self.evictions_from(node_id, group_id).any(|(_, it)| it.generation == generation)
     }
 
+    /// Whether a node is to run this generation of a group, and has no replica of it to delete.
+    pub fn is_hosted(&self, node_id: NodeId, group_id: GroupId, generation: Generation) -> bool {
+        self.record_of(group_id, generation).is_some_and(|record| record.is_on(node_id))
+            && !self.is_evicted(node_id, group_id, generation)
+    }
+
     fn evictions_from(
         &self,
         node: NodeId,
@@ -249,6 +277,7 @@ impl State {
             revision,
             progress,
             adopted: Vec::new(),
+            challenge: None,
         };
         self.groups.insert(id, record);
         Some(())
@@ -275,19 +304,23 @@ impl State {
         &mut self,
         index: Index,
         id: GroupId,
-        generation: Generation,
+        challenge: Index,
         member: Site,
         formation: [u8; 16],
     ) -> Option<()> {
-        let record = self.record_of(id, generation)?;
+        let record = self.record(id)?;
         if record.adopted.contains(&formation) {
             return (record.adopted.last() == Some(&formation)).then_some(());
         }
-        if !record.is_on(member.node_id) || self.is_evicted(member.node_id, id, generation) {
+        if record.challenge != Some(challenge)
+            || !self.is_hosted(member.node_id, id, record.charter.generation)
+        {
             return None;
         }
         self.place(index, id, record.revision, vec![member])?;
-        self.groups.get_mut(&id)?.adopted.push(formation);
+        let record = self.groups.get_mut(&id)?;
+        record.adopted.push(formation);
+        record.challenge = None;
         self.evict_leaving(index, id);
         Some(())
     }
@@ -355,6 +388,14 @@ impl Record {
         }
     }
 
+    /// Whether another formation was adopted in the place of this one.
+    pub fn has_superseded(&self, group_id: GroupId, formation: Uuid) -> bool {
+        self.adopted.split_last().is_some_and(|(_, earlier)| {
+            earlier.contains(&formation.0)
+                || formation == chartered_formation_id(group_id, &self.charter)
+        })
+    }
+
     /// Empty if there is none.
     pub fn problem(&self) -> &str {
         match &self.progress {
@@ -386,5 +427,29 @@ impl Record {
             problem: self.problem().to_string(),
             data: self.data.clone(),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_objection_defeats_its_adoption_whatever_challenge_follows() {
+        let site = |node_id| Site { node_id, incarnation: [1; 16], address: String::new() };
+        let (group_id, generation, formation) = (7, 1, [9; 16]);
+        let charter = Charter { generation, founders: vec![site(1), site(2)], machine_version: 0 };
+        let adopt = |challenge| Command::Adopt { group_id, challenge, member: site(2), formation };
+        let mut state = State::default();
+        state.apply(1, Command::Create { group_id, charter, data: Bytes::new() });
+        state.apply(2, Command::Challenge { group_id, generation });
+        state.apply(3, Command::Challenge { group_id, generation });
+        state.apply(4, Command::Object { group_id, challenge: 2 });
+        state.apply(5, Command::Challenge { group_id, generation });
+        state.apply(6, adopt(2));
+        state.apply(7, adopt(3));
+        assert!(state.is_hosted(1, group_id, generation));
+        state.apply(8, adopt(5));
+        assert!(state.is_evicted(1, group_id, generation));
     }
 }

@@ -125,6 +125,7 @@ pub use self::data::event::{
 };
 pub use self::data::membership::{ConfiguredRole, Member, Membership};
 pub use self::data::memory::Memory;
+pub(crate) use self::data::meta::chartered_formation_id;
 pub(crate) use self::data::meta::restored_snapshot_id;
 #[cfg(test)]
 pub(crate) use self::data::meta::Meta;

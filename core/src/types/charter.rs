@@ -24,6 +24,13 @@ pub struct Charter {
     pub machine_version: u64,
 }
 
+/// Which of the groups with one id a replica belongs to, and to which of its formations.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Lineage {
+    pub generation: Generation,
+    pub formation: Uuid,
+}
+
 /// A replica that the catalog has told its node to delete.
 #[derive(Clone, Copy, Debug)]
 pub struct Evicted {

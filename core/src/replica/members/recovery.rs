@@ -32,6 +32,8 @@ pub struct HeldGroup {
     pub generation: Generation,
     /// The formations that the group had before it was recovered from the loss of its majority.
     pub former_formations: Vec<Uuid>,
+    /// Unlike those, it is also known to members that have joined since.
+    pub has_predecessor: bool,
     pub members: Vec<Member>,
     /// The index up to which the state must come from a snapshot, because the log lacks those
     /// entries. `None` if it lacks none, or the state machine keeps its own state.
@@ -47,6 +49,7 @@ impl HeldGroup {
                 formation,
                 generation: 0,
                 former_formations: Vec::new(),
+                has_predecessor: false,
                 members,
                 snapshot_index_min: None,
             });
@@ -55,16 +58,17 @@ impl HeldGroup {
         let Meta { raft_id, formation, generation, former_formations, last_user_index, .. } = meta;
         let needs_snapshot = group.compacted_index > FORMATION_INDEX && last_user_index.is_none();
         let snapshot_index_min = needs_snapshot.then_some(group.compacted_index);
-        let members = match group.membership.is_empty() {
-            true => Vec::new(),
-            false => Membership::from_bytes(&group.membership)?.to_public(),
+        let membership = match group.membership.is_empty() {
+            true => Membership::default(),
+            false => Membership::from_bytes(&group.membership)?,
         };
         Ok(HeldGroup {
             raft_id,
             formation,
             generation,
             former_formations,
-            members,
+            has_predecessor: membership.has_predecessor,
+            members: membership.to_public(),
             snapshot_index_min,
         })
     }

@@ -15,7 +15,7 @@ use crate::options::NodeOptions;
 use crate::replica::{is_tombstone, HeldGroup};
 use crate::security::Security;
 use crate::transport::{Transport, TransportOptions};
-use crate::types::charter::Generation;
+use crate::types::charter::Lineage;
 use crate::types::message::PeerIdentity;
 
 /// What connects an event loop to the rest of the world.
@@ -50,7 +50,7 @@ pub(in crate::runtime) fn make_event_loop(
         program_storages,
         storage_calls,
         checkpoint_store,
-        recovered_groups: recovered.iter().map(|it| (it.group_id, live_generation(it))).collect(),
+        recovered_groups: recovered.iter().map(|it| (it.group_id, live_lineage(it))).collect(),
         awaited_groups: recovered
             .iter()
             .filter(|group| HeldGroup::of(group).is_ok_and(|held| held.votes_with_others()))
@@ -63,8 +63,10 @@ pub(in crate::runtime) fn make_event_loop(
     EventLoop::new(Parts { node, network, data, presence, log, own_records, recovered, random })
 }
 
-fn live_generation(group: &RecoveredGroup) -> Generation {
-    HeldGroup::of(group).ok().filter(|_| !is_tombstone(group)).map_or(0, |held| held.generation)
+fn live_lineage(group: &RecoveredGroup) -> Lineage {
+    let held = HeldGroup::of(group).ok().filter(|_| !is_tombstone(group));
+    held.map(|it| Lineage { generation: it.generation, formation: it.formation })
+        .unwrap_or_default()
 }
 
 pub(in crate::runtime) fn transport_options(

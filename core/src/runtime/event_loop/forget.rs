@@ -103,13 +103,14 @@ impl EventLoop {
                 return refuse(Code::GroupNotFound, "is another group on this node");
             }
             // No move removes the only member, so this one was made in another formation.
-            let is_recovered = |it: &HeldGroup| it.is_alone() && !it.former_formations.is_empty();
+            let is_recovered = |it: &HeldGroup| it.is_alone() && it.has_predecessor;
             if is_move && held.as_ref().is_some_and(is_recovered) {
                 let why = format!(
                     "was recovered on this node, but the catalog has moved it away, so this \
-                     replica is outdated. Its data is kept. If the group serves, stop this node \
-                     and run `raftctl forget-group {group_id} --force`. If this is the last copy, \
-                     the program can run it with `start_group`, and copy its data to a new group"
+                     replica is not the group's. Its data is kept. If the group has all that you \
+                     need, stop this node and run `raftctl forget-group {group_id} --force`. \
+                     Otherwise the program can run this replica with `start_group`, and copy its \
+                     data to a new group"
                 );
                 return refuse(Code::GroupExists, &why);
             }

@@ -44,7 +44,7 @@ use crate::os::socket::OwnedSocket;
 use crate::security::{Credentials, Security};
 use crate::snapshot::SnapshotStore;
 use crate::transport::SuppliedSocket;
-use crate::types::charter::{Charter, Evicted, Generation};
+use crate::types::charter::{Charter, Evicted, Lineage};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{GroupId, NodeId, Uuid};
 use crate::types::message::PeerIdentity;
@@ -83,9 +83,9 @@ pub(crate) struct NodeHandle {
     /// The connections of background threads.
     pub(crate) connections: Arc<BlockingConnections>,
     groups: Arc<RunningGroups>,
-    /// The groups that the log held when the node was opened, each with the generation of its
-    /// replica. That is 0 for a tombstone, and once the group is forgotten.
-    recovered_groups: Mutex<BTreeMap<GroupId, Generation>>,
+    /// The groups that the log held when the node was opened, each with the lineage of its
+    /// replica. That is empty for a tombstone, and once the group is forgotten.
+    recovered_groups: Mutex<BTreeMap<GroupId, Lineage>>,
     /// The recovered groups in which other members rely on this node's vote. Each stays here until
     /// the program has run and stopped it.
     awaited_groups: Mutex<BTreeSet<GroupId>>,
@@ -140,7 +140,7 @@ pub(in crate::runtime) struct Parts {
     pub(in crate::runtime) program_storages: ProgramStorages,
     pub(in crate::runtime) storage_calls: Arc<StorageCalls>,
     pub(in crate::runtime) checkpoint_store: Option<Arc<WatchedStore>>,
-    pub(in crate::runtime) recovered_groups: BTreeMap<GroupId, Generation>,
+    pub(in crate::runtime) recovered_groups: BTreeMap<GroupId, Lineage>,
     pub(in crate::runtime) awaited_groups: BTreeSet<GroupId>,
 }
 
@@ -391,18 +391,18 @@ impl NodeHandle {
 
     pub(in crate::runtime) fn note_forgotten(&self, group_id: GroupId) {
         self.awaited_groups.lock().remove(&group_id);
-        self.recovered_groups.lock().entry(group_id).and_modify(|generation| *generation = 0);
+        self.recovered_groups.lock().entry(group_id).and_modify(|it| *it = Lineage::default());
     }
 
     /// `None` unless the log held the group when the node was opened.
-    pub(crate) fn recovered_generation(&self, group_id: GroupId) -> Option<Generation> {
+    pub(crate) fn recovered_lineage(&self, group_id: GroupId) -> Option<Lineage> {
         self.recovered_groups.lock().get(&group_id).copied()
     }
 
     /// The groups of a catalog that the log held when the node was opened, and still holds.
     pub(crate) fn recovered_from_catalog(&self) -> Vec<GroupId> {
         let recovered = self.recovered_groups.lock();
-        recovered.iter().filter(|(_, generation)| **generation != 0).map(|(id, _)| *id).collect()
+        recovered.iter().filter(|(_, held)| held.generation != 0).map(|(id, _)| *id).collect()
     }
 
     /// The incarnation with which a node runs, if it can be reached.
