@@ -90,7 +90,9 @@ impl FileMachine {
         file.sync_all()?;
         // This closes the old file, which wine could not replace otherwise.
         self.file = file;
+        let renaming = NAMES.lock();
         std::fs::rename(&new, &self.path)?;
+        drop(renaming);
         self.seen().restores += 1;
         self.sync()
     }
@@ -151,6 +153,9 @@ impl PreparedSnapshot for View {
     }
 }
 
+/// Keeps a test's read apart from a restore's rename: wine cannot replace a file that is open.
+static NAMES: Mutex<()> = Mutex::new(());
+
 /// Returns the complete records of a file, and their total length in bytes.
 fn parse(bytes: &[u8]) -> (Vec<(u64, String)>, usize) {
     let mut records = Vec::new();
@@ -167,5 +172,6 @@ fn parse(bytes: &[u8]) -> (Vec<(u64, String)>, usize) {
 
 /// Returns the index and text of each entry in a state machine's file.
 pub fn records(path: &Path) -> Vec<(u64, String)> {
+    let _reading = NAMES.lock();
     parse(&std::fs::read(path).expect("the machine's file can be read")).0
 }
