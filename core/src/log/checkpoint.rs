@@ -143,6 +143,9 @@ impl Changes {
     }
 }
 
+/// A batch that can be split ends after about this many rows. sled copies a node of its tree for
+/// each row, some 10 KiB, and frees none of them before the batch has ended.
+pub(super) const BATCH_ROWS: usize = 256;
 /// A few short rows take up to this multiple of their size in sled. 8 was measured.
 pub(super) const ROW_AMPLIFICATION_MAX: u64 = 10;
 

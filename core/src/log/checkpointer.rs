@@ -9,7 +9,7 @@ use raft::eraftpb::Entry;
 use super::assembly::{Assembled, Assembly, RawRecord};
 use super::checkpoint::{
     compact_chunks, damaged, delete_chunks, group_key, put_chunk, row_crc, truncate_chunks,
-    Changes, CheckpointState, KeyValueStore, STATE_KEY,
+    Changes, CheckpointState, KeyValueStore, BATCH_ROWS, STATE_KEY,
 };
 use super::codec::{decode_change, frames, take_entries, Change, EntriesHeader, Frame};
 use super::journal::LiveSegment;
@@ -168,6 +168,7 @@ impl Checkpointer<'_> {
             return Ok(());
         }
         let log_id = record.log_id;
+        let known_groups = self.groups.len();
         self.load(log_id)?;
         let unknown = || file.corrupted(offset, "a record of an unknown group");
         match &change {
@@ -194,7 +195,10 @@ impl Checkpointer<'_> {
             }
         }
         self.group(log_id).is_changed = true;
-        if (self.changes.bytes + self.chunk_bytes) as u64 >= CHANGES_BYTES_MAX.min(file.bytes / 2) {
+        // Only new groups count: many busy ones would otherwise cost a row for each record.
+        let has_many_rows = self.groups.len() / BATCH_ROWS > known_groups / BATCH_ROWS;
+        let bytes = (self.changes.bytes + self.chunk_bytes) as u64;
+        if has_many_rows || bytes >= CHANGES_BYTES_MAX.min(file.bytes / 2) {
             self.commit(record.lsn)?;
         }
         Ok(())

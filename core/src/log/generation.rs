@@ -3,7 +3,9 @@
 
 use std::sync::Arc;
 
-use super::checkpoint::{damaged, space_for, Changes, CheckpointState, KeyValueStore, STATE_KEY};
+use super::checkpoint::{
+    damaged, space_for, Changes, CheckpointState, KeyValueStore, BATCH_ROWS, STATE_KEY,
+};
 use super::segment::CheckpointMark;
 use super::Lsn;
 use crate::types::error::{Code, Error, Result};
@@ -113,7 +115,7 @@ fn copy(old: &dyn KeyValueStore, new: &dyn KeyValueStore) -> Result<()> {
     let mut changes = Changes::default();
     old.scan(&[1], &[u8::MAX], &mut |key, value| {
         changes.put(key.to_vec(), value.to_vec());
-        if changes.bytes >= COPY_BYTES {
+        if changes.bytes >= COPY_BYTES || changes.values.len() >= BATCH_ROWS {
             new.apply(std::mem::take(&mut changes))?;
         }
         Ok(true)

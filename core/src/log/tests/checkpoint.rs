@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use super::super::checkpoint::{group_key, Changes, CheckpointState, STATE_KEY};
+use super::super::checkpoint::{group_key, Changes, CheckpointState, BATCH_ROWS, STATE_KEY};
 use super::super::index::Place;
 use super::super::reader::{Collected, Reader};
 use super::super::sled_checkpoint::SledCheckpoints;
@@ -102,6 +102,33 @@ fn what_was_truncated_several_times_within_a_segment_does_not_come_back_from_the
     let expected = [vec![1; 19], vec![3; 5], vec![4; 6]].concat();
     assert_eq!(terms(1), expected);
     assert_eq!(terms(20), expected[19..]);
+}
+
+#[test]
+fn groups_whose_records_span_the_batches_of_a_checkpoint_and_of_a_renewal_keep_their_entries() {
+    let folder = Folder::new("batches");
+    let options = || LogOptions { segment_bytes: 256 << 10, ..small() };
+    let (mut log, _) = folder.open(options()).unwrap();
+    let (other, mut log_ids) = (log.create_group(1), Vec::new());
+    for group_id in 2..3 * BATCH_ROWS as u64 {
+        log_ids.push(log.create_group(group_id));
+        log.append(log_ids[log_ids.len() - 1], entries(1, 3, 1, 10), true);
+    }
+    for log_id in &log_ids {
+        log.append(*log_id, entries(2, 1, 2, 10), true);
+    }
+    log.barrier().unwrap();
+    push_out(&mut log, log_ids[log_ids.len() - 1], other, 2);
+    log.maintenance.renew();
+    log.maintain().unwrap();
+    log.close().unwrap();
+
+    let (log, groups) = folder.open(options()).unwrap();
+    assert_eq!(groups.len(), 1 + log_ids.len());
+    for group in groups.iter().filter(|group| group.log_id != other) {
+        let terms = Vec::from_iter(log.read_all(group).unwrap().iter().map(|entry| entry.term));
+        assert_eq!(terms, [1, 2], "group {}", group.group_id);
+    }
 }
 
 #[test]
