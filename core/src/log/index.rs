@@ -210,6 +210,9 @@ impl Runs {
             self.checkpointed = run.last;
             self.runs.pop_front();
         }
+        if self.runs.is_empty() {
+            self.runs.shrink_to_fit();
+        }
     }
 }
 

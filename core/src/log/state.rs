@@ -113,6 +113,8 @@ impl RecoveredGroup {
         self.terms.retain(|(_, from)| *from < first);
         if first <= header.last() && self.terms.last().is_none_or(|(term, _)| *term != header.term)
         {
+            // Most of many groups have a single term.
+            self.terms.reserve_exact(usize::from(self.terms.is_empty()));
             self.terms.push((header.term, first));
         }
         self.last_index = header.last().max(first - 1);

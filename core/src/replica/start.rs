@@ -116,7 +116,7 @@ impl<C> Starter<'_, C> {
         log.load_tail(commit)?;
         machine.resume(cx, (commit, last_index), interrupted);
         let stored = cx.options.stored_snapshot.take().filter(|_| interrupted.is_none());
-        snapshots.start(cx, &mut log, commit, stored)?;
+        snapshots.start(cx, &mut log, commit, stored.map(|it| *it))?;
         members.connect(cx);
         let hard_state = HardState { commit, ..term_and_vote(group) };
         let consensus =

@@ -209,6 +209,7 @@ impl ReplicaStorage {
     /// Like `evict`, but keeps no entry that may go.
     pub(super) fn shrink(&mut self, applying: Index) {
         self.cache.shrink(applying.min(self.persisted_index));
+        self.terms.shrink_to_fit();
     }
 
     /// Makes a stored snapshot available to other members, unless it names no members.

@@ -395,7 +395,7 @@ impl<C> Replica<C> {
         match result {
             _ if !self.awaits_backup() => {}
             Ok(initial_state) => {
-                self.cx.options.initial_state = Some(initial_state);
+                self.cx.options.initial_state = Some(initial_state.into());
                 let unformed = formation::start(&mut self.cx);
                 self.enter_unformed(unformed)?;
             }

@@ -27,10 +27,10 @@ pub struct ReplicaOptions {
     pub feature_level: u32,
     pub machine_kind: MachineKind,
     /// The newest snapshot of the group in this node's store, if it holds a state.
-    pub stored_snapshot: Option<SnapshotMeta>,
+    pub stored_snapshot: Option<Box<SnapshotMeta>>,
     /// The backup with which a new group begins, once it is in the snapshot store. See
     /// [`Replica::awaits_backup`](crate::replica::Replica::awaits_backup).
-    pub initial_state: Option<InitialState>,
+    pub initial_state: Option<Box<InitialState>>,
     /// The first sequence number for ids. It must be above every number that this replica used
     /// earlier in this boot; 1 if there was none. See
     /// [`Replica::next_sequence`](crate::replica::Replica::next_sequence).

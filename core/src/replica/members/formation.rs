@@ -82,7 +82,7 @@ pub fn start<C>(cx: &mut Context<C>) -> Unformed {
         return Unformed::Waiting;
     };
     let is_resumed = cx.raft_id() != RaftId::NONE && !may_restart_formation(cx);
-    let backup = cx.options.initial_state.as_ref();
+    let backup = cx.options.initial_state.as_deref();
     let lacks_backup = cx.options.group.restore_from.is_some() && backup.is_none();
     if lacks_backup && !(is_resumed && is_on(Bug::ForgetTheBackupAtARestart)) {
         return Unformed::Fetching;

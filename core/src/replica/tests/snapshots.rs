@@ -668,7 +668,7 @@ fn an_on_disk_machine_that_has_taken_over_a_stored_state_replaces_it_after_a_res
         node.machine_durable = node.machine.clone();
         let (snapshot, membership) = (Uuid([1; 16]), node.durable.membership.1.clone());
         let stored = SnapshotMeta { snapshot, index: 1, term: 1, membership };
-        node.options.stored_snapshot = Some(stored).filter(|_| has_stored_state);
+        node.options.stored_snapshot = Some(stored.into()).filter(|_| has_stored_state);
         world.crash(1);
         world.restart(1).unwrap();
         world.quiesce();

@@ -800,7 +800,7 @@ impl World {
         // store.
         if node.options.machine_kind != MachineKind::OnDisk && recovered.unrestored.is_none() {
             let newest = node.store.values().filter(usable).max_by_key(rank);
-            node.options.stored_snapshot = newest.map(|stored| stored.received.clone());
+            node.options.stored_snapshot = newest.map(|stored| stored.received.clone().into());
             node.machine = newest.map(|stored| stored.machine.clone()).unwrap_or_default();
         }
         let applied = node.machine.applied_index;

@@ -613,7 +613,7 @@ fn replica_options(
         machine_kind: hosted.queue.kind,
         stored_snapshot: newest.map(|newest| {
             let SnapshotPoint { snapshot, index, term, membership, .. } = newest.point.clone();
-            SnapshotMeta { snapshot, index, term, membership }
+            Box::new(SnapshotMeta { snapshot, index, term, membership })
         }),
         initial_state: None,
         first_sequence,

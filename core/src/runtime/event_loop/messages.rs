@@ -271,12 +271,15 @@ impl EventLoop {
     /// Notifies leaders of silent members whose nodes respond with a different data directory.
     pub(super) fn detect_returned_nodes(&mut self) {
         let (mut returned, mut emptied) = (Vec::new(), Vec::new());
-        // The few listings show whether thousands of groups need to be searched.
-        let has_candidate = self.peers.listed().any(|(listed, _)| {
+        let is_candidate = |(listed, _): &(PeerIdentity, String)| {
             self.network.last_seen(listed.node_id).is_some_and(|it| it.0 != listed.incarnation)
-        });
+        };
+        // The few listings show whether thousands of groups need to be searched. A group that is
+        // forming lists no incarnations, which must not unpack all leaders that sleep.
+        let has_candidate = self.peers.listed().any(is_candidate);
         let groups = self.groups.iter().take_while(|_| has_candidate);
-        for (key, hosted) in groups.filter(|(_, hosted)| hosted.leads) {
+        for (key, hosted) in groups.filter(|(_, it)| it.leads && it.peers.iter().any(is_candidate))
+        {
             let Stage::Running(replica) = &hosted.stage else { continue };
             for member in replica.silent_members() {
                 let PeerIdentity { node_id, incarnation: listed } = member;
