@@ -26,8 +26,10 @@ test('npm installs the package, and a program uses it at once', async (t) => {
   for (const name of ['README.md', 'LICENSE', 'THIRD-PARTY-LICENSES', 'dist/index.d.ts']) {
     assert.ok(existsSync(join(installed, name)), `the package lacks ${name}`);
   }
-  for (const [, link] of readFileSync(join(installed, 'README.md'), 'utf8').matchAll(/\]\(([^#):]+)[#)]/g)) {
-    assert.ok(existsSync(join(installed, link)), `the README links to ${link}`);
+  for (const page of ['README.md', 'manual/README.md', 'manual/docs/operations.md']) {
+    for (const [, link] of readFileSync(join(installed, page), 'utf8').matchAll(/\]\(([\w./-]+)[#)]/g)) {
+      assert.ok(existsSync(join(installed, page, '..', link)), `${page} links to ${link}`);
+    }
   }
   assert.match(readFileSync(join(installed, 'THIRD-PARTY-LICENSES'), 'utf8'), /^ +napi \d/m);
   const { dependencies, devDependencies, os, cpu } = require(join(installed, 'package.json'));
