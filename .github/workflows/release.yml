@@ -61,6 +61,12 @@ jobs:
         run: choco install --no-progress --yes pkgconfiglite
       - run: tests/install/first-programs target/dist ${{ matrix.target }}
         env: {CC: gcc, PYTHON: python}
+      - if: matrix.target == 'x86_64-unknown-linux-gnu'
+        uses: actions/setup-python@v5
+        with: {python-version: "3.14t"}
+      - if: matrix.target == 'x86_64-unknown-linux-gnu'
+        run: tests/install/first-programs target/dist ${{ matrix.target }} python
+        env: {PYTHON: python}
 
   # The actions themselves need a newer glibc, so only the last step runs in the container.
   container:
