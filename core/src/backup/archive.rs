@@ -10,7 +10,7 @@ use crate::snapshot::block::BlockHash;
 use crate::snapshot::{Block, SnapshotPoint};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{GroupId, Index, Uuid};
-use crate::types::order::Order;
+use crate::types::order::{tree_of, Order};
 use crate::types::storage::Storage;
 
 const BLOCKS: &str = "backup-blocks/";
@@ -366,6 +366,6 @@ impl<'a> Archive<'a> {
     pub(crate) fn blocks(&self) -> Result<BTreeSet<BlockHash>> {
         let names = self.storage.list(BLOCKS)?;
         let hash = |name: &String| BlockHash::parse(name.strip_prefix(BLOCKS)?);
-        Ok(names.iter().filter_map(hash).collect())
+        Ok(tree_of(names.iter().filter_map(hash)))
     }
 }

@@ -10,6 +10,7 @@ use crate::snapshot::block::BlockHash;
 use crate::snapshot::Block;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::Uuid;
+use crate::types::order::tree_of;
 use crate::types::storage::Storage;
 
 /// A backup and its origin.
@@ -141,11 +142,10 @@ pub(crate) fn remove_unused(
         mark.renew(storage, context.unix_seconds())
     };
     // If a backup is removed after its manifest was read, the next prune removes its blocks.
-    let mut needed: BTreeSet<BlockHash> =
-        drafted_blocks(storage, context.unix_seconds())?.into_iter().collect();
+    let mut needed: BTreeSet<BlockHash> = tree_of(drafted_blocks(storage, context.unix_seconds())?);
     // One listing that is incomplete must not cost the blocks of the backups that it leaves out.
     let listings = archive.all_places()?.into_iter().chain(archive.all_places()?);
-    let places: BTreeMap<String, Place> = listings.map(|place| (place.name(), place)).collect();
+    let places: BTreeMap<String, Place> = tree_of(listings.map(|place| (place.name(), place)));
     if places.is_empty() && context.has_schedule() {
         // The retention never removes the last backup, so the archive is not to be trusted.
         return Ok(0);

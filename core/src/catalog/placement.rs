@@ -19,6 +19,7 @@ use crate::os::lock::Mutex;
 use crate::runtime::Asker;
 use crate::store::waiting::{join_all, unless, Deadline};
 use crate::types::charter::Site;
+use crate::types::order::tree_of;
 use crate::{
     Cancellation, Change, Code, Group, GroupId, Index, Member, MemberRole, NodeId, Result, Role,
     Term, Uuid,
@@ -102,7 +103,7 @@ impl Wanted {
     /// Those for which steps remain.
     fn purposes(&self, members: &[Member]) -> BTreeSet<Purpose> {
         let returns = self.sites.iter().map(|site| self.purpose_for(site.node_id, members));
-        returns.chain([Purpose::Move]).filter(|it| !self.steps(*it, members).is_empty()).collect()
+        tree_of(returns.chain([Purpose::Move]).filter(|it| !self.steps(*it, members).is_empty()))
     }
 
     fn steps(&self, purpose: Purpose, members: &[Member]) -> Vec<Change> {

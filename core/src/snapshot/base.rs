@@ -13,7 +13,7 @@ use super::block::BlockHash;
 use super::chunks::{self, Chunk, ChunkHash};
 use super::store::{SnapshotPin, SnapshotStore};
 use crate::types::ids::GroupId;
-use crate::types::order::Order;
+use crate::types::order::{tree_of, Order};
 
 /// The number of hashes in a sketch. A block that shares a tenth of its chunks is found four times
 /// out of five.
@@ -78,7 +78,7 @@ impl Base {
         (!blocks.is_empty()).then(|| Base {
             store: store.clone(),
             _pin: pin,
-            unsketched: (0..blocks.len()).collect(),
+            unsketched: tree_of(0..blocks.len()),
             blocks,
             positions,
             sketches: BTreeMap::new(),

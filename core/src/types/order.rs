@@ -27,6 +27,13 @@ impl<T> Order<T> for [T] {
     }
 }
 
+/// Like `collect` for a `BTreeMap` or a `BTreeSet`, which would sort the items first.
+pub fn tree_of<T, Tree: Default + Extend<T>>(items: impl IntoIterator<Item = T>) -> Tree {
+    let mut tree = Tree::default();
+    tree.extend(items);
+    tree
+}
+
 /// The swaps that sort `count` items, given the order of those at two positions.
 #[inline(never)]
 fn swaps(count: usize, compare: &dyn Fn(usize, usize) -> Ordering) -> Vec<(usize, usize)> {

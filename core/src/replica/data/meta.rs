@@ -14,6 +14,7 @@ use crate::options::InitialMember;
 use crate::types::charter::{with_generation, Charter, Generation};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{GroupId, Index, NodeId, RaftId, Uuid};
+use crate::types::order::tree_of;
 
 #[derive(Clone, PartialEq, prost::Message)]
 struct MetaRecord {
@@ -246,13 +247,13 @@ impl Meta {
         }
         let versions =
             record.stored.iter().map(|one| (RaftId::new(one.raft_id), one.machine_version));
-        let versions = versions.filter(|(_, version)| *version != 0).collect();
+        let versions = tree_of(versions.filter(|(_, version)| *version != 0));
         let former = record.former_formations.iter().map(uuid).collect::<Result<Vec<Uuid>>>()?;
         let forgotten = record
             .forgotten
             .iter()
             .map(|one| Ok((uuid(&one.formation)?, RaftId::new(one.raft_id))));
-        let forgotten = forgotten.collect::<Result<BTreeMap<Uuid, RaftId>>>()?;
+        let forgotten: BTreeMap<Uuid, RaftId> = tree_of(forgotten.collect::<Result<Vec<_>>>()?);
         let ascends =
             |a: &LogMark, b: &LogMark| a.index < b.index && a.total_bytes <= b.total_bytes;
         if record.raft_id == 0 && forgotten.is_empty() || !record.log_marks.is_sorted_by(ascends) {

@@ -25,7 +25,7 @@ use crate::types::ids::{
     NodeId, RaftId, Uuid, FEATURE_LEVEL_MIN, FEATURE_LEVEL_SKIPS_AND_VERSIONS,
 };
 use crate::types::message::{Envelope, PeerIdentity, PeerMessage};
-use crate::types::order::Order;
+use crate::types::order::{tree_of, Order};
 
 const WAITS: &str = "this node was not started as an initial member: it waits to be added";
 const FORGOTTEN: &str = "the group had formed on this node, and was forgotten there (`raftctl \
@@ -211,7 +211,7 @@ impl Forming {
             self.complete.remove(&from);
         }
         // Their number is not enough: all members must have stored the same incarnations.
-        let theirs: Incarnations = stored.iter().copied().collect();
+        let theirs: Incarnations = tree_of(stored.iter().copied());
         let is_known = theirs.get(&cx.raft_id()) == Some(&cx.options.incarnation);
         if is_known {
             self.refusals.remove(&peer.node_id);

@@ -17,6 +17,7 @@ use crate::security::Security;
 use crate::transport::{Transport, TransportOptions};
 use crate::types::charter::Lineage;
 use crate::types::message::PeerIdentity;
+use crate::types::order::tree_of;
 
 /// What connects an event loop to the rest of the world.
 pub(in crate::runtime) struct Connected {
@@ -50,7 +51,7 @@ pub(in crate::runtime) fn make_event_loop(
         program_storages,
         storage_calls,
         checkpoint_store,
-        recovered_groups: recovered.iter().map(|it| (it.group_id, live_lineage(it))).collect(),
+        recovered_groups: tree_of(recovered.iter().map(|it| (it.group_id, live_lineage(it)))),
         awaited_groups: recovered
             .iter()
             .filter(|group| HeldGroup::of(group).is_ok_and(|held| held.votes_with_others()))
