@@ -101,8 +101,35 @@ fn a_replica_that_was_recovered_beside_a_majority_is_not_adopted() {
     cluster.until(4, "groups", "unsettled");
     cluster.refused(5, "set-members 7 4");
     let said = cluster.refused(4, "adopt 7 --yes");
-    assert!(said.contains("another formation of it has a leader"), "{said}");
+    assert!(said.contains("its other replicas are a majority"), "{said}");
     assert_eq!((cluster.read(3, 7), cluster.deleted_on(3)), (latest, vec![]));
+}
+
+#[test]
+fn a_majority_that_has_returned_and_stopped_for_a_recovery_prevents_its_adoption() {
+    let mut cluster = Cluster::with_catalog("returned", 6);
+    cluster.raftctl(1, "create 7 4 5 6");
+    cluster.write(4, 7, "outdated");
+    cluster.close(4);
+    let latest = cluster.write(5, 7, "latest");
+    [5, 6].into_iter().for_each(|node_id| cluster.close(node_id));
+    cluster.raftctl(4, "recover --group 7 --yes");
+    cluster.open_with_catalog(4);
+    for node_id in [5, 6] {
+        cluster.open_with_catalog(node_id);
+        cluster.until(node_id, "health", "recovered without this member");
+    }
+    cluster.close(6);
+    cluster.open_with_catalog(6);
+    let said = cluster.refused(4, "adopt 7 --yes");
+    assert!(said.contains("its other replicas are a majority"), "{said}");
+
+    [4, 5].into_iter().for_each(|node_id| cluster.close(node_id));
+    cluster.raftctl(4, "forget-group 7 --force");
+    cluster.raftctl(5, "recover --group 7 --yes");
+    cluster.open_with_catalog_timeout(5, Duration::from_secs(2));
+    cluster.until(5, "adopt 7 --yes", "group 7 has the voters 5\n");
+    assert_eq!(cluster.read(5, 7), latest);
 }
 
 #[test]

@@ -352,6 +352,11 @@ impl Group {
         self.handle.was_removed()
     }
 
+    /// Unlike the leader in the status, this expires also on a member that never campaigns.
+    pub(crate) fn hears_leader(&self) -> bool {
+        self.handle.hears_leader()
+    }
+
     fn stop_with(&self, command: Command) -> Pending<'_, ()> {
         let stopping = Pending::new(|callback| {
             self.node.check_process()?;

@@ -2,39 +2,48 @@
 //! outdated, beside a majority that still serves. So it replaces the first only by an *adoption*,
 //! which the operator orders on its node, and which no call of a program implies.
 //!
-//! The node first records a *challenge*. A leader of the current formation *objects* to it,
-//! whatever its state machine is doing. The adoption takes effect only if the challenge still
-//! stands. That only guards against a mistake: a majority may also be down, or cut off.
+//! The node first records a *challenge*. Each replica of the current formation *objects* to it,
+//! whatever its state machine is doing. The challenge falls if one of them has a leader, or if they
+//! are a majority. The adoption takes effect only if it still stands. That only guards against a
+//! mistake: a majority may also be down, or cut off.
 
 use std::sync::Arc;
 
 use super::agent::{Agent, Duty, Standing};
-use super::state::{Command, Record, State};
+use super::state::{Challenge, Command, Record, State};
 use crate::{Code, Error, Group, GroupId, Index, Outcome, Result, Role, Uuid};
 
 const NOT_RECOVERED: &str =
     "this replica does not await an adoption. Run this after `raftctl recover`, on the same node";
-const STILL_LED: &str =
-    "another formation of it has a leader, or has just had one, and its writes \
-    would be lost. Compare both sides before you delete anything: see \"A group of the catalog has \
-    lost its majority\" in docs/operations.md";
+const NOT_LOST: &str = "its other replicas are a majority, or have just had a leader, and their \
+    writes would be lost. Compare both sides before you delete anything: see \"A group of the \
+    catalog has lost its majority\" in docs/operations.md";
 
-/// Makes sure that a task objects to the group's challenge, if it has one, once this replica leads.
+/// Makes sure that a task objects to the group's challenge, for as long as one stands.
 pub fn begin_objecting(agent: &Arc<Agent>, group_id: GroupId) {
     agent.attend(Duty::Object, group_id, |agent, group_id| {
         let state = agent.applied.state();
         let record = state.record(group_id)?;
-        let (challenge, generation) = (record.challenge?, record.charter.generation);
+        let (challenge, generation) = (record.challenge.clone()?, record.charter.generation);
         drop(state);
         let group = agent.replica(group_id, |running| running == generation)?;
-        Some(async move {
-            if group.status()?.role != Role::Leader || agent.standing(&group)? != Standing::Current
-            {
-                return Ok(false);
-            }
-            agent.propose(Command::Object { group_id, challenge }).await.map(|_| true)
-        })
+        Some(async move { object(&agent, &group, challenge).await })
     });
+}
+
+/// Returns false if the replica has nothing to say, or nothing new.
+async fn object(agent: &Agent, group: &Group, challenge: Challenge) -> Result<bool> {
+    let (node_id, status) = (agent.node_id(), group.status()?);
+    // One that has stopped because it met the recovered replica does not open again.
+    let has_log = !status.formation.is_nil()
+        || status.failure.is_some_and(|error| error.code == Code::WrongIdentity);
+    let has_leader = group.hears_leader();
+    let is_news = has_leader || !challenge.objectors.contains(&node_id);
+    if !has_log || !is_news || agent.standing(group)? != Standing::Current {
+        return Ok(false);
+    }
+    let (group_id, challenge) = (group.group_id(), challenge.index);
+    agent.propose(Command::Object { group_id, challenge, node_id, has_leader }).await.map(|_| true)
 }
 
 /// One call of `raftctl adopt`.
@@ -63,7 +72,7 @@ impl Adoption<'_> {
         let member = agent.own_site();
         match agent.propose(Command::Adopt { group_id, challenge, member, formation }).await {
             Ok(Some(_)) => Ok(()),
-            Ok(None) if self.is_hosted() => Err(self.refusal(Code::GroupExists, STILL_LED)),
+            Ok(None) if self.is_hosted() => Err(self.refusal(Code::GroupExists, NOT_LOST)),
             Ok(None) => {
                 Err(self.refusal(Code::Overwritten, "the catalog has evicted this replica"))
             }
@@ -98,7 +107,7 @@ impl Adoption<'_> {
         let Adoption { agent, group_id, record } = *self;
         let generation = record.charter.generation;
         agent.propose(Command::Challenge { group_id, generation }).await?;
-        let standing = |state: &State| state.record_of(group_id, generation)?.challenge;
+        let standing = |state: &State| state.record_of(group_id, generation)?.challenge_index();
         let Some(challenge) = standing(&agent.applied.state()) else { return Ok(0) };
         if !self.is_alone() {
             let has_ended = |state: &State| (standing(state) != Some(challenge)).then_some(());
@@ -120,7 +129,7 @@ impl Adoption<'_> {
         }
         // A leader that cannot reach the catalog may still reach this replica.
         match status.warning.filter(|warning| warning.code == Code::WrongIdentity) {
-            Some(_) => Err(self.refusal(Code::GroupExists, STILL_LED)),
+            Some(_) => Err(self.refusal(Code::GroupExists, NOT_LOST)),
             None => Ok(()),
         }
     }

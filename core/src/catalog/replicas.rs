@@ -42,14 +42,14 @@ const NOT_GIVEN: &str = "this node holds a replica that the catalog has not give
 const SUPERSEDED: &str = "a recovered replica was adopted in the place of the one that this node \
     holds, which is stopped. It may have entries that the group lacks. Stop the node, copy its \
     directory if you may need them, run `raftctl forget-group --force`, and delete the program's \
-    state";
+    state. A move off this node deletes it too";
 
 #[derive(Clone)]
 pub struct Replicas {
     agent: Arc<Agent>,
     factory: Arc<dyn GroupFactory>,
     /// The replicas that the node holds no longer wait for the catalog to catch up.
-    may_resume: Arc<Latch>,
+    has_waited: Arc<Latch>,
 }
 
 /// What this node has to do for a group next.
@@ -84,7 +84,7 @@ impl Due {
 
 impl Replicas {
     pub fn new(agent: Arc<Agent>, factory: Arc<dyn GroupFactory>) -> Replicas {
-        Replicas { agent, factory, may_resume: Arc::default() }
+        Replicas { agent, factory, has_waited: Arc::default() }
     }
 
     /// Returns when the catalog has ended, and no callback runs any more.
@@ -131,7 +131,7 @@ impl Replicas {
             let waiting = pin!(unless(agent.applied.ended.wait(), agent.caught_up.wait()));
             let Ok(None) = end.at_most(patience).limit(waiting).await else { return };
             if end.has_passed() || !agent.group.status().is_ok_and(|it| it.leader.is_some()) {
-                self.may_resume.set();
+                self.has_waited.set();
                 return agent.applied.make_all_due();
             }
         }
@@ -243,8 +243,14 @@ impl Replicas {
             return is_caught_up.then_some(Step::Rejoin);
         }
         let runs = agent.replica(group_id, |running| running == generation).is_some();
-        let may_start = is_caught_up || held == generation && self.may_resume.is_set();
+        let may_start = is_caught_up || held == generation && self.may_resume();
         (!runs && may_start).then(|| Step::Start(record.clone()))
+    }
+
+    /// A catalog that was recovered without this node has made decisions that it will never learn.
+    fn may_resume(&self) -> bool {
+        let failure = || self.agent.group.status().ok()?.failure;
+        self.has_waited.is_set() && failure().is_none_or(|error| error.code != Code::WrongIdentity)
     }
 
     async fn start(&self, group_id: GroupId, record: Record) -> Result<()> {

@@ -39,8 +39,16 @@ pub struct Record {
     pub progress: Progress,
     /// The recovered formations that have taken the group's place, oldest first.
     pub adopted: Vec<[u8; 16]>,
-    /// The index of a challenge to which no leader has objected: see `adoption.rs`.
-    pub challenge: Option<Index>,
+    pub challenge: Option<Challenge>,
+}
+
+/// The announcement of an adoption, while it stands: see `adoption.rs`.
+#[derive(Clone, Serialize, Deserialize)]
+pub struct Challenge {
+    /// Of the command that has made it.
+    pub index: Index,
+    /// The nodes whose replicas have objected. They are no majority, and had no leader.
+    pub objectors: Vec<NodeId>,
 }
 
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
@@ -127,10 +135,12 @@ pub enum Command {
         group_id: GroupId,
         generation: Generation,
     },
-    /// From a leader of the current formation. It ends the challenge.
+    /// From a replica of the current formation. A leader or a majority ends the challenge.
     Object {
         group_id: GroupId,
         challenge: Index,
+        node_id: NodeId,
+        has_leader: bool,
     },
 }
 
@@ -150,11 +160,12 @@ impl State {
             Command::Challenge { group_id, generation } => {
                 let record = self.groups.get_mut(&group_id);
                 let record = record.filter(|it| it.charter.generation == generation);
-                record.map(|it| it.challenge.get_or_insert(index)).map(|_| group_id)
+                let challenge = Challenge { index, objectors: Vec::new() };
+                record.map(|it| it.challenge.get_or_insert(challenge)).map(|_| group_id)
             }
-            Command::Object { group_id, challenge } => {
+            Command::Object { group_id, challenge, node_id, has_leader } => {
                 let record = self.groups.get_mut(&group_id);
-                record.and_then(|it| it.challenge.take_if(|at| *at == challenge)).map(|_| group_id)
+                record.and_then(|it| it.object(challenge, node_id, has_leader)).map(|()| group_id)
             }
             Command::Delete { group_id, generation } => {
                 self.delete(index, group_id, generation).map(|()| group_id)
@@ -312,7 +323,7 @@ impl State {
         if record.adopted.contains(&formation) {
             return (record.adopted.last() == Some(&formation)).then_some(());
         }
-        if record.challenge != Some(challenge)
+        if record.challenge_index() != Some(challenge)
             || !self.is_hosted(member.node_id, id, record.charter.generation)
         {
             return None;
@@ -388,6 +399,22 @@ impl Record {
         }
     }
 
+    pub fn challenge_index(&self) -> Option<Index> {
+        self.challenge.as_ref().map(|challenge| challenge.index)
+    }
+
+    fn object(&mut self, index: Index, node_id: NodeId, has_leader: bool) -> Option<()> {
+        let nodes = self.nodes().count();
+        let Challenge { objectors, .. } = self.challenge.as_mut().filter(|it| it.index == index)?;
+        if !objectors.contains(&node_id) {
+            objectors.push(node_id);
+        }
+        if has_leader || 2 * objectors.len() > nodes {
+            self.challenge = None;
+        }
+        Some(())
+    }
+
     /// Whether another formation was adopted in the place of this one.
     pub fn has_superseded(&self, group_id: GroupId, formation: Uuid) -> bool {
         self.adopted.split_last().is_some_and(|(_, earlier)| {
@@ -444,7 +471,7 @@ mod tests {
         state.apply(1, Command::Create { group_id, charter, data: Bytes::new() });
         state.apply(2, Command::Challenge { group_id, generation });
         state.apply(3, Command::Challenge { group_id, generation });
-        state.apply(4, Command::Object { group_id, challenge: 2 });
+        state.apply(4, Command::Object { group_id, challenge: 2, node_id: 1, has_leader: true });
         state.apply(5, Command::Challenge { group_id, generation });
         state.apply(6, adopt(2));
         state.apply(7, adopt(3));

@@ -102,6 +102,8 @@ pub struct Condition {
     pub has_lost_state: bool,
     /// It has learned of its removal, now or before a restart, and has served no read since.
     pub was_removed: bool,
+    /// It leads, or has heard its leader within an election timeout.
+    pub hears_leader: bool,
 }
 
 /// Changes when the [`Condition`] does, ignoring the numbers in its descriptions. Computing it does
@@ -139,6 +141,7 @@ impl<C> Diagnosis<'_, C> {
                 .map(|all| self.changes.describe(&all))
                 .unwrap_or_default(),
             has_lost_state: self.machine.loss().is_some(),
+            hears_leader: self.roster().is_some_and(|roster| roster.hears_leader()),
             was_removed: self.cx.meta.was_removed,
         }
     }

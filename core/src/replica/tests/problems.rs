@@ -38,8 +38,12 @@ fn members_under_steady_load_are_healthy_and_each_may_stop() {
         world.propose(2, "a");
         live(&mut world, 2, &[3], &[2]);
         for node_id in 1..=3 {
-            let expected =
-                Condition { can_stop: true, failures_tolerated: 1, ..Condition::default() };
+            let expected = Condition {
+                can_stop: true,
+                failures_tolerated: 1,
+                hears_leader: true,
+                ..Condition::default()
+            };
             assert_eq!(condition(&world, node_id), expected);
         }
         live(&mut world, 1, &[], &[]);

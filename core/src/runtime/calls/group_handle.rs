@@ -357,6 +357,10 @@ impl GroupHandle {
         self.view().condition.as_ref().is_some_and(|condition| condition.was_removed)
     }
 
+    pub(crate) fn hears_leader(&self) -> bool {
+        self.view().condition.as_ref().is_some_and(|condition| condition.hears_leader)
+    }
+
     pub(crate) fn has_lost_state(&self) -> bool {
         self.view().condition.as_ref().is_some_and(|condition| condition.has_lost_state)
     }
