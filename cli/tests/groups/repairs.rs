@@ -119,8 +119,11 @@ fn a_majority_that_has_returned_and_stopped_for_a_recovery_prevents_its_adoption
         cluster.open_with_catalog(node_id);
         cluster.until(node_id, "health", "recovered without this member");
     }
+    // Neither a replica that cannot start nor a move that cannot begin changes the majority.
     cluster.close(6);
-    cluster.open_with_catalog(6);
+    cluster.break_start(Some(6));
+    cluster.open_with_catalog_timeout(6, Duration::from_secs(2));
+    cluster.until(6, "move 7 5 1", "has not settled yet");
     let said = cluster.refused(4, "adopt 7 --yes");
     assert!(said.contains("its other replicas are a majority"), "{said}");
 

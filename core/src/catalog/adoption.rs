@@ -2,15 +2,16 @@
 //! outdated, beside a majority that still serves. So it replaces the first only by an *adoption*,
 //! which the operator orders on its node, and which no call of a program implies.
 //!
-//! The node first records a *challenge*. Each replica of the current formation *objects* to it,
-//! whatever its state machine is doing. The challenge falls if one of them has a leader, or if they
-//! are a majority. The adoption takes effect only if it still stands. That only guards against a
+//! The node first records a *challenge*. The replicas of the current formation *object* to it, even
+//! if they do not run. The challenge falls if one of them has a leader, or if they are a majority
+//! of the voters. The adoption takes effect only if it still stands. That only guards against a
 //! mistake: a majority may also be down, or cut off.
 
 use std::sync::Arc;
 
 use super::agent::{Agent, Duty, Standing};
-use super::state::{Challenge, Command, Record, State};
+use super::state::{Command, Objection, Record, State};
+use crate::types::charter::Lineage;
 use crate::{Code, Error, Group, GroupId, Index, Outcome, Result, Role, Uuid};
 
 const NOT_RECOVERED: &str =
@@ -24,26 +25,34 @@ pub fn begin_objecting(agent: &Arc<Agent>, group_id: GroupId) {
     agent.attend(Duty::Object, group_id, |agent, group_id| {
         let state = agent.applied.state();
         let record = state.record(group_id)?;
-        let (challenge, generation) = (record.challenge.clone()?, record.charter.generation);
+        let challenge = record.challenge_index()?;
+        state.is_hosted(agent.node_id(), group_id, record.charter.generation).then_some(())?;
+        let record = record.clone();
         drop(state);
-        let group = agent.replica(group_id, |running| running == generation)?;
-        Some(async move { object(&agent, &group, challenge).await })
+        Some(async move {
+            let Some(objection) = objection(&agent, group_id, &record) else { return Ok(false) };
+            agent.propose(Command::Object { group_id, challenge, objection }).await.map(|_| true)
+        })
     });
 }
 
-/// Returns false if the replica has nothing to say, or nothing new.
-async fn object(agent: &Agent, group: &Group, challenge: Challenge) -> Result<bool> {
-    let (node_id, status) = (agent.node_id(), group.status()?);
-    // One that has stopped because it met the recovered replica does not open again.
-    let has_log = !status.formation.is_nil()
-        || status.failure.is_some_and(|error| error.code == Code::WrongIdentity);
-    let has_leader = group.hears_leader();
-    let is_news = has_leader || !challenge.objectors.contains(&node_id);
-    if !has_log || !is_news || agent.standing(group)? != Standing::Current {
-        return Ok(false);
+/// `None` if this node has nothing to say, or nothing new.
+fn objection(agent: &Agent, group_id: GroupId, record: &Record) -> Option<Objection> {
+    let (node_id, generation) = (agent.node_id(), record.charter.generation);
+    let group = agent.replica(group_id, |running| running == generation);
+    let is_led =
+        |it: &Group| it.hears_leader() && agent.standing(it).ok() == Some(Standing::Current);
+    if group.as_ref().is_some_and(is_led) {
+        return Some(Objection::HasLeader);
     }
-    let (group_id, challenge) = (group.group_id(), challenge.index);
-    agent.propose(Command::Object { group_id, challenge, node_id, has_leader }).await.map(|_| true)
+    let open = group.and_then(|group| {
+        let status = group.status().ok().filter(|status| !status.formation.is_nil())?;
+        Some(Lineage::new(generation, status.formation, status.raft_id, &group.members().ok()?))
+    });
+    let held = open.or_else(|| agent.node.recovered_lineage(group_id))?;
+    let is_new = !record.challenge.as_ref()?.objectors.contains(&node_id);
+    (is_new && held.voters > 0 && held.formation == record.formation(group_id))
+        .then_some(Objection::Votes { node_id, voters: held.voters })
 }
 
 /// One call of `raftctl adopt`.

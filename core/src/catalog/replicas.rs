@@ -139,9 +139,9 @@ impl Replicas {
 
     /// Stops the group's replica if it must not serve, and otherwise begins its tasks.
     fn supervise(&self, group_id: GroupId) {
+        adoption::begin_objecting(&self.agent, group_id);
         let Some(replica) = self.agent.replica(group_id, |_| true) else { return };
         let Some(reason) = self.reason_to_stop(group_id, replica.generation()) else {
-            adoption::begin_objecting(&self.agent, group_id);
             placement::begin(&self.agent, group_id);
             return probe::begin(&self.agent, group_id);
         };

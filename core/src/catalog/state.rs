@@ -47,8 +47,19 @@ pub struct Record {
 pub struct Challenge {
     /// Of the command that has made it.
     pub index: Index,
-    /// The nodes whose replicas have objected. They are no majority, and had no leader.
+    /// The nodes of the voters that have objected. They are no majority.
     pub objectors: Vec<NodeId>,
+}
+
+/// Why a replica of the current formation doubts that its group is lost.
+#[derive(Serialize, Deserialize)]
+pub enum Objection {
+    HasLeader,
+    /// It is one of so many `voters`, by its own log. The record may name nodes that never joined.
+    Votes {
+        node_id: NodeId,
+        voters: usize,
+    },
 }
 
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
@@ -135,12 +146,11 @@ pub enum Command {
         group_id: GroupId,
         generation: Generation,
     },
-    /// From a replica of the current formation. A leader or a majority ends the challenge.
+    /// A leader, or a majority of the voters, ends the challenge.
     Object {
         group_id: GroupId,
         challenge: Index,
-        node_id: NodeId,
-        has_leader: bool,
+        objection: Objection,
     },
 }
 
@@ -163,9 +173,9 @@ impl State {
                 let challenge = Challenge { index, objectors: Vec::new() };
                 record.map(|it| it.challenge.get_or_insert(challenge)).map(|_| group_id)
             }
-            Command::Object { group_id, challenge, node_id, has_leader } => {
+            Command::Object { group_id, challenge, objection } => {
                 let record = self.groups.get_mut(&group_id);
-                record.and_then(|it| it.object(challenge, node_id, has_leader)).map(|()| group_id)
+                record.and_then(|it| it.object(challenge, objection)).map(|()| group_id)
             }
             Command::Delete { group_id, generation } => {
                 self.delete(index, group_id, generation).map(|()| group_id)
@@ -403,16 +413,24 @@ impl Record {
         self.challenge.as_ref().map(|challenge| challenge.index)
     }
 
-    fn object(&mut self, index: Index, node_id: NodeId, has_leader: bool) -> Option<()> {
-        let nodes = self.nodes().count();
+    fn object(&mut self, index: Index, objection: Objection) -> Option<()> {
         let Challenge { objectors, .. } = self.challenge.as_mut().filter(|it| it.index == index)?;
-        if !objectors.contains(&node_id) {
-            objectors.push(node_id);
-        }
-        if has_leader || 2 * objectors.len() > nodes {
-            self.challenge = None;
-        }
+        let falls = match objection {
+            Objection::HasLeader => true,
+            Objection::Votes { node_id, voters } => {
+                objectors.retain(|objector| *objector != node_id);
+                objectors.push(node_id);
+                2 * objectors.len() > voters
+            }
+        };
+        self.challenge.take_if(|_| falls);
         Some(())
+    }
+
+    /// The founders' formation, or the one that was adopted last.
+    pub fn formation(&self, group_id: GroupId) -> Uuid {
+        let founded = || chartered_formation_id(group_id, &self.charter);
+        self.adopted.last().copied().map_or_else(founded, Uuid)
     }
 
     /// Whether another formation was adopted in the place of this one.
@@ -471,7 +489,7 @@ mod tests {
         state.apply(1, Command::Create { group_id, charter, data: Bytes::new() });
         state.apply(2, Command::Challenge { group_id, generation });
         state.apply(3, Command::Challenge { group_id, generation });
-        state.apply(4, Command::Object { group_id, challenge: 2, node_id: 1, has_leader: true });
+        state.apply(4, Command::Object { group_id, challenge: 2, objection: Objection::HasLeader });
         state.apply(5, Command::Challenge { group_id, generation });
         state.apply(6, adopt(2));
         state.apply(7, adopt(3));

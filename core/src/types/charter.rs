@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::types::ids::{NodeId, Uuid};
 use crate::types::message::PeerIdentity;
+use crate::types::status::{Member, MemberRole};
 
 /// Tells the groups apart that have had one id. A later one has a higher generation. 0 for a group
 /// that no catalog has created.
@@ -29,6 +30,16 @@ pub struct Charter {
 pub struct Lineage {
     pub generation: Generation,
     pub formation: Uuid,
+    /// How many members vote, if the replica is one of them. Otherwise 0.
+    pub voters: usize,
+}
+
+impl Lineage {
+    pub fn new(generation: Generation, formation: Uuid, raft_id: u64, members: &[Member]) -> Self {
+        let voters = || members.iter().filter(|member| member.role != MemberRole::Learner);
+        let votes = voters().any(|member| member.raft_id == raft_id);
+        Lineage { generation, formation, voters: if votes { voters().count() } else { 0 } }
+    }
 }
 
 /// A replica that the catalog has told its node to delete.

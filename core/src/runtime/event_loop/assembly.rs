@@ -66,7 +66,7 @@ pub(in crate::runtime) fn make_event_loop(
 
 fn live_lineage(group: &RecoveredGroup) -> Lineage {
     let held = HeldGroup::of(group).ok().filter(|_| !is_tombstone(group));
-    held.map(|it| Lineage { generation: it.generation, formation: it.formation })
+    held.map(|it| Lineage::new(it.generation, it.formation, it.raft_id.raw(), &it.members))
         .unwrap_or_default()
 }
 
