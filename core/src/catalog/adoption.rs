@@ -49,9 +49,10 @@ fn objection(agent: &Agent, group_id: GroupId, record: &Record) -> Option<Object
         let status = group.status().ok().filter(|status| !status.formation.is_nil())?;
         Some(Lineage::new(generation, status.formation, status.raft_id, &group.members().ok()?))
     });
-    let held = open.or_else(|| agent.node.recovered_lineage(group_id))?;
-    let is_new = !record.challenge.as_ref()?.objectors.contains(&node_id);
-    (is_new && held.voters > 0 && held.formation == record.formation(group_id))
+    let held = open.or_else(|| agent.node.stopped_lineage(group_id))?;
+    let is_new = record.challenge.as_ref()?.objectors.iter().all(|(id, _)| *id != node_id);
+    let votes = held.generation == generation && held.voters > 0;
+    (is_new && votes && record.is_current(group_id, held.formation, held.voters))
         .then_some(Objection::Votes { node_id, voters: held.voters })
 }
 

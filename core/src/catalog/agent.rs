@@ -58,7 +58,7 @@ pub struct Work {
     pub changes: BTreeMap<Vec<NodeId>, Turns>,
 }
 
-/// What a running replica may owe the catalog.
+/// What a replica may owe the catalog.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Duty {
     Settle,

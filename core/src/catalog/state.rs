@@ -47,8 +47,9 @@ pub struct Record {
 pub struct Challenge {
     /// Of the command that has made it.
     pub index: Index,
-    /// The nodes of the voters that have objected. They are no majority.
-    pub objectors: Vec<NodeId>,
+    /// The nodes of the voters that have objected, each with the number of voters that it counts.
+    /// They are no majority of any of these.
+    pub objectors: Vec<(NodeId, usize)>,
 }
 
 /// Why a replica of the current formation doubts that its group is lost.
@@ -418,19 +419,22 @@ impl Record {
         let falls = match objection {
             Objection::HasLeader => true,
             Objection::Votes { node_id, voters } => {
-                objectors.retain(|objector| *objector != node_id);
-                objectors.push(node_id);
-                2 * objectors.len() > voters
+                objectors.retain(|(objector, _)| *objector != node_id);
+                objectors.push((node_id, voters));
+                objectors.iter().any(|(_, voters)| 2 * objectors.len() > *voters)
             }
         };
         self.challenge.take_if(|_| falls);
         Some(())
     }
 
-    /// The founders' formation, or the one that was adopted last.
-    pub fn formation(&self, group_id: GroupId) -> Uuid {
-        let founded = || chartered_formation_id(group_id, &self.charter);
-        self.adopted.last().copied().map_or_else(founded, Uuid)
+    /// Whether a formation of this generation with so many voters acts for the group. One with
+    /// several was adopted, even if a recovery of the catalog has lost that.
+    pub fn is_current(&self, group_id: GroupId, formation: Uuid, voters: usize) -> bool {
+        !self.has_superseded(group_id, formation)
+            && (voters > 1
+                || self.adopted.contains(&formation.0)
+                || formation == chartered_formation_id(group_id, &self.charter))
     }
 
     /// Whether another formation was adopted in the place of this one.
@@ -494,7 +498,15 @@ mod tests {
         state.apply(6, adopt(2));
         state.apply(7, adopt(3));
         assert!(state.is_hosted(1, group_id, generation));
-        state.apply(8, adopt(5));
+        // The second voter has missed the change to three.
+        for (index, node_id, voters) in [(8, 1, 3), (9, 3, 5)] {
+            let objection = Objection::Votes { node_id, voters };
+            state.apply(index, Command::Object { group_id, challenge: 5, objection });
+        }
+        state.apply(10, adopt(5));
+        assert!(state.is_hosted(1, group_id, generation));
+        state.apply(11, Command::Challenge { group_id, generation });
+        state.apply(12, adopt(11));
         assert!(state.is_evicted(1, group_id, generation));
     }
 }

@@ -30,15 +30,17 @@ pub struct Charter {
 pub struct Lineage {
     pub generation: Generation,
     pub formation: Uuid,
-    /// How many members vote, if the replica is one of them. Otherwise 0.
+    /// How many members vote, without those that are losing their votes: every quorum includes a
+    /// majority of these. 0 if the replica has no vote.
     pub voters: usize,
 }
 
 impl Lineage {
     pub fn new(generation: Generation, formation: Uuid, raft_id: u64, members: &[Member]) -> Self {
-        let voters = || members.iter().filter(|member| member.role != MemberRole::Learner);
-        let votes = voters().any(|member| member.raft_id == raft_id);
-        Lineage { generation, formation, voters: if votes { voters().count() } else { 0 } }
+        let votes =
+            members.iter().any(|it| it.raft_id == raft_id && it.role != MemberRole::Learner);
+        let voters = members.iter().filter(|it| votes && it.role == MemberRole::Voter).count();
+        Lineage { generation, formation, voters }
     }
 }
 

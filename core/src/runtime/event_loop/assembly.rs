@@ -64,7 +64,7 @@ pub(in crate::runtime) fn make_event_loop(
     EventLoop::new(Parts { node, network, data, presence, log, own_records, recovered, random })
 }
 
-fn live_lineage(group: &RecoveredGroup) -> Lineage {
+pub(super) fn live_lineage(group: &RecoveredGroup) -> Lineage {
     let held = HeldGroup::of(group).ok().filter(|_| !is_tombstone(group));
     held.map(|it| Lineage::new(it.generation, it.formation, it.raft_id.raw(), &it.members))
         .unwrap_or_default()

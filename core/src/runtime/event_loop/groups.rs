@@ -16,6 +16,7 @@ use super::super::machine::queue::{describe, MachineQueue, Work};
 use super::super::node::NodeHandle;
 use super::super::snapshots::fetch::fetch_backup;
 use super::super::snapshots::restore::Restore;
+use super::assembly::live_lineage;
 use super::messages::{CommitUpdates, Listing};
 use super::sleep::Asleep;
 use super::waiting_calls::WaitingCalls;
@@ -492,6 +493,9 @@ impl EventLoop {
         self.publish_node();
         self.close_machine(&hosted, || {});
         if let Some(held) = hosted.held {
+            if hosted.group.charter.is_some() {
+                self.node.note_stopped(group_id, live_lineage(&held));
+            }
             let must_be_durable = hosted.must_be_durable;
             let stopped = StoppedGroup { held, must_be_durable, is_being_read: false, is_released };
             self.stopped_groups.insert(group_id, stopped);

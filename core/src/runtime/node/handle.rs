@@ -86,6 +86,8 @@ pub(crate) struct NodeHandle {
     /// The groups that the log held when the node was opened, each with the lineage of its
     /// replica. That is empty for a tombstone, and once the group is forgotten.
     recovered_groups: Mutex<BTreeMap<GroupId, Lineage>>,
+    /// The replicas of a catalog as they were when they last stopped, until they are forgotten.
+    stopped_replicas: Mutex<BTreeMap<GroupId, Lineage>>,
     /// The recovered groups in which other members rely on this node's vote. Each stays here until
     /// the program has run and stopped it.
     awaited_groups: Mutex<BTreeSet<GroupId>>,
@@ -239,6 +241,7 @@ impl NodeHandle {
             connections,
             groups,
             recovered_groups: Mutex::new(recovered_groups),
+            stopped_replicas: Mutex::default(),
             reachable_nodes: Mutex::default(),
             awaited_groups: Mutex::new(awaited_groups),
             missed_groups: Mutex::default(),
@@ -389,7 +392,18 @@ impl NodeHandle {
         self.command(Command::ForgetGroup { group_id, evicted, done })
     }
 
+    pub(in crate::runtime) fn note_stopped(&self, group_id: GroupId, lineage: Lineage) {
+        self.stopped_replicas.lock().insert(group_id, lineage);
+    }
+
+    /// What the log holds of a catalog's group whose replica is not open.
+    pub(crate) fn stopped_lineage(&self, group_id: GroupId) -> Option<Lineage> {
+        let stopped = self.stopped_replicas.lock().get(&group_id).copied();
+        stopped.or_else(|| self.recovered_lineage(group_id))
+    }
+
     pub(in crate::runtime) fn note_forgotten(&self, group_id: GroupId) {
+        self.stopped_replicas.lock().remove(&group_id);
         self.awaited_groups.lock().remove(&group_id);
         self.recovered_groups.lock().entry(group_id).and_modify(|it| *it = Lineage::default());
     }
