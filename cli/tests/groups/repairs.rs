@@ -101,7 +101,7 @@ fn a_replica_that_was_recovered_beside_a_majority_is_not_adopted() {
     cluster.until(4, "groups", "unsettled");
     cluster.refused(5, "set-members 7 4");
     let said = cluster.refused(4, "adopt 7 --yes");
-    assert!(said.contains("its other replicas are a majority"), "{said}");
+    assert!(said.contains("its other replicas may be a majority"), "{said}");
     assert_eq!((cluster.read(3, 7), cluster.deleted_on(3)), (latest, vec![]));
 }
 
@@ -125,7 +125,7 @@ fn a_majority_that_has_returned_and_stopped_for_a_recovery_prevents_its_adoption
     cluster.open_with_catalog_timeout(6, Duration::from_secs(2));
     cluster.until(6, "move 7 5 1", "has not settled yet");
     let said = cluster.refused(4, "adopt 7 --yes");
-    assert!(said.contains("its other replicas are a majority"), "{said}");
+    assert!(said.contains("its other replicas may be a majority"), "{said}");
 
     [4, 5].into_iter().for_each(|node_id| cluster.close(node_id));
     cluster.raftctl(4, "forget-group 7 --force");

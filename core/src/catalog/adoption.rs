@@ -16,9 +16,9 @@ use crate::{Code, Error, Group, GroupId, Index, Outcome, Result, Role, Uuid};
 
 const NOT_RECOVERED: &str =
     "this replica does not await an adoption. Run this after `raftctl recover`, on the same node";
-const NOT_LOST: &str = "its other replicas are a majority, or have just had a leader, and their \
-    writes would be lost. Compare both sides before you delete anything: see \"A group of the \
-    catalog has lost its majority\" in docs/operations.md";
+const NOT_LOST: &str = "its other replicas may be a majority, or have just had a leader, and \
+    their writes would be lost. Compare both sides before you delete anything: see \"A group of \
+    the catalog has lost its majority\" in docs/operations.md";
 
 /// Makes sure that a task objects to the group's challenge, for as long as one stands.
 pub fn begin_objecting(agent: &Arc<Agent>, group_id: GroupId) {
@@ -52,7 +52,7 @@ fn objection(agent: &Agent, group_id: GroupId, record: &Record) -> Option<Object
     let held = open.or_else(|| agent.node.stopped_lineage(group_id))?;
     let is_new = record.challenge.as_ref()?.objectors.iter().all(|(id, _)| *id != node_id);
     let votes = held.generation == generation && held.voters > 0;
-    (is_new && votes && record.is_current(group_id, held.formation, held.voters))
+    (is_new && votes && record.is_current(group_id, held))
         .then_some(Objection::Votes { node_id, voters: held.voters })
 }
 

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::group::CatalogGroup;
 use crate::deliberate::{is_on, Bug};
 use crate::replica::chartered_formation_id;
-use crate::types::charter::{Charter, Generation, Site, GENERATION_MAX};
+use crate::types::charter::{Charter, Generation, Lineage, Site, GENERATION_MAX};
 use crate::{Bytes, GroupId, Index, NodeId, Uuid};
 
 #[derive(Default, Serialize, Deserialize)]
@@ -428,11 +428,12 @@ impl Record {
         Some(())
     }
 
-    /// Whether a formation of this generation with so many voters acts for the group. One with
-    /// several was adopted, even if a recovery of the catalog has lost that.
-    pub fn is_current(&self, group_id: GroupId, formation: Uuid, voters: usize) -> bool {
+    /// Whether a formation of this generation acts for the group. One with several votes was
+    /// adopted, even if a recovery of the catalog has lost that.
+    pub fn is_current(&self, group_id: GroupId, lineage: Lineage) -> bool {
+        let Lineage { formation, has_single_vote, .. } = lineage;
         !self.has_superseded(group_id, formation)
-            && (voters > 1
+            && (!has_single_vote
                 || self.adopted.contains(&formation.0)
                 || formation == chartered_formation_id(group_id, &self.charter))
     }

@@ -33,6 +33,8 @@ pub struct Lineage {
     /// How many members vote, without those that are losing their votes: every quorum includes a
     /// majority of these. 0 if the replica has no vote.
     pub voters: usize,
+    /// Exactly one member has a vote, as after a recovery.
+    pub has_single_vote: bool,
 }
 
 impl Lineage {
@@ -40,7 +42,9 @@ impl Lineage {
         let votes =
             members.iter().any(|it| it.raft_id == raft_id && it.role != MemberRole::Learner);
         let voters = members.iter().filter(|it| votes && it.role == MemberRole::Voter).count();
-        Lineage { generation, formation, voters }
+        let has_single_vote =
+            members.iter().filter(|it| it.role != MemberRole::Learner).count() == 1;
+        Lineage { generation, formation, voters, has_single_vote }
     }
 }
 
