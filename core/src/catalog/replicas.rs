@@ -146,10 +146,13 @@ impl Replicas {
             return probe::begin(&self.agent, group_id);
         };
         tracing::info!(group = group_id, "the replica stops: {reason}");
-        let applied = self.agent.applied.clone();
-        // The reason may have ended by the time that it has stopped.
-        let stop = async move { applied.make_due(replica.abandon().await.map(|()| group_id)) };
-        detach(&self.agent.scheduler, stop);
+        let agent = self.agent.clone();
+        detach(&self.agent.scheduler, async move {
+            // The reason may have ended by the time that it has stopped. On a node that has closed,
+            // the stop succeeds at once and leaves the replica, so another look would never end.
+            let is_gone = replica.abandon().await.is_ok() && agent.node.group(group_id).is_none();
+            agent.applied.make_due(is_gone.then_some(group_id));
+        });
     }
 
     /// Why a replica of this generation must not serve here.
