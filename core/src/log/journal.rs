@@ -163,13 +163,11 @@ impl Writer {
         self.active.as_ref().map_or(0, |active| active.segment.file.bytes - active.end)
     }
 
-    /// Continues the last segment of the previous opening. A torn batch may follow its end, and
-    /// must not reappear if the next write is torn too. So its header is erased first.
+    /// Continues the last segment of the previous opening.
     pub fn resume(&mut self, last: LiveSegment) -> Result<()> {
         let file = &last.segment.file;
         if last.end < file.bytes {
-            file.write(&[0; BLOCK_BYTES], last.end)?;
-            file.sync()?;
+            file.erase_torn_batch(last.end)?;
         }
         self.files.attach(&mut self.direct, file);
         self.active = Some(last);

@@ -106,7 +106,7 @@ pub(super) fn recover(
     };
     recovered.load_groups()?;
     let has_header = segments.last().is_some_and(|last| last.file.number == named.number);
-    recovered.replay(segments, &unreadable)?;
+    recovered.replay(&segments, &unreadable)?;
     if recovered.newest().sequence < named.sequence {
         for number in [named.number, named.previous].into_iter().filter(|number| *number != 0) {
             require_file(&recovered.files, number, &unreadable, &recovered.numbers)?;
@@ -124,6 +124,11 @@ pub(super) fn recover(
         }
     })?;
     recovered.store.confirm()?;
+    // A later segment is free, but keeps its header until the first sync of its next use.
+    let newest = recovered.newest().sequence;
+    for segment in segments.iter().filter(|segment| segment.header.sequence > newest) {
+        segment.file.erase_torn_batch(BLOCK_BYTES as u64)?;
+    }
     // These are free. But a power cut at their next use could keep the first batch without the new
     // header, which could not be told from lost data.
     for Unreadable { file, .. } in &unreadable {
@@ -220,8 +225,8 @@ impl Recovered {
 
     /// Replays the segments that hold records beyond the checkpoint, and finds out which
     /// files are free.
-    fn replay(&mut self, segments: Vec<Arc<Segment>>, unreadable: &[Unreadable]) -> Result<()> {
-        let start = self.first_needed(&segments)?;
+    fn replay(&mut self, segments: &[Arc<Segment>], unreadable: &[Unreadable]) -> Result<()> {
+        let start = self.first_needed(segments)?;
         let mut replay = Replay {
             assembly: Assembly::default(),
             parts: Vec::new(),
@@ -250,7 +255,7 @@ impl Recovered {
             self.has_partial_end = true;
             self.forget_partial(lsn);
         }
-        self.check_tail(&segments, start, &replay, unreadable)?;
+        self.check_tail(segments, start, &replay, unreadable)?;
         self.settle_tail(&replay)?;
         Ok(())
     }

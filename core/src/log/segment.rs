@@ -342,6 +342,13 @@ impl SegmentFile {
         self.file.sync().map_err(|error| Error::from_io("sync", &self.display, &error))
     }
 
+    /// Durably erases the header of a torn batch that may begin at `offset`. Otherwise another
+    /// torn write could supply the sectors that it lacks, and the batch would reappear.
+    pub fn erase_torn_batch(&self, offset: u64) -> Result<()> {
+        self.write(&[0; BLOCK_BYTES], offset)?;
+        self.sync()
+    }
+
     /// Reads from `offset` until `buffer` is full or the file ends. Returns the number
     /// of bytes read.
     pub fn read(&self, buffer: &mut [u8], offset: u64) -> Result<usize> {

@@ -116,6 +116,24 @@ fn after_a_torn_write_the_log_continues_in_a_new_segment_and_recovers_again() {
 }
 
 #[test]
+fn a_torn_first_batch_does_not_reappear_when_the_next_use_of_its_file_is_torn_too() {
+    let disk = written(true);
+    let (mut log, groups) = open(&disk, 2).unwrap();
+    log.append(groups[1].log_id, Record::Meta(vec![0; 3_000].into()), true);
+    log.barrier().unwrap();
+    let path = log.live.back().unwrap().segment.file.path.clone();
+    // One sector of zeros has not reached the disk.
+    let (disk, offset) = (disk.crash(1), 4096 + 2048);
+    disk.damage(&path, offset, 0).unwrap();
+    let recovered = describe(&disk).unwrap();
+
+    // Of the file's next use only that sector does, which is padding.
+    let disk = disk.crash(2);
+    disk.open(&path, OpenMode::ReadWrite).unwrap().write_at(&[0; 512], offset).unwrap();
+    assert!(describe(&disk).unwrap() == recovered, "the discarded record is back");
+}
+
+#[test]
 fn a_free_segment_whose_header_was_damaged_survives_a_power_cut_at_its_next_use() {
     let disk = written(false);
     let (log, _) = open(&disk, 2).unwrap();
