@@ -12,10 +12,10 @@ use super::state::{Command, State};
 use crate::os::lock::Mutex;
 use crate::runtime::NodeHandle;
 use crate::store::waiting::{detach, unless, Deadline, Latch};
-use crate::types::charter::{Generation, Site};
+use crate::types::charter::{Generation, Lineage, Site};
 use crate::{
-    Change, ChangeKind, Code, Error, Group, GroupId, GroupStatus, Member, MemberRole, Metric,
-    NodeId, Result, Scheduler, Uuid,
+    Change, ChangeKind, Code, Error, Group, GroupId, GroupStatus, Metric, NodeId, Result,
+    Scheduler, Uuid,
 };
 
 /// The first pause before something is tried again. Each further one is twice as long.
@@ -277,21 +277,16 @@ impl Agent {
     }
 
     pub fn standing(&self, group: &Group) -> Result<Standing> {
-        let GroupStatus { has_predecessor, formation, .. } = group.status()?;
-        let state = self.applied.state();
-        let record = state.record_of(group.group_id(), group.generation());
-        let Some(record) = record.filter(|it| !it.has_superseded(group.group_id(), formation))
-        else {
-            return Ok(Standing::Superseded);
-        };
-        if !has_predecessor || record.adopted.last() == Some(&formation.0) {
-            return Ok(Standing::Current);
-        }
-        drop(state);
-        // One with further voters was adopted, even if a recovery of the catalog has lost that.
-        let votes = |member: &&Member| member.role != MemberRole::Learner;
-        let is_alone = group.members()?.iter().filter(votes).count() == 1;
-        Ok(if is_alone { Standing::Unadopted(formation) } else { Standing::Current })
+        let (group_id, generation) = (group.group_id(), group.generation());
+        let GroupStatus { has_predecessor, formation, raft_id, .. } = group.status()?;
+        // The members matter only after a recovery.
+        let members = if has_predecessor { group.members()? } else { Vec::new() };
+        let lineage = Lineage::new(generation, formation, raft_id, &members);
+        Ok(match self.applied.state().record_of(group_id, generation) {
+            Some(it) if it.is_current(group_id, lineage) => Standing::Current,
+            Some(it) if !it.has_superseded(group_id, formation) => Standing::Unadopted(formation),
+            _ => Standing::Superseded,
+        })
     }
 
     /// `raftctl recover` changes the members of a group without the catalog.
