@@ -450,6 +450,8 @@ impl NodeHandle {
         awaited_groups.retain(|id| !runs(id));
         let mut missed_groups = self.missed_groups.lock().clone();
         missed_groups.retain(|(id, _)| !runs(id) && awaited_groups.binary_search(id).is_err());
+        let (awaited_from_catalog, awaited_groups) = (awaited_groups.into_iter())
+            .partition(|id| self.recovered_lineage(*id).is_some_and(|held| held.generation != 0));
         let facts = NodeFacts {
             status: self.status(),
             options: &self.options,
@@ -467,6 +469,7 @@ impl NodeHandle {
             oldest_storage_call: self.storage_calls.oldest(now),
             of_handlers: self.handlers.problems(),
             awaited_groups,
+            awaited_from_catalog,
             missed_groups,
         };
         health::of_node(&facts, &groups)

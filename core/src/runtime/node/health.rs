@@ -50,6 +50,8 @@ pub(super) struct NodeFacts<'a> {
     /// The groups in which this node is a voter, and which the program has not started since it
     /// opened the node.
     pub awaited_groups: Vec<GroupId>,
+    /// The same for the groups of a catalog, which the program does not start itself.
+    pub awaited_from_catalog: Vec<GroupId>,
     /// Other groups that are not running, each with the leader that considers this node a member.
     pub missed_groups: Vec<(GroupId, NodeId)>,
 }
@@ -69,10 +71,13 @@ pub(super) fn of_node(facts: &NodeFacts<'_>, groups: &[Arc<GroupHandle>]) -> Hea
              `raftctl forget-group --force` deletes it)"
         )
     }));
+    problems.extend(facts.awaited_from_catalog.iter().map(|group_id| {
+        format!("group {group_id}: this node is a voter, but the catalog has not started the group")
+    }));
     problems.extend(facts.missed_groups.iter().map(|(group_id, leader)| {
         format!(
-            "group {group_id}: its leader, node {leader}, has this node as a member, but the program does not run the group: \
-             start it, or remove the node from it"
+            "group {group_id}: its leader, node {leader}, has this node as a member, but the group does not run here: \
+             start it, unless a catalog does that, or remove the node from it"
         )
     }));
     if groups.is_empty() && !facts.is_closing {
@@ -162,6 +167,7 @@ mod tests {
             checkpoint_hang: None,
             of_handlers: Vec::new(),
             awaited_groups: Vec::new(),
+            awaited_from_catalog: Vec::new(),
             missed_groups: Vec::new(),
             oldest_storage_call: Some(("put", Duration::from_secs(1))),
         };
