@@ -3,18 +3,32 @@ package io.libraft;
 import java.lang.invoke.MethodHandle;
 import java.lang.invoke.MethodHandles;
 import java.lang.invoke.MethodType;
+import java.util.concurrent.Executor;
+import java.util.concurrent.SynchronousQueue;
+import java.util.concurrent.ThreadPoolExecutor;
+import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.LockSupport;
 
 /**
  * Makes a call that blocks in native code or on a monitor. A virtual thread would hold its carrier
  * meanwhile, so it parks while a platform thread makes the call. Interrupts do not end the wait.
- *
- * <p>Each call gets a new thread: a pool would keep the class loader in memory, and a bounded one
- * would make calls wait for each other.
  */
 final class Blocking {
     /** {@code Thread.isVirtual}, or null if this version of Java does not have it. */
     private static final MethodHandle IS_VIRTUAL = findIsVirtual();
+
+    /** Short, because an idle thread keeps the class loader in memory. */
+    private static final long KEEP_ALIVE_MS = 100;
+
+    /** Unbounded, or calls would wait for each other. The threads are daemons, like the callers. */
+    private static final Executor THREADS =
+            new ThreadPoolExecutor(
+                    0,
+                    Integer.MAX_VALUE,
+                    KEEP_ALIVE_MS,
+                    TimeUnit.MILLISECONDS,
+                    new SynchronousQueue<>(),
+                    task -> new Thread(task, "libraft-blocking"));
 
     /** A call with a result. */
     interface Call<T, E extends Exception> {
@@ -78,6 +92,7 @@ final class Blocking {
         @Override
         public void run() {
             try {
+                Thread.currentThread().setContextClassLoader(caller.getContextClassLoader());
                 result = call.make();
             } catch (Throwable e) {
                 error = e;
@@ -89,8 +104,7 @@ final class Blocking {
         @SuppressWarnings("unchecked") // The call throws only E and unchecked exceptions.
         T await() throws E {
             try {
-                // Inherits the caller's context class loader, and is a daemon like the caller.
-                new Thread(this, "libraft-blocking").start();
+                THREADS.execute(this);
             } catch (OutOfMemoryError e) {
                 // A pinned carrier is better than a node that cannot be closed.
                 return call.make();
