@@ -5,6 +5,8 @@
  * @internal
  */
 
+import { resolve as resolvePath } from 'node:path';
+
 import { abortError, onAbort, throwIfAborted, untilAborted } from './abort';
 import { Columns, Completion } from './columns';
 import type { ConnectorHost } from './connector';
@@ -117,10 +119,11 @@ const abandoned = new Map<string, Promise<unknown>>();
 
 /** Like `ask`, for an opening. It waits for an aborted one, whose node may hold the directory. */
 export async function askToOpen<T>(
-  directory: string,
+  path: string,
   begin: (call: number) => void,
   { signal, release }: Asking<T>,
 ): Promise<T> {
+  const directory = resolvePath(path);
   while (abandoned.has(directory)) {
     await keepAliveFor(untilAborted(abandoned.get(directory)!, signal, 'rejected'));
   }
