@@ -296,7 +296,8 @@ impl Store {
     /// acquire it in the order of their arrival. A lock is not reentrant, and `a` and `a/b` are
     /// unrelated locks.
     ///
-    /// **Errors**: `Timeout`, `QuotaExceeded`. The call then leaves the queue.
+    /// **Errors**: `Timeout`, `QuotaExceeded`. The call then leaves the queue. If the grant of its
+    /// lease was still under way, that lease expires: it has no key, and delays no one.
     pub fn lock(&self, name: impl AsRef<[u8]>, options: LockOptions) -> Pending<'static, Lock> {
         let (store, name) = (self.clone(), copied(name));
         self.run_wait(
