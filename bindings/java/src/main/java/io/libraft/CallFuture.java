@@ -8,16 +8,15 @@ import java.util.concurrent.TimeoutException;
 import java.util.function.Function;
 
 /**
- * The future of a call of a node, a group or a catalog, or one that depends on it. The node's
- * delivery thread and the callbacks cannot wait for it, because they could wait for themselves.
+ * The future of a call of a node, a group or a catalog, or one that depends on it. Delivery
+ * threads and callbacks cannot wait for it, because they could wait for themselves.
  */
 class CallFuture<T> extends CompletableFuture<T> {
-    /** Set before the program gets the future. */
-    private Thread deliveryThread;
-
-    final CallFuture<T> deliveredBy(Thread thread) {
-        deliveryThread = thread;
-        return this;
+    /** The future of a call that was not made. Its dependents may make one, to try again. */
+    static <T> CompletableFuture<T> failed(LibraftException error) {
+        CallFuture<T> future = new CallFuture<>();
+        future.completeExceptionally(error);
+        return future;
     }
 
     /** Whether the call has no effect. A stage of the program may have one. */
@@ -27,7 +26,7 @@ class CallFuture<T> extends CompletableFuture<T> {
 
     @Override
     public final <U> CompletableFuture<U> newIncompleteFuture() {
-        return new CallFuture<U>().deliveredBy(deliveryThread);
+        return new CallFuture<>();
     }
 
     @Override
@@ -52,7 +51,7 @@ class CallFuture<T> extends CompletableFuture<T> {
     }
 
     private <E extends Exception> void refuseDeadlock(Function<Throwable, E> wrap) throws E {
-        if (!isDone() && (Watchdog.isOn(deliveryThread) || NativeStore.isLibraryThread())) {
+        if (!isDone() && Pending.wouldDeadlock()) {
             throw wrap.apply(Pending.deadlock(isRead() ? Outcome.REJECTED : Outcome.UNKNOWN));
         }
     }

@@ -161,15 +161,12 @@ public final class Catalog {
         try {
             arguments.accept(request);
             return calls.begin(
-                    new PendingCall<>(limit, 1, decode) {
-                        @Override
-                        boolean isRead() {
-                            return kind == LIST_GROUPS;
-                        }
-                    },
+                    kind == LIST_GROUPS
+                            ? PendingCall.ofRead(limit, decode)
+                            : new PendingCall<>(limit, 1, decode),
                     begin);
         } catch (LibraftException error) {
-            return calls.failed(error);
+            return CallFuture.failed(error);
         }
     }
 

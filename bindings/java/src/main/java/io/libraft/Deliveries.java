@@ -1,15 +1,14 @@
 package io.libraft;
 
+import io.libraft.DeliveryThreads.Delivery;
+
 import java.lang.System.Logger.Level;
 import java.lang.ref.Cleaner;
 import java.nio.ByteBuffer;
 import java.nio.ByteOrder;
-import java.util.ArrayList;
-import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
-import java.util.concurrent.TimeUnit;
 
 /**
  * The delivery thread of a node. It takes completions and events from the native half, many at
@@ -19,24 +18,18 @@ import java.util.concurrent.TimeUnit;
  *
  * <p>No delivery is lost when the heap is full: see {@link Shortage}. They wait in native memory.
  */
-final class Deliveries implements Runnable {
+final class Deliveries {
     // The kinds of deliveries, as in `deliveries.rs`.
     private static final byte RESULT = 0;
     private static final byte FAILED = 1;
     private static final byte EVENT = 2;
 
-    /** A delivery that takes longer fails the node's health. */
-    private static final long STALL_SECONDS = 5;
-
     private final long pointer;
     private final Cleaner.Cleanable collected;
     private final Executor executor;
-    private final PendingCalls calls;
+    private final PendingCalls calls = new PendingCalls();
     private final Map<Long, GroupEvents> events = new ConcurrentHashMap<>();
-    private final Thread thread;
-
-    /** When the thread has taken the deliveries that it is making; 0 while it waits for more. */
-    private volatile long busySinceNanos;
+    private final DeliveryThreads threads;
 
     /**
      * Takes ownership of the pointer. Without an executor, the thread does everything itself.
@@ -48,37 +41,12 @@ final class Deliveries implements Runnable {
         this.pointer = pointer;
         this.collected = collected;
         this.executor = executor;
-        thread = new Thread(this, "libraft-delivery-" + name);
-        calls = new PendingCalls(thread);
-        // Loads `Watchdog` now, since a call may later find the heap full.
-        isCurrentThread();
-        thread.setDaemon(true);
-        thread.start();
+        threads = new DeliveryThreads(name, this::deliverAll);
+        threads.start();
     }
 
     PendingCalls calls() {
         return calls;
-    }
-
-    boolean isCurrentThread() {
-        return Watchdog.isOn(thread);
-    }
-
-    /** Adds a stall of this thread, which the native half cannot see. */
-    Health addStall(Health health) {
-        long since = busySinceNanos;
-        long seconds = TimeUnit.NANOSECONDS.toSeconds(System.nanoTime() - since);
-        if (since == 0 || seconds < STALL_SECONDS) {
-            return health;
-        }
-        List<String> problems = new ArrayList<>(health.problems());
-        problems.add(
-                "continuations or listeners have occupied the thread "
-                        + thread.getName()
-                        + " for "
-                        + seconds
-                        + " s, and other calls do not complete meanwhile");
-        return new Health(false, health.canStop(), List.copyOf(problems));
     }
 
     /** Registers the events of a group, in place of those of an earlier group with the same id. */
@@ -95,41 +63,24 @@ final class Deliveries implements Runnable {
      * returns at once, because the thread would wait for itself.
      */
     void join() {
-        if (!isCurrentThread()) {
-            Blocking.run(this::awaitEnd);
-        }
+        threads.join();
     }
 
-    private void awaitEnd() {
-        boolean interrupted = false;
-        while (thread.isAlive()) {
-            try {
-                thread.join();
-            } catch (InterruptedException e) {
-                interrupted = true;
-            }
-        }
-        if (interrupted) {
-            Thread.currentThread().interrupt();
-        }
-    }
-
-    @Override
-    public void run() {
-        while (true) {
+    private void deliverAll() {
+        while (threads.isActive()) {
             try {
                 Chunk chunk = new Chunk();
                 if (!chunk.fill()) {
                     break;
                 }
-                busySinceNanos = System.nanoTime();
                 handOver(chunk);
             } catch (Error e) {
                 Shortage.pauseAfter(e);
             }
-            busySinceNanos = 0;
         }
-        end();
+        if (threads.isActive()) {
+            end();
+        }
     }
 
     /**
@@ -160,36 +111,39 @@ final class Deliveries implements Runnable {
         }
     }
 
-    /** Makes one delivery. If this runs out of memory, it has had no effect. */
-    private void deliver(FlatReader reader) {
+    /** Returns null if nothing is left to do. If this runs out of memory, it has had no effect. */
+    private Delivery read(FlatReader reader) {
         byte kind = reader.readByte();
         if (kind == EVENT) {
-            event(reader);
-            return;
+            return readEvent(reader);
         }
         int token = reader.readInt();
         PendingCall<?> call = calls.get(token);
         switch (kind) {
-            case RESULT -> call.succeed(reader);
-            case FAILED -> call.fail(reader);
+            case RESULT -> call.readResult(reader);
+            case FAILED -> call.readError(reader);
             default -> throw new AssertionError("there is no delivery of kind " + kind);
         }
         calls.remove(token);
+        return call;
     }
 
-    private void event(FlatReader reader) {
-        GroupEvents groupEvents = events.get(reader.readLong());
+    private Delivery readEvent(FlatReader reader) {
+        GroupEvents ofGroup = events.get(reader.readLong());
         long start = reader.readLong();
         GroupEvents.Event event = EventReader.read(reader);
         // The group may have been started again since.
-        if (groupEvents != null && groupEvents.start == start) {
-            groupEvents.deliver(event);
-        }
+        return ofGroup != null && ofGroup.start == start && ofGroup.enqueue(event) ? ofGroup : null;
     }
 
     /** Deliveries in native memory, each behind its length. Running it makes and frees them. */
     private final class Chunk implements Runnable {
+        private final Runnable remainder = this::deliverRemainder;
+        private boolean isClaimed;
+
+        // These belong to the thread that has claimed the chunk, and then to its successor.
         private ByteBuffer bytes;
+        private int position;
 
         /** Waits for deliveries. Returns false if there will be no more. */
         synchronized boolean fill() {
@@ -197,44 +151,48 @@ final class Deliveries implements Runnable {
             return bytes != null;
         }
 
-        /** An executor that has refused a task may run it nevertheless. */
-        private synchronized ByteBuffer claim() {
-            ByteBuffer claimed = bytes;
-            bytes = null;
-            return claimed;
-        }
-
         @Override
         public void run() {
-            ByteBuffer claimed = claim();
-            int position = 0;
-            while (claimed != null) {
+            synchronized (this) {
+                // An executor that has refused a task may run it nevertheless.
+                if (isClaimed) {
+                    return;
+                }
+                isClaimed = true;
+            }
+            deliverRemainder();
+        }
+
+        private void deliverRemainder() {
+            while (true) {
                 try {
-                    if (position == claimed.capacity()) {
+                    if (position == bytes.capacity()) {
                         // A reader that outlived its delivery would fail, not read freed memory.
-                        release(claimed.limit(0));
+                        release(bytes.limit(0));
                         return;
                     }
                     int start = position + Integer.BYTES;
-                    int end = start + claimed.order(ByteOrder.LITTLE_ENDIAN).getInt(position);
-                    deliverOrLog(new FlatReader(claimed, start, end));
+                    int end = start + bytes.order(ByteOrder.LITTLE_ENDIAN).getInt(position);
+                    Delivery delivery = readOrLog(new FlatReader(bytes, start, end));
                     position = end;
-                    calls.endDelivery();
+                    if (delivery != null && !threads.finish(delivery, remainder)) {
+                        return;
+                    }
                 } catch (Error e) {
                     Shortage.pauseAfter(e);
                 }
             }
         }
 
-        private void deliverOrLog(FlatReader reader) {
+        private Delivery readOrLog(FlatReader reader) {
             try {
-                deliver(reader);
+                return read(reader);
             } catch (Throwable e) {
                 if (Shortage.caused(e)) {
                     throw e;
                 }
-                // Futures catch what continuations throw, so this is a bug.
-                LogThread.log(Level.ERROR, "a completion or an event was lost", e);
+                LogThread.log(Level.ERROR, "a completion or an event could not be read", e);
+                return null;
             }
         }
     }

@@ -123,7 +123,7 @@ public final class Group {
         try {
             timeoutMs = LibraftException.timeoutMillis(timeout);
         } catch (LibraftException error) {
-            return calls.failed(error);
+            return CallFuture.failed(error);
         }
         return call(count, Group::nothing, token -> begin.begin(token, timeoutMs));
     }
@@ -209,7 +209,7 @@ public final class Group {
             bytes += 4L + entries[i].length;
         }
         if (bytes > Integer.MAX_VALUE - 8) {
-            return calls.failed(
+            return CallFuture.failed(
                     LibraftException.rejected(
                             ErrorCode.TOO_LARGE,
                             "a batch of " + bytes + " bytes is more than a Java array can hold"));
@@ -235,7 +235,11 @@ public final class Group {
      * @return completes with the index up to which this replica has applied
      */
     public CompletableFuture<Long> readIndex() {
-        return call(1, Group::index, handle::readIndex);
+        try {
+            return calls.begin(PendingCall.ofRead(limit, Group::index), handle::readIndex);
+        } catch (LibraftException error) {
+            return CallFuture.failed(error);
+        }
     }
 
     /**
@@ -262,7 +266,7 @@ public final class Group {
             try {
                 change.write(writer);
             } catch (LibraftException error) {
-                return calls.failed(error);
+                return CallFuture.failed(error);
             }
         }
         byte[] steps = writer.finish();
@@ -406,7 +410,7 @@ public final class Group {
         try {
             call = new PendingCall<>(limit, count, decode);
         } catch (LibraftException error) {
-            return calls.failed(error);
+            return CallFuture.failed(error);
         }
         return calls.begin(call, make);
     }
@@ -421,7 +425,7 @@ public final class Group {
     }
 
     private <T> CompletableFuture<T> refused(String message) {
-        return calls.failed(LibraftException.invalid(message));
+        return CallFuture.failed(LibraftException.invalid(message));
     }
 
     @Override

@@ -9,7 +9,7 @@ import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.atomic.AtomicLong;
 
 /** The listeners of a group, and the events that wait for them. */
-final class GroupEvents {
+final class GroupEvents implements DeliveryThreads.Delivery {
     private static final AtomicLong STARTS = new AtomicLong();
 
     /** Numbers the starts of groups. Each event carries the number of the start that it is from. */
@@ -47,19 +47,23 @@ final class GroupEvents {
     }
 
     /**
-     * Calls the listeners, for one event after the other, even if the executor has several threads.
-     * If another thread is calling listeners already, this leaves the event to it.
+     * Returns whether the caller must call {@link #finish}. If another thread is calling listeners
+     * already, the event is left to it, so they get one event after the other.
      *
      * @throws OutOfMemoryError if the event was not accepted
      */
-    void deliver(Event event) {
+    boolean enqueue(Event event) {
         synchronized (waiting) {
             waiting.add(event);
-            if (delivering) {
-                return;
-            }
+            boolean wasIdle = !delivering;
             delivering = true;
+            return wasIdle;
         }
+    }
+
+    /** Calls the listeners until no event waits. */
+    @Override
+    public void finish() {
         while (true) {
             Event next;
             synchronized (waiting) {

@@ -4,8 +4,7 @@ import java.util.ArrayList;
 import java.util.List;
 
 /**
- * Whether a node is healthy, and if not, why. {@code raftctl health} reports the same, except
- * for a delivery thread that is blocked.
+ * Whether a node is healthy, and if not, why. {@code raftctl health} reports the same.
  *
  * @param healthy whether the node and all of its groups are in service. If so, a rolling restart
  *     can proceed to the next node.

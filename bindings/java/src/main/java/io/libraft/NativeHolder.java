@@ -37,7 +37,7 @@ final class NativeHolder {
     NativeHolder(long pointer, StoreCalls calls) {
         this.pointer = pointer;
         this.calls = calls;
-        signal = calls.<Void>pending(Pending.Effect.SIGNAL).follow(lost);
+        signal = new Pending<Void>(Pending.Effect.SIGNAL).follow(lost);
     }
 
     /** Takes ownership of the pointer. May be repeated if it runs out of memory. */
@@ -63,7 +63,7 @@ final class NativeHolder {
         if (Thread.interrupted()) {
             throw new InterruptedException();
         }
-        if (timeoutMs > 0 && calls.pending(Pending.Effect.READ).wouldDeadlock()) {
+        if (timeoutMs > 0 && Pending.wouldDeadlock()) {
             throw Pending.deadlock(Outcome.REJECTED);
         }
         long start = System.nanoTime();
@@ -125,7 +125,7 @@ final class NativeHolder {
         // After a loss, the group may be out of reach for the whole timeout of the call.
         boolean isValid = !validFor().isZero();
         Pending<Void> release = revoke();
-        if (!isValid || release.wouldDeadlock()) {
+        if (!isValid || Pending.wouldDeadlock()) {
             return;
         }
         try {

@@ -39,7 +39,8 @@ public final class Node implements AutoCloseable {
      * <p>A daemon thread of the node, its <em>delivery thread</em>, completes futures and calls
      * listeners. A continuation that runs on this thread must not wait for another call of libraft,
      * because that call would complete on the same thread: {@code join} and {@code get} fail there
-     * with {@link ErrorCode#WOULD_DEADLOCK}.
+     * with {@link ErrorCode#WOULD_DEADLOCK}. If a continuation or a listener takes more than a
+     * second, a new thread makes the later deliveries, concurrently with it.
      *
      * @param options the options of the node
      * @return the open node
@@ -121,7 +122,8 @@ public final class Node implements AutoCloseable {
      * processes can {@linkplain Store#attach(java.nio.file.Path, long) attach} to it.
      *
      * <p>The node is closed as soon as the JVM begins to shut down. A store that the program's
-     * shutdown hooks use must come from {@link Store#open} or {@link Store#attach} instead.
+     * shutdown hooks use must come from {@link Store#open} or {@link Store#attach} instead, unless
+     * the JVM runs with {@code -Dio.libraft.shutdownHook=false}.
      *
      * @param options the options of the store's group
      * @return the store
@@ -269,7 +271,7 @@ public final class Node implements AutoCloseable {
      * @return the health
      */
     public Health health() {
-        return deliveries.addStall(Health.read(FlatReader.answer(handle.health())));
+        return Health.read(FlatReader.answer(handle.health()));
     }
 
     /**
@@ -316,8 +318,8 @@ public final class Node implements AutoCloseable {
     /**
      * Stops all groups, and releases the data directory, which can be opened again when this
      * returns. Pending calls fail with {@link ErrorCode#CLOSED}. Waits for running callbacks, and
-     * until all futures are completed, unless an executor completes them. Closing a closed node
-     * does nothing.
+     * until all futures are completed, unless an executor completes them. Does not wait for a
+     * continuation or a listener that takes more than a second. Closing a closed node does nothing.
      *
      * @throws LibraftException the failure of a callback that stopped one of the groups, unless a
      *     call has reported it; or {@link ErrorCode#STORAGE_FAILED} or {@link ErrorCode#IO} if the

@@ -20,11 +20,11 @@ import java.util.function.Function;
  * store.get("flags/dark-mode").thenAccept(item -> ...);
  * }</pre>
  *
- * <p><b>Blocking.</b> On the store's delivery thread and in a callback of a state machine,
+ * <p><b>Blocking.</b> On a delivery thread and in a callback of a state machine,
  * {@code await}, {@code join} and {@code get} fail with {@link ErrorCode#WOULD_DEADLOCK}, unless
  * the future is done. So do those of dependent futures, such as the result of {@code thenApply}.
- * If the delivery thread waits for any other future, such as the result of {@code allOf}, the calls
- * that the waiting code has made fail in that way after one or two seconds.
+ * Any other wait on the delivery thread, such as for the result of {@code allOf}, delays all calls
+ * for about a second, until a new thread takes over.
  *
  * <p><b>Cancellation.</b> {@code cancel} and {@code orTimeout} end a wait for a lock or for
  * changes, and release a lock or a lease that is granted nevertheless. They do not undo a write.
@@ -54,7 +54,6 @@ public final class Pending<T> extends CompletableFuture<T> {
     }
 
     final Effect effect;
-    private final Deliveries deliveries;
 
     /** The {@code GRANT} call that this future depends on, or null. */
     private final Pending<?> grant;
@@ -65,12 +64,11 @@ public final class Pending<T> extends CompletableFuture<T> {
     /** Of a {@code GRANT} call: the error that has ended the wait for it. */
     private volatile Error abandonedBy;
 
-    Pending(Deliveries deliveries, Effect effect) {
-        this(deliveries, effect, null);
+    Pending(Effect effect) {
+        this(effect, null);
     }
 
-    private Pending(Deliveries deliveries, Effect effect, Pending<?> grant) {
-        this.deliveries = deliveries;
+    private Pending(Effect effect, Pending<?> grant) {
         this.effect = effect;
         this.grant = grant;
         isDecided = effect == Effect.GRANT ? new AtomicBoolean() : null;
@@ -83,8 +81,8 @@ public final class Pending<T> extends CompletableFuture<T> {
      * @return the result
      * @throws InterruptedException if the thread is interrupted first. A wait for a lock or for
      *     changes, and a request for a lease, are then cancelled. A write may still take effect.
-     * @throws LibraftException the error of the call; or {@link ErrorCode#WOULD_DEADLOCK} on the
-     *     store's delivery thread and in a callback of a state machine
+     * @throws LibraftException the error of the call; or {@link ErrorCode#WOULD_DEADLOCK} on a
+     *     delivery thread and in a callback of a state machine
      */
     public T await() throws InterruptedException {
         try {
@@ -177,7 +175,7 @@ public final class Pending<T> extends CompletableFuture<T> {
     @Override
     public <U> CompletableFuture<U> newIncompleteFuture() {
         // A stage of the program may write, whatever this call does.
-        return new Pending<>(deliveries, Effect.WRITE, effect == Effect.GRANT ? this : grant);
+        return new Pending<>(Effect.WRITE, effect == Effect.GRANT ? this : grant);
     }
 
     @Override
@@ -215,7 +213,7 @@ public final class Pending<T> extends CompletableFuture<T> {
 
     /** Unlike a {@code copy}, this does not stay attached to this future when it has timed out. */
     private Pending<T> orElse(CompletableFuture<T> timeout) {
-        Pending<T> first = new Pending<>(deliveries, Effect.WAIT);
+        Pending<T> first = new Pending<>(Effect.WAIT);
         return first.follow(timeout.applyToEither(this, Function.identity()));
     }
 
@@ -293,8 +291,8 @@ public final class Pending<T> extends CompletableFuture<T> {
         throw wrap.apply(deadlock(mayTakeEffect ? Outcome.UNKNOWN : Outcome.REJECTED));
     }
 
-    boolean wouldDeadlock() {
-        return deliveries.isCurrentThread() || NativeStore.isLibraryThread();
+    static boolean wouldDeadlock() {
+        return DeliveryThreads.isOnAny() || NativeStore.isLibraryThread();
     }
 
     /** Completes with the result or the error of {@code stage}. */
@@ -367,7 +365,7 @@ public final class Pending<T> extends CompletableFuture<T> {
 
     static LibraftException deadlock(Outcome outcome) {
         String message =
-                "this is a thread of the library, which would wait for itself: chain the futures,"
+                "this is a thread of the library, which could wait for itself: chain the futures,"
                         + " or move the code to another thread, as `thenAcceptAsync` does";
         ErrorCode code = ErrorCode.WOULD_DEADLOCK;
         return code.exception(new ErrorDetails(code, outcome, false, message, null, null));

@@ -3,13 +3,17 @@ package io.libraft;
 import java.util.function.Function;
 
 /** The future of a call that the native half has not completed yet. */
-class PendingCall<T> extends CallFuture<T> {
+class PendingCall<T> extends CallFuture<T> implements DeliveryThreads.Delivery {
     /** A smaller result needs less memory than the error that would replace it. */
     private static final int LARGE_RESULT_BYTES = 1 << 10;
 
     private final CallLimit limit;
     private final int count;
     private final Function<FlatReader, T> decode;
+
+    // What `finish` reports.
+    private T received;
+    private Throwable failure;
 
     /**
      * Counts against the limit from now on.
@@ -27,34 +31,41 @@ class PendingCall<T> extends CallFuture<T> {
         }
     }
 
+    /** A counted call that has no effect. */
+    static <T> PendingCall<T> ofRead(CallLimit limit, Function<FlatReader, T> decode) {
+        return new PendingCall<>(limit, 1, decode) {
+            @Override
+            boolean isRead() {
+                return true;
+            }
+        };
+    }
+
     /**
-     * Completes the call. The program's continuations run in here. A large result for which the
-     * heap has no room fails the call, because the deliveries behind it may release memory.
+     * A large result for which the heap has no room fails the call, because the deliveries behind it
+     * may release memory.
      *
-     * @throws OutOfMemoryError if the call is still pending
+     * @throws OutOfMemoryError if this must be repeated
      */
-    final void succeed(FlatReader reader) {
+    final void readResult(FlatReader reader) {
         boolean isLarge = reader.remaining() >= LARGE_RESULT_BYTES;
-        T result;
         try {
-            result = decode.apply(reader);
+            received = decode.apply(reader);
         } catch (Throwable error) {
             if (Shortage.caused(error) && (!isLarge || isGrant())) {
                 throw error;
             }
-            fail(error);
-            return;
+            failure = error;
         }
-        end(result, null);
     }
 
-    /** Like {@link #succeed}, for an error. */
-    final void fail(FlatReader reader) {
-        fail(LibraftException.readOfCall(reader, machine()));
+    final void readError(FlatReader reader) {
+        failure = LibraftException.readOfCall(reader, machine());
     }
 
     final void fail(Throwable error) {
-        end(null, error);
+        failure = error;
+        finish();
     }
 
     final MachineBridge machine() {
@@ -73,11 +84,6 @@ class PendingCall<T> extends CallFuture<T> {
         return false;
     }
 
-    /** Whether a future of the program may be waiting for this call: see {@link Watchdog}. */
-    boolean mayBeAwaited() {
-        return getNumberOfDependents() > 0;
-    }
-
     /** Reports the result, or an error that is not null. Repeated if it runs out of memory. */
     void report(T result, Throwable error) {
         if (error == null) {
@@ -94,11 +100,13 @@ class PendingCall<T> extends CallFuture<T> {
         return code.exception(new ErrorDetails(code, outcome, false, message, null, null));
     }
 
-    private void end(T result, Throwable error) {
+    /** Completes the call. The program's continuations run in here. */
+    @Override
+    public final void finish() {
         leave();
         while (true) {
             try {
-                report(result, Shortage.caused(error) ? tooLarge() : error);
+                report(received, Shortage.caused(failure) ? tooLarge() : failure);
                 return;
             } catch (Error e) {
                 Shortage.pauseAfter(e);

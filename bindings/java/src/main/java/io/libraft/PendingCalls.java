@@ -1,8 +1,6 @@
 package io.libraft;
 
-import java.util.ArrayList;
 import java.util.Arrays;
-import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.IntFunction;
 
@@ -13,7 +11,6 @@ import java.util.function.IntFunction;
 final class PendingCalls {
     private static final int NO_TOKEN = -1;
 
-    private final Thread deliveryThread;
     private PendingCall<?>[] calls = new PendingCall<?>[256];
 
     /** The slots below {@code used} that are free again. Has room for all slots. */
@@ -21,25 +18,6 @@ final class PendingCalls {
 
     private int freeCount;
     private int used;
-
-    /** The calls that the delivery thread has made since its last delivery ended. */
-    private final List<PendingCall<?>> ofThisDelivery = new ArrayList<>();
-
-    /** Saves a lock for each delivery. */
-    private volatile boolean hasMadeCalls;
-
-    private boolean isWatched;
-
-    PendingCalls(Thread deliveryThread) {
-        this.deliveryThread = deliveryThread;
-    }
-
-    /** The future of a call that was not made. Its dependents may make one, to try again. */
-    <T> CompletableFuture<T> failed(LibraftException error) {
-        CallFuture<T> future = new CallFuture<T>().deliveredBy(deliveryThread);
-        future.completeExceptionally(error);
-        return future;
-    }
 
     /**
      * Makes a native call that completes later. If something fails, the future fails.
@@ -91,12 +69,6 @@ final class PendingCalls {
     }
 
     synchronized int add(PendingCall<?> call) {
-        call.deliveredBy(deliveryThread);
-        if (Watchdog.isOn(deliveryThread)) {
-            hasMadeCalls = true;
-            ofThisDelivery.add(call);
-            isWatched = isWatched || Watchdog.watch(deliveryThread, this);
-        }
         int token;
         if (freeCount > 0) {
             token = free[--freeCount];
@@ -109,28 +81,6 @@ final class PendingCalls {
         }
         calls[token] = call;
         return token;
-    }
-
-    /** Does not allocate. */
-    void endDelivery() {
-        if (Thread.currentThread() == deliveryThread && hasMadeCalls) {
-            synchronized (this) {
-                hasMadeCalls = false;
-                ofThisDelivery.clear();
-            }
-        }
-    }
-
-    synchronized List<PendingCall<?>> takeAwaited() {
-        List<PendingCall<?>> taken = new ArrayList<>();
-        ofThisDelivery.removeIf(call -> call.mayBeAwaited() && taken.add(call));
-        return taken;
-    }
-
-    /** Returns whether the {@link Watchdog} is to end. The next call then starts another. */
-    synchronized boolean endWatchIfIdle() {
-        isWatched = !ofThisDelivery.isEmpty();
-        return !isWatched;
     }
 
     synchronized PendingCall<?> get(int token) {

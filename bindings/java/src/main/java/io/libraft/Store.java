@@ -146,7 +146,7 @@ public final class Store extends StoreKeys implements AutoCloseable {
      * @return the watch, at once
      */
     public Pending<Watch> watch(KeyRange range, long after) {
-        Pending<Watch> watch = calls.pending(Effect.READ);
+        Pending<Watch> watch = new Pending<>(Effect.READ);
         try {
             LibraftException.required(range, "range");
             watch.complete(new Watch(this, range, LibraftException.notNegative(after, "after")));
@@ -388,9 +388,9 @@ public final class Store extends StoreKeys implements AutoCloseable {
      */
     public Pending<Void> setLimits(UnaryOperator<Limits> change) {
         // The linearizable read makes the status current.
-        Pending<StoreStatus> current = calls.pending(Effect.READ);
+        Pending<StoreStatus> current = new Pending<>(Effect.READ);
         current.follow(revision(), revision -> status());
-        return calls.<Void>pending(Effect.WRITE)
+        return new Pending<Void>(Effect.WRITE)
                 .follow(current, status -> replaceLimits(change, status.limits()));
     }
 

@@ -94,7 +94,9 @@ final class StoreCalls {
     /** If {@code arguments} throws an exception, the call fails. */
     <T> Pending<T> call(Kind kind, Consumer<FlatWriter> arguments, Function<FlatReader, T> decode) {
         IntFunction<byte[]> make = token -> request(token, kind, 0, arguments);
-        return begin(pending(kind.effect), limit, make, decode, null);
+        // Monitoring must work under overload.
+        CallLimit counted = kind == Kind.HEALTH || kind == Kind.METRICS ? null : limit;
+        return begin(new Pending<>(kind.effect), counted, make, decode, null);
     }
 
     /**
@@ -109,7 +111,7 @@ final class StoreCalls {
             Function<T, NativeHolder> holder) {
         long wait = lastWait.incrementAndGet();
         IntFunction<byte[]> make = token -> request(token, kind, wait, arguments);
-        Pending<T> pending = pending(kind.effect);
+        Pending<T> pending = new Pending<>(kind.effect);
         // Nothing may fail once the call is made, or nobody would receive its lock.
         pending.whenComplete((result, error) -> handle.cancel(wait));
         return begin(pending, limit, make, decode, holder);
@@ -120,12 +122,7 @@ final class StoreCalls {
      * prevents a renewal or a release.
      */
     <T> Pending<T> urgent(Effect effect, IntFunction<byte[]> make, Function<FlatReader, T> decode) {
-        return begin(pending(effect), null, make, decode, null);
-    }
-
-    /** A future that the Java half completes itself. */
-    <T> Pending<T> pending(Effect effect) {
-        return new Pending<>(deliveries, effect);
+        return begin(new Pending<>(effect), null, make, decode, null);
     }
 
     synchronized Group group() {
@@ -150,7 +147,7 @@ final class StoreCalls {
     Pending<Void> closeAsync() {
         forgetGroup();
         PendingCall<Void> call = new PendingCall<>(null, 0, done -> null);
-        return this.<Void>pending(Effect.WRITE)
+        return new Pending<Void>(Effect.WRITE)
                 .follow(deliveries.calls().beginEnd(call, handle::closeAsync, () -> {}));
     }
 
@@ -203,12 +200,6 @@ final class StoreCalls {
         @Override
         boolean isGrant() {
             return holder != null;
-        }
-
-        @Override
-        boolean mayBeAwaited() {
-            // The failure of a signal would report the loss of a lock that is still renewed.
-            return pending.effect != Effect.SIGNAL && pending.getNumberOfDependents() > 0;
         }
 
         @Override

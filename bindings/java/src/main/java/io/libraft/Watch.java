@@ -149,7 +149,7 @@ public final class Watch implements Iterable<Event>, AutoCloseable {
      * @return completes when the watch is closed
      */
     public Pending<Void> forEachAsync(Consumer<? super Event> listener, Executor executor) {
-        Pending<Void> end = store.calls.pending(Pending.Effect.WAIT);
+        Pending<Void> end = new Pending<>(Pending.Effect.WAIT);
         try {
             LibraftException.required(listener, "listener");
             LibraftException.required(executor, "executor");

@@ -14,7 +14,6 @@ import java.util.List;
 import java.util.Set;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.CompletionException;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.Executor;
@@ -152,30 +151,6 @@ class DeliveryTest {
         one.close();
     }
 
-    @Test
-    void waitingForAllOfSomeCallsOnTheDeliveryThreadFailsAndTheyContinue() throws Exception {
-        OneNode one = new OneNode(new Ledger()).ready();
-        CompletableFuture<Throwable> thrown = new CompletableFuture<>();
-        one.group.addListener(
-                new GroupListener() {
-                    @Override
-                    public void onSnapshotTaken(long index, long bytes) {
-                        CompletableFuture<?> first = one.group.propose(OneNode.bytes("b"));
-                        CompletableFuture<?> second = one.group.propose(OneNode.bytes("c"));
-                        CompletableFuture<?> both = CompletableFuture.allOf(first, second);
-                        thrown.complete(both.handle((result, error) -> error.getCause()).join());
-                    }
-                });
-        one.propose("a");
-        one.group.takeSnapshot();
-        LibraftException error = assertInstanceOf(LibraftException.class, OneNode.await(thrown));
-        assertEquals(ErrorCode.WOULD_DEADLOCK, error.code());
-        assertEquals(Outcome.UNKNOWN, error.outcome());
-        Completion next = OneNode.await(one.group.propose(OneNode.bytes("d")));
-        assertEquals("4", OneNode.text(next.result()));
-        one.close();
-    }
-
     /** Runs {@code code} on the delivery thread. */
     private static <T> CompletableFuture<T> deliver(OneNode one, Supplier<T> code) {
         CompletableFuture<Void> event = new CompletableFuture<>();
@@ -193,50 +168,51 @@ class DeliveryTest {
     }
 
     @Test
-    void aWaitOnTheDeliveryThreadAlsoEndsIfItsCallsAreRetriedAndSparesOthers() throws Exception {
+    void aWaitThatNoFutureCanRefuseEndsBecauseAnotherThreadDelivers() throws Exception {
         OneNode one = new OneNode(new Ledger()).ready();
         Supplier<CompletableFuture<Completion>> call = () -> one.group.propose(OneNode.bytes("b"));
-        Supplier<CompletableFuture<Completion>> code =
+        Supplier<Completion> code =
                 () -> {
-                    CompletableFuture<Completion> unawaited = call.get();
-                    CompletableFuture<?> both =
-                            CompletableFuture.allOf(
-                                    call.get().exceptionallyCompose(error -> call.get()),
-                                    call.get().exceptionally(error -> call.get().join()));
-                    assertThrows(CompletionException.class, both::join);
-                    return unawaited;
+                    // This blocks the successor too.
+                    Runnable nested = () -> CompletableFuture.allOf(call.get()).join();
+                    CompletableFuture.allOf(call.get().thenRun(nested)).join();
+                    return CompletableFuture.supplyAsync(() -> call.get().join()).join();
                 };
-        assertEquals("2", OneNode.text(OneNode.await(OneNode.await(deliver(one, code))).result()));
+        assertEquals("4", OneNode.text(OneNode.await(deliver(one, code)).result()));
         one.close();
     }
 
     @Test
-    void aWaitOnTheDeliveryThreadDoesNotReportItsLockAsLost() throws Exception {
-        try (Store store = OneStore.open(OneNode.folder())) {
-            Lock first = store.lock("x").await();
-            CompletableFuture<Lock> second =
-                    store.lock("x", new LockOptions().ttl(OneNode.TIMEOUT))
-                            .thenApply(
-                                    lock -> {
-                                        var all = CompletableFuture.allOf(store.get("k"));
-                                        assertThrows(CompletionException.class, all::join);
-                                        return lock;
-                                    });
-            first.unlock();
-            assertFalse(OneNode.await(second).lost().isDone());
-        }
-    }
-
-    @Test
-    void aBlockedDeliveryThreadFailsTheHealthOfItsNode() throws Exception {
+    void aBlockedContinuationKeepsNeitherTheResultsBehindItNorItsNode() throws Exception {
         OneNode one = new OneNode(new Ledger()).ready();
         CompletableFuture<Void> release = new CompletableFuture<>();
-        deliver(one, release::join);
-        CatalogTest.waitForProblem(one.node, "libraft-delivery-1");
-        assertFalse(one.node.health().healthy());
-        release.complete(null);
-        CatalogTest.waitFor(() -> one.node.health().healthy());
+        List<CompletableFuture<Completion>> behind = new ArrayList<>();
+        Supplier<CompletableFuture<Void>> code =
+                () -> {
+                    var blocked = one.group.propose(OneNode.bytes("b")).thenRun(release::join);
+                    for (int i = 0; i < COUNT; i++) {
+                        behind.add(one.group.propose(OneNode.bytes("c")));
+                    }
+                    return blocked;
+                };
+        CompletableFuture<Void> blocked = OneNode.await(deliver(one, code));
+        for (int i = 0; i < COUNT; i++) {
+            assertEquals("" + (i + 3), OneNode.text(OneNode.await(behind.get(i)).result()));
+        }
         one.close();
+        assertFalse(blocked.isDone());
+        release.complete(null);
+        OneNode.await(blocked);
+    }
+
+    @Test
+    void waitingForACallOfAnotherNodeOnTheDeliveryThreadFails() throws Exception {
+        try (OneNode one = new OneNode(new Ledger()).ready();
+                Store store = OneStore.open(OneNode.folder())) {
+            Executable wait = store.lock("x").await().lost()::await;
+            var thrown = deliver(one, () -> assertThrows(LibraftException.class, wait));
+            assertEquals(ErrorCode.WOULD_DEADLOCK, OneNode.await(thrown).code());
+        }
     }
 
     @Test

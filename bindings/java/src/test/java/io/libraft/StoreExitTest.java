@@ -52,6 +52,13 @@ class StoreExitTest {
     }
 
     @Test
+    void aContinuationMayExitAlthoughAShutdownHookUsesAndClosesItsStore() throws Exception {
+        Programs.Ended ended = run(OneNode.folder(), "exit when lost");
+        assertEquals(List.of("1"), ended.lines(), ended.err());
+        assertEquals(7, ended.code(), ended.err());
+    }
+
+    @Test
     void aResultThatExceedsTheHeapIsRefusedAndCallsLeaveNothingInIt() throws Exception {
         Programs.Ended ended = run(OneNode.folder(), "heap");
         assertEquals(List.of("TOO_LARGE", "40", "TOO_LARGE"), ended.lines(), ended.err());
@@ -132,6 +139,9 @@ class StoreExitTest {
                 useInHook(store);
                 return;
             }
+            if (arguments[0].equals("exit when lost")) {
+                exitWhenLost(store);
+            }
             store.put("k", "v").await();
             LockOptions options = new LockOptions().ttl(Duration.ofSeconds(4));
             store.lock("x", options).await();
@@ -141,6 +151,19 @@ class StoreExitTest {
             if (arguments[0].equals("exit")) {
                 System.exit(3);
             }
+        }
+
+        private static void exitWhenLost(Store store) throws InterruptedException {
+            Runnable hook =
+                    () -> {
+                        System.out.println(store.increment("exits").join());
+                        store.close();
+                    };
+            Runtime.getRuntime().addShutdownHook(new Thread(hook));
+            Lock lock = store.lock("x").await();
+            lock.lost().thenRun(() -> System.exit(7));
+            store.revokeLease(lock.leaseId());
+            Thread.currentThread().join();
         }
 
         private static void useNodeInHook() {
