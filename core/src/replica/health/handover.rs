@@ -29,6 +29,7 @@ use raft::eraftpb::Message;
 use serde::{Deserialize, Serialize};
 
 use super::diagnosis::Diagnosis;
+use super::links;
 use super::turns::{Successor, Turns};
 use super::HealthHandler;
 use crate::deliberate::{is_on, Bug};
@@ -221,8 +222,8 @@ impl<C> Handover<C> {
     }
 
     /// The best voter that can take over and is not affected by the same `reason`. Voters are
-    /// ranked by fewest ignored offers, then known good health and no snapshot due, then highest
-    /// priority, before a pause then the most recent snapshot, and then longest log.
+    /// ranked by fewest ignored offers, then known good health, links to all voters and no snapshot
+    /// due, then highest priority, before a pause the most recent snapshot, and then longest log.
     fn successor(&self, roster: &Roster<'_>, turns: &Turns, reason: Reason) -> Option<RaftId> {
         let rank = |member: &Member| {
             let id = member.raft_id();
@@ -233,6 +234,8 @@ impl<C> Handover<C> {
             let is_idle = is_well && !peer.reported.outlook.wants_turn;
             let has_recovered =
                 self.relapses.get(&id).is_none_or(|relapses| relapses.are_over(&roster.clock));
+            // A voter that it cannot reach would no longer serve its clients.
+            let is_linked = links::reaches_all(roster, id);
             let suits = match reason {
                 Reason::Leaving | Reason::LogFull => true,
                 Reason::DiskHangs { since } => peer.acknowledged_at >= Some(since),
@@ -245,9 +248,10 @@ impl<C> Handover<C> {
                 Reason::Pause(wanted) => is_well && wanted.accepts(&peer.reported),
                 // A preferred member that has handed over for its snapshot must take that first.
                 Reason::Outranked { priority } => {
-                    is_idle && has_recovered && peer.reported.priority > priority
+                    let is_worthwhile = is_linked || priority == DRAINED;
+                    is_idle && has_recovered && is_worthwhile && peer.reported.priority > priority
                 }
-                Reason::Balance(equal) => id == equal && is_idle && has_recovered,
+                Reason::Balance(equal) => id == equal && is_idle && has_recovered && is_linked,
             };
             let is_before_pause = matches!(reason, Reason::Pause(_));
             let recency = Reverse(is_before_pause.then_some(peer.reported.outlook.due_percent));
@@ -261,6 +265,7 @@ impl<C> Handover<C> {
             (suits && is_due).then_some((
                 ignored,
                 is_well,
+                is_linked,
                 is_idle,
                 peer.reported.priority,
                 recency,
@@ -274,7 +279,9 @@ impl<C> Handover<C> {
 }
 
 fn can_take_over(roster: &Roster<'_>, turns: &Turns, voter: RaftId) -> bool {
-    roster.can_take_over(voter) && !turns.is_about_to_save(roster, voter)
+    roster.can_take_over(voter)
+        && links::reaches_majority(roster, voter)
+        && !turns.is_about_to_save(roster, voter)
 }
 
 /// The text may be read on another node. `why` is `None` for a requested transfer.
@@ -322,7 +329,66 @@ impl<C> Diagnosis<'_, C> {
             && self.snapshots.recipients().next().is_none();
         let is_equal = roster.report_of_peer(voter)?.priority == self.priority();
         (is_calm && is_equal).then_some(())?;
-        handover.successor(&roster, &self.health.turns, Reason::Balance(voter))
+        let successor = |reason| handover.successor(&roster, &self.health.turns, reason);
+        // A preferred member that cannot take over does not count.
+        let is_moot = |it| matches!(it, Reason::Outranked { .. }) && successor(it).is_none();
+        successor(Reason::Balance(voter)).filter(|_| self.reason().is_none_or(is_moot))
+    }
+
+    fn reason(&self) -> Option<Reason> {
+        let machine = self.machine;
+        let has_state = !machine.has_failed() && machine.loss().is_none();
+        // A disk that has just become full makes snapshots fail too. It gets time to recover.
+        let cannot_save =
+            self.snapshots.warning().is_some() && !self.cx.outbox.space().refuses_entries();
+        let priority = self.priority();
+        let is_stuck = self.machine_stuck_since().is_some_and(|since| !self.is_patient(since));
+        if self.health.handover.is_stopping || self.phase.is_removed() {
+            Some(Reason::Leaving)
+        } else if let Some(since) = self.disk_hangs_since() {
+            Some(Reason::DiskHangs { since })
+        } else if self.log_refuses_since().is_some() {
+            Some(Reason::LogFull)
+        } else if !has_state || is_stuck {
+            Some(Reason::Machine { applied: machine.applied(), has_state })
+        } else if self.leads_without_commits()
+            && (self.do_reads_keep_failing() || cannot_save && !self.snapshots.waits_to_send())
+        {
+            Some(Reason::Stalled)
+        } else if self.is_log_unreadable() {
+            Some(Reason::LogUnreadable)
+        } else if machine.comparisons().is_outvoted(self.cx.raft_id()) {
+            let (roster, comparisons) = (self.roster()?, machine.comparisons());
+            let is_tied = |id| comparisons.different_at(id) > 0 && !comparisons.is_outvoted(id);
+            let mut voters = roster.membership().voters().map(Member::raft_id);
+            let tied = voters.find(|id| is_tied(*id) && roster.can_take_over(*id));
+            Some(tied.map_or(Reason::Snapshots, Reason::Outvoted))
+        } else if cannot_save {
+            Some(Reason::Snapshots)
+        } else if self.lacks_resources() {
+            Some(Reason::Shortage)
+        } else if let Some(successor) = self.successor_for_pause() {
+            Some(Reason::Pause(successor))
+        } else {
+            let is_outranked =
+                self.members.peers().any_reports(|report| report.priority > priority);
+            // The preferred member may have handed over because it could not send this snapshot.
+            let answers = |to| self.roster().is_some_and(|roster| roster.answers(to));
+            (is_outranked && !self.snapshots.recipients().any(answers))
+                .then_some(Reason::Outranked { priority })
+        }
+    }
+
+    /// Whether a transfer that a member can use is worth waiting for a state machine that is stuck:
+    /// see `snapshots/preparation.rs`.
+    fn is_patient(&self, stuck_since: Tick) -> bool {
+        let Some(roster) = self.roster() else { return false };
+        let can_store = |to| {
+            let report = roster.report_of_peer(to);
+            report.is_some_and(|it| it.impairment != Some(Impairment::SnapshotNotStored))
+        };
+        self.snapshots.recipients().any(can_store)
+            && self.snapshots.preparation().is_patient(&self.cx.clock, stuck_since)
     }
 
     /// Tells the successor whether a caller has chosen it, in a field that an offer does not use.
@@ -340,7 +406,7 @@ impl<C> HealthHandler<'_, C> {
     }
 
     pub fn on_balance(&mut self, to: NodeId) {
-        if let Some(equal) = self.diagnosis().equal_on(to).filter(|_| self.reason().is_none()) {
+        if let Some(equal) = self.diagnosis().equal_on(to) {
             self.offer(equal, Reason::Balance(equal));
         }
     }
@@ -368,7 +434,8 @@ impl<C> HealthHandler<'_, C> {
             consensus.abort_transfer();
         }
         self.health.handover.running = None;
-        let Some((reason, roster)) = self.reason().zip(self.diagnosis().roster()) else { return };
+        let diagnosis = self.diagnosis();
+        let Some((reason, roster)) = diagnosis.reason().zip(diagnosis.roster()) else { return };
         let Some(successor) = self.health.handover.successor(&roster, &self.health.turns, reason)
         else {
             return;
@@ -390,62 +457,6 @@ impl<C> HealthHandler<'_, C> {
         *offers = Offers { count: offers.count.saturating_add(1), last_at: self.cx.now() };
         handover.offered_to = Some(successor);
         self.phase.consensus_mut().into_iter().for_each(|raft| raft.transfer_to(successor));
-    }
-
-    fn reason(&self) -> Option<Reason> {
-        let (diagnosis, machine) = (self.diagnosis(), self.machine);
-        let has_state = !machine.has_failed() && machine.loss().is_none();
-        // A disk that has just become full makes snapshots fail too. It gets time to recover.
-        let cannot_save =
-            self.snapshots.warning().is_some() && !self.cx.outbox.space().refuses_entries();
-        let priority = diagnosis.priority();
-        let is_stuck = diagnosis.machine_stuck_since().is_some_and(|since| !self.is_patient(since));
-        if self.health.handover.is_stopping || self.phase.is_removed() {
-            Some(Reason::Leaving)
-        } else if let Some(since) = diagnosis.disk_hangs_since() {
-            Some(Reason::DiskHangs { since })
-        } else if diagnosis.log_refuses_since().is_some() {
-            Some(Reason::LogFull)
-        } else if !has_state || is_stuck {
-            Some(Reason::Machine { applied: machine.applied(), has_state })
-        } else if diagnosis.leads_without_commits()
-            && (diagnosis.do_reads_keep_failing() || cannot_save && !self.snapshots.waits_to_send())
-        {
-            Some(Reason::Stalled)
-        } else if diagnosis.is_log_unreadable() {
-            Some(Reason::LogUnreadable)
-        } else if machine.comparisons().is_outvoted(self.cx.raft_id()) {
-            let (roster, comparisons) = (diagnosis.roster()?, machine.comparisons());
-            let is_tied = |id| comparisons.different_at(id) > 0 && !comparisons.is_outvoted(id);
-            let mut voters = roster.membership().voters().map(Member::raft_id);
-            let tied = voters.find(|id| is_tied(*id) && roster.can_take_over(*id));
-            Some(tied.map_or(Reason::Snapshots, Reason::Outvoted))
-        } else if cannot_save {
-            Some(Reason::Snapshots)
-        } else if diagnosis.lacks_resources() {
-            Some(Reason::Shortage)
-        } else if let Some(successor) = diagnosis.successor_for_pause() {
-            Some(Reason::Pause(successor))
-        } else {
-            let is_outranked =
-                self.members.peers().any_reports(|report| report.priority > priority);
-            // The preferred member may have handed over because it could not send this snapshot.
-            let answers = |to| diagnosis.roster().is_some_and(|roster| roster.answers(to));
-            (is_outranked && !self.snapshots.recipients().any(answers))
-                .then_some(Reason::Outranked { priority })
-        }
-    }
-
-    /// Whether a transfer that a member can use is worth waiting for a state machine that is stuck:
-    /// see `snapshots/preparation.rs`.
-    fn is_patient(&self, stuck_since: Tick) -> bool {
-        let Some(roster) = self.diagnosis().roster() else { return false };
-        let can_store = |to| {
-            let report = roster.report_of_peer(to);
-            report.is_some_and(|it| it.impairment != Some(Impairment::SnapshotNotStored))
-        };
-        self.snapshots.recipients().any(can_store)
-            && self.snapshots.preparation().is_patient(&self.cx.clock, stuck_since)
     }
 
     /// Returns the reason in words.

@@ -73,6 +73,23 @@ impl Quorum<'_> {
     }
 }
 
+/// Whether a voter could win an election, as far as the reports to this leader tell.
+pub fn reaches_majority(roster: &Roster<'_>, voter: RaftId) -> bool {
+    let (quorum, voters) = (of_followers(roster), || roster.membership().voters());
+    voters().filter(|other| quorum.are_linked(voter, other.raft_id())).count()
+        > voters().count() / 2
+}
+
+/// Whether a voter has a link with each voter that works.
+pub fn reaches_all(roster: &Roster<'_>, voter: RaftId) -> bool {
+    of_followers(roster).unlinked_from(voter).is_empty()
+}
+
+/// The leader's own log has no bearing on links.
+fn of_followers<'a>(roster: &Roster<'a>) -> Quorum<'a> {
+    Quorum { roster: *roster, is_own_log_usable: true }
+}
+
 /// Whether the leader has reported missing links of this replica since it started, or for an
 /// election timeout. Reconnecting to a voter that has just restarted takes a moment.
 pub fn are_missing(roster: &Roster<'_>) -> bool {

@@ -2,6 +2,7 @@
 
 use raft::eraftpb::MessageType;
 
+use super::problems::cannot_dial;
 use super::world::{learner, options, options_with, space, Packet, World};
 use crate::log::Admission;
 use crate::replica::{Event, MachineWork, PeerMessage};
@@ -349,6 +350,43 @@ fn a_member_that_does_not_take_over_is_followed_by_another() {
         |packet: &Packet| is_offer(packet) && *first.get_or_insert(packet.to) == packet.to;
     live_losing(&mut world, 30, &[], &[], &mut is_lost);
     assert_eq!(leader(&world), first.map(|first| 5 - first));
+}
+
+#[test]
+fn a_voter_without_links_to_a_majority_is_not_offered_the_leadership() {
+    let mut world = World::formed(5);
+    cannot_dial(&mut world, 5, &[2, 3, 4]);
+    (2..=4).for_each(|node_id| world.step(node_id, Event::Drain { is_drained: true }));
+    live(&mut world, 4, &[], &[]);
+    world.step(1, Event::Drain { is_drained: true });
+    live(&mut world, 4, &[], &[]);
+    assert_eq!(leader(&world), Some(1));
+    world.step(2, Event::Drain { is_drained: false });
+    live(&mut world, 4, &[], &[]);
+    assert_eq!(leader(&world), Some(2));
+}
+
+#[test]
+fn leaders_are_not_spread_to_a_voter_that_cannot_reach_another() {
+    let mut world = World::formed(3);
+    for (unreachable, expected) in [(&[3][..], 1), (&[], 2)] {
+        cannot_dial(&mut world, 2, unreachable);
+        live(&mut world, 4, &[], &[]);
+        world.step(1, Event::Balance { to: 2 });
+        live(&mut world, 4, &[], &[]);
+        assert_eq!(leader(&world), Some(expected));
+    }
+}
+
+#[test]
+fn leaders_are_spread_while_the_preferred_member_cannot_lead() {
+    let mut world = preferring_node_3();
+    machine_fails(&mut world, 3);
+    live(&mut world, 10, &[], &[]);
+    let from = leader(&world).unwrap();
+    world.step(from, Event::Balance { to: 3 - from });
+    live(&mut world, 4, &[], &[]);
+    assert_eq!(leader(&world), Some(3 - from));
 }
 
 #[test]

@@ -471,7 +471,7 @@ fn a_voter_that_stops_is_not_counted_although_its_machine_has_failed() {
     assert!(!condition(&world, 2).can_stop);
 }
 
-fn cannot_dial(world: &mut World, from: NodeId, to: &[NodeId]) {
+pub fn cannot_dial(world: &mut World, from: NodeId, to: &[NodeId]) {
     let failures = to.iter().map(|to| (*to, "connection refused".to_string())).collect();
     world.step(from, Event::DialFailures { failures });
 }
