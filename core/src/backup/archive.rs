@@ -118,7 +118,7 @@ impl<'a> Archive<'a> {
         Ok(places)
     }
 
-    pub(super) fn all_places(&self) -> Result<Vec<Place>> {
+    pub(crate) fn all_places(&self) -> Result<Vec<Place>> {
         let names = self.storage.list(MANIFESTS)?;
         let mut places: Vec<Place> = names.iter().filter_map(|name| Place::parse(name)).collect();
         places.order_by_key(|place| (place.group_id, place.number, place.index, place.snapshot));

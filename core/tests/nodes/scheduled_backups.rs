@@ -8,8 +8,9 @@ use crate::support::{
     change, cluster_with, eventually, group_options, leader, members_of, node_options, propose,
     recorder, reopen, status, transfer, Behaviour, Folder, Member, TIMEOUT,
 };
-use libraft::machine::MachineKind;
-use libraft::{backup, Change, Code, Error, Group, GroupOptions, Node, Storage};
+use libraft::catalog::{CatalogGroup, GroupFactory, GroupSpec};
+use libraft::machine::{MachineKind, MachineResult};
+use libraft::{backup, Catalog, Change, Code, Error, Group, GroupOptions, Machine, Node, Storage};
 
 /// How the names in an archive abbreviate the cluster of these tests.
 const CLUSTER: &str = "65e27c6eb2ae7ce9";
@@ -563,4 +564,75 @@ fn a_backup_that_is_dated_in_the_future_does_not_stop_the_schedule() {
     let options = scheduled(&archive, RARELY_MS, group_options(&[]));
     let member = reopen(&folder, 1, options, Behaviour::default());
     eventually("a backup", || (status(&member.group).backup_index >= index).then_some(()));
+}
+
+#[test]
+fn one_prune_serves_all_groups_that_share_an_archive() {
+    const GROUPS: u64 = 24;
+    let folder = Folder::new();
+    let (shared, prunes) = counting(&open_archive(&folder.node(9)), "prune");
+    let other = open_archive(&folder.node(8));
+    let node = Node::open(node_options(&folder, 1)).unwrap();
+    let start = |group_id, archive: &Arc<dyn Storage>| {
+        let options = group_options(&members_of(std::slice::from_ref(&node)));
+        // Each group has an object of its own, as it does in a binding.
+        let archive = hooked(archive, |_, _| Ok(()));
+        let options = scheduled(&archive, RARELY_MS, GroupOptions { group_id, ..options });
+        node.start_group(options, recorder(Behaviour::default()).0).unwrap()
+    };
+    // The prune of a third archive keeps all others waiting.
+    let gate = Arc::new(Mutex::new(()));
+    let (closed, waiting) = (gate.lock().unwrap(), gate.clone());
+    let gated = hooked(&open_archive(&folder.node(7)), move |method, name| {
+        if method == "put" && name.starts_with("backup-marks/prune-") {
+            drop(waiting.lock());
+            return Err(Error::rejected(Code::Io, "out of order"));
+        }
+        Ok(())
+    });
+    let (gated, gated_prunes) = counting(&gated, "prune");
+    start(100, &gated);
+    eventually("the first prune", || (gated_prunes.load(SeqCst) > 0).then_some(()));
+    let await_backup =
+        |it: &Group| eventually("a backup", || (status(it).backup_index > 0).then_some(()));
+    let groups: Vec<Group> = (1..=GROUPS).map(|group_id| start(group_id, &shared)).collect();
+    groups.iter().for_each(await_backup);
+    let before = prunes.load(SeqCst);
+    drop(closed);
+
+    // Prunes run in the order in which they became due.
+    let (other, other_prunes) = counting(&other, "prune");
+    start(101, &other);
+    eventually("the last prune", || (other_prunes.load(SeqCst) > 0).then_some(()));
+    assert!(prunes.load(SeqCst) >= 1 && prunes.load(SeqCst) <= before + 2, "{prunes:?}");
+}
+
+struct BackedUp(Arc<dyn Storage>);
+
+impl GroupFactory for BackedUp {
+    fn start(&self, group: &CatalogGroup) -> MachineResult<(GroupOptions, Machine)> {
+        let options = GroupOptions { group_id: group.group_id, ..group_options(&[]) };
+        Ok((scheduled(&self.0, RARELY_MS, options), recorder(Behaviour::default()).0))
+    }
+
+    fn delete(&self, _: &CatalogGroup) -> MachineResult<()> {
+        Ok(())
+    }
+}
+
+#[test]
+fn a_group_that_is_created_again_does_not_miss_the_backups_of_its_predecessor() {
+    let folder = Folder::new();
+    let (archive, node) =
+        (open_archive(&folder.node(9)), Node::open(node_options(&folder, 1)).unwrap());
+    let options = group_options(&members_of(std::slice::from_ref(&node)));
+    let catalog = Catalog::start(&node, options, BackedUp(archive.clone())).unwrap();
+    for _ in 0..2 {
+        catalog.create_group(GroupSpec::new(7, [1])).wait().unwrap();
+        let group = node.group(7).unwrap();
+        let index =
+            eventually("a backup", || Some(status(&group).backup_index).filter(|it| *it > 0));
+        catalog.delete_group(7).wait().unwrap();
+        backup::remove(&*archive, 7, index).unwrap();
+    }
 }

@@ -24,6 +24,7 @@ use crate::replica::Event;
 use crate::snapshot::block::BlockHash;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::Uuid;
+use crate::types::order::Order;
 use crate::types::storage::Storage;
 
 /// What the jobs of a group have learned about its archive.
@@ -39,6 +40,16 @@ pub(super) struct Findings {
     written_at_ms: Option<i64>,
     verdicts: Verdicts,
     repairs: Repairs,
+}
+
+impl Findings {
+    /// Whether the group's last verified backup is among `places`, which are ordered by group.
+    pub(super) fn is_backed_up_in(&self, places: &[Place]) -> bool {
+        self.verified.as_ref().is_some_and(|(own, _)| {
+            let first = places.partition_point(|it| it.group_id < own.group_id);
+            places[first..].iter().take_while(|it| it.group_id == own.group_id).any(|it| it == own)
+        })
+    }
 }
 
 pub(super) struct Job {
@@ -154,7 +165,8 @@ impl Job {
             return Ok(places);
         }
         let place = self.archive.display("backups");
-        let known = KnownArchive::new(&self.schedule.directory, group, place.clone())?;
+        let generation = self.context.group.charter.as_ref().map(|charter| charter.generation);
+        let known = KnownArchive::new(&self.schedule.directory, group, generation, &place)?;
         if !places.is_empty() {
             self.findings.has_seen_backup = true;
             // A node whose own disk is full needs its backups most.
@@ -310,6 +322,19 @@ impl Job {
             Ok(())
         });
         mark.remove(&*self.archive);
+        match &pruned {
+            Ok(()) => {
+                // Without the listing, each group prunes for itself.
+                let mut places = Archive::new(&*self.archive).all_places().unwrap_or_default();
+                places.order_by_key(|place| place.group_id);
+                self.schedule.share_prune(&places, begun_ms);
+            }
+            // The mark of each further attempt would hold up backups, and the rival too.
+            Err(Setback::Blocked(_)) => {
+                self.schedule.pause_prunes(POLL_EVERY.as_millis() as i64, self.interval_ms());
+            }
+            Err(Setback::Failed(_)) => {}
+        }
         pruned
     }
 

@@ -18,6 +18,7 @@ use super::super::calls::GroupKey;
 use super::back_up::{Backups, Running};
 use super::program_storage::ProgramStorages;
 use super::watched_storage::{StorageCalls, WatchedStorage};
+use crate::backup::Place;
 use crate::directory::Identity;
 use crate::os::lock::Mutex;
 use crate::types::ids::{GroupId, NodeId, Uuid};
@@ -235,6 +236,14 @@ impl BackupSchedule {
             (scheduled.findings, scheduled.running) = (findings, None);
             record(&mut scheduled.timetable, self.now_ms());
         }
+    }
+
+    /// A prune frees the garbage of all groups in its archive. Those are recognised by their
+    /// backups, because each may have its own object for the same archive.
+    fn share_prune(&self, places: &[Place], begun_ms: i64) {
+        let mut state = self.state.lock();
+        let served = state.groups.values_mut().filter(|it| it.findings.is_backed_up_in(places));
+        served.for_each(|scheduled| scheduled.timetable.pruned_by_another(begun_ms));
     }
 
     fn pause_prunes(&self, took_ms: i64, pause_ms_max: i64) {

@@ -64,6 +64,10 @@ pub(super) struct Timetable {
     prune: Option<Attempts>,
     /// Whether a prune was planned in this term. An earlier leader may have left one undone.
     has_planned_prune: bool,
+    /// When a prune was last planned.
+    garbage_at_ms: i64,
+    /// Until then garbage waits, so that the groups of an archive share the next prune too.
+    shares_prune_until_ms: i64,
     look_at_ms: i64,
 }
 
@@ -87,6 +91,8 @@ impl Timetable {
             backup: Attempts::default(),
             prune: None,
             has_planned_prune: false,
+            garbage_at_ms: 0,
+            shares_prune_until_ms: 0,
             look_at_ms: 0,
         }
     }
@@ -116,8 +122,10 @@ impl Timetable {
         has_seen_backup: bool,
     ) -> impl Iterator<Item = (Task, i64)> {
         let leads = self.term.is_some();
+        // After a failure, the archive may be full.
+        let may_prune = leads && (now_ms >= self.shares_prune_until_ms || self.backup.failures > 0);
         let tasks = [
-            self.prune.as_ref().filter(|_| leads).map(|prune| (Task::Prune, prune.due_ms)),
+            self.prune.as_ref().filter(|_| may_prune).map(|prune| (Task::Prune, prune.due_ms)),
             leads.then_some((Task::BackUp, self.backup.due_ms)),
             (!leads && !has_seen_backup).then_some((Task::Look, self.look_at_ms)),
         ];
@@ -163,9 +171,16 @@ impl Timetable {
     /// after any failure would remove the blocks from which the next attempt resumes.
     pub(super) fn plan_prune(&mut self, has_garbage: bool, now_ms: i64) {
         if has_garbage || !self.has_planned_prune && self.backup.failure.is_none() {
-            self.has_planned_prune = true;
+            (self.has_planned_prune, self.garbage_at_ms) = (true, now_ms);
             self.prune.get_or_insert(Attempts::due_at(now_ms));
         }
+    }
+
+    /// Another group has completed a prune of the same archive, which began at `begun_ms`.
+    pub(super) fn pruned_by_another(&mut self, begun_ms: i64) {
+        let has_garbage = self.prune.is_some() && self.garbage_at_ms >= begun_ms;
+        self.prune = has_garbage.then(|| Attempts::due_at(self.garbage_at_ms));
+        self.shares_prune_until_ms = begun_ms + self.interval_ms / 2;
     }
 
     pub(super) fn pruned(&mut self, setback: Option<Setback>, now_ms: i64) {
