@@ -4938,8 +4938,8 @@ int32_t libraft_catalog_get_group(libraft_catalog *catalog,
  *
  * **Threads**: any thread, but not in a callback. Blocks.
  * **Ownership**: not transferred.
- * **Errors**: as libraft_group_wait_ready; LIBRAFT_ERR_OPEN_FAILED if a group could not be started
- * or deleted.
+ * **Errors**: as libraft_group_wait_ready; LIBRAFT_ERR_OPEN_FAILED if a callback of the factory
+ * has failed.
  */
 int32_t libraft_catalog_wait_ready(libraft_catalog *catalog,
                                    uint64_t timeout_ms,

@@ -80,7 +80,7 @@ class Catalog {
   /// Waits until the catalog has caught up on this node, and Node::group finds each of the node's
   /// groups. They may not have a leader yet. Blocks.
   ///
-  /// Errors: as Group::wait_ready; Code::open_failed if a group could not be started or deleted.
+  /// Errors: as Group::wait_ready; Code::open_failed if a callback of the factory has failed.
   Result<void> wait_ready(std::chrono::milliseconds timeout) {
     return detail::checked([&](libraft_error **error) {
       return libraft_catalog_wait_ready(handle(), detail::timeout_ms(timeout), error);

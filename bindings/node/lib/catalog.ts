@@ -117,8 +117,8 @@ export class Catalog {
    * Resolves when the catalog has caught up on this node, and `node.group()` has each of the node's
    * groups. They may not have a leader yet.
    *
-   * Rejects with `TIMEOUT` after `timeoutMs`, or with `OPEN_FAILED` if a group could not be started
-   * or deleted.
+   * Rejects with `TIMEOUT` after `timeoutMs`, or with `OPEN_FAILED` if a callback of the factory
+   * has failed.
    */
   async waitReady(timeoutMs?: number | WaitOptions, options?: CallOptions): Promise<void> {
     const { milliseconds, signal } = checkWait('waitReady', timeoutMs, options);

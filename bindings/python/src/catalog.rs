@@ -78,7 +78,7 @@ impl Catalog {
     /// groups. They may not have a leader yet.
     ///
     /// Returns a Future of None. It raises UnavailableError after `timeout` seconds, or an error
-    /// with Code.OPEN_FAILED if a group could not be started or deleted.
+    /// with Code.OPEN_FAILED if a callback of the factory has failed.
     #[pyo3(signature = (timeout=None), text_signature = "($self, timeout=30.0)")]
     fn wait_ready(&self, py: Python<'_>, timeout: Option<&Bound<'_, PyAny>>) -> PyResult<Future> {
         self.call(py, |()| Value::Nothing, self.catalog.wait_ready(timeout_of(timeout)?))

@@ -101,23 +101,21 @@ fn adopt(target: &Target, group_id: u64, yes: bool) -> Outcome<()> {
 
 fn delete(target: &Target, group_id: u64, yes: bool) -> Outcome<()> {
     let catalog = Catalog::connect(&target.directory)?;
-    let (group, say) = (catalog.group(group_id)?, |line: &str| explain(target.json, line));
+    let Some(group) = catalog.list()?.into_iter().find(|it| it.group_id == group_id) else {
+        // This fails, once an earlier deletion is complete.
+        return catalog.call(&Request::Delete(group_id, 0)).map(drop);
+    };
+    let say = |line: &str| explain(target.json, line);
     let data = match group.data.is_empty() {
         true => String::new(),
         false => format!(" ('{}')", short_data(&group)),
     };
     say(&format!("Group {group_id}{data} has replicas on the nodes {}.", nodes_of(&group)));
     say("Each of them deletes its log, its snapshots and its state for good. Only backups stay.");
-    if !yes {
-        if !confirm(&group_id.to_string())? {
-            return Err("nothing was deleted".into());
-        }
-        // The question may have been open for long.
-        if catalog.group(group_id)?.generation != group.generation {
-            return Err("nothing was deleted: another group has this id by now".into());
-        }
+    if !yes && !confirm(&group_id.to_string())? {
+        return Err("nothing was deleted".into());
     }
-    catalog.call(&Request::Delete(group_id))?;
+    catalog.call(&Request::Delete(group_id, group.generation))?;
     match target.json {
         true => println!("{}", json!({ "group_id": group_id, "generation": group.generation })),
         false => {

@@ -229,8 +229,11 @@ impl Agent {
         let is_ready = self.ready().is_set();
         let (mut problems, work) = (self.recoveries(), self.work.lock());
         if !is_ready {
-            problems
-                .push("the catalog has not caught up and started this node's groups yet".into());
+            problems.push(String::from(match () {
+                () if self.is_outside() => "this node was removed from the catalog",
+                () if self.caught_up.is_set() => "the catalog is still starting this node's groups",
+                () => "the catalog has not caught up on this node yet",
+            }));
         }
         if is_ready && work.busy.is_empty() && !work.has_due && !self.is_outside() {
             let stopped = self.stopped_groups().into_iter();

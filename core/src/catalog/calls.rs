@@ -27,7 +27,8 @@ pub enum Request {
         group_id: GroupId,
         members: Vec<NodeId>,
     },
-    Delete(GroupId),
+    /// Deletes only this generation. With 0, it only waits for an earlier deletion.
+    Delete(GroupId, Generation),
     List,
     /// Waits until the node votes in the group and has its state, or has left it.
     Probe {
@@ -62,7 +63,9 @@ impl Agent {
             Request::SetMembers { group_id, members } => {
                 vec![self.set_members(group_id, members).await?]
             }
-            Request::Delete(group_id) => self.delete(group_id).await.map(|()| Vec::new())?,
+            Request::Delete(id, generation) => {
+                self.delete(id, Some(generation)).await.map(|()| Vec::new())?
+            }
             Request::Probe { group_id, node_id } => vec![self.probe(group_id, node_id).await?],
             Request::Adopt(group_id) => vec![self.adopt(group_id).await?],
             Request::List => self.list().await?,
@@ -240,7 +243,7 @@ impl Agent {
         Err(Error::unknown(Code::Timeout, message))
     }
 
-    pub async fn delete(&self, group_id: GroupId) -> Result<()> {
+    pub async fn delete(&self, group_id: GroupId, only: Option<Generation>) -> Result<()> {
         self.read().await?;
         let Some(record) = self.applied.state().record(group_id).cloned() else {
             // The call may be a repetition, whose caller then relies on the free space.
@@ -248,6 +251,11 @@ impl Agent {
             return Err(not_found(group_id));
         };
         let generation = record.charter.generation;
+        if only.is_some_and(|only| only != generation) {
+            let message =
+                format!("nothing was deleted: another group has the id {group_id} by now");
+            return Err(Error::rejected(Code::GroupExists, message));
+        }
         let deleted = self.propose(Command::Delete { group_id, generation }).await?;
         self.wait_evicted(group_id, record.nodes().collect(), generation).await?;
         deleted.map(drop).ok_or_else(|| not_found(group_id))
@@ -341,6 +349,10 @@ impl Agent {
     fn describe_delay(&self, group_id: GroupId) -> String {
         if let Some(failure) = self.work.lock().failures.get(&group_id) {
             return format!("on this node, {}", failure.message);
+        }
+        if self.work.lock().busy.contains_key(&group_id) {
+            return "on this node, its start or the deletion of its predecessor has not ended"
+                .into();
         }
         let failure = self.replica(group_id, |_| true).and_then(|it| it.status().ok()?.failure);
         if let Some(failure) = failure.filter(|it| it.code != Code::Removed) {

@@ -148,7 +148,7 @@ impl Catalog {
     ///
     /// **Errors**: `GroupNotFound`; `Timeout` with an unknown outcome if a member is late.
     pub fn delete_group(&self, group_id: GroupId) -> Pending<'static, ()> {
-        self.call(move |agent| async move { agent.delete(group_id).await })
+        self.call(move |agent| async move { agent.delete(group_id, None).await })
     }
 
     /// All groups of the cluster's catalog, sorted by id. The read is linearizable.
@@ -175,7 +175,7 @@ fn add_handlers(
     node: &Node,
     group_id: GroupId,
     started: &Arc<OnceLock<Weak<Agent>>>,
-) -> Result<[Registration; 4]> {
+) -> Result<[Registration; 5]> {
     let [for_control, for_metrics, for_health, for_changes] = [(); 4].map(|()| {
         let started = started.clone();
         move || started.get().and_then(Weak::upgrade)
@@ -192,6 +192,7 @@ fn add_handlers(
     Ok([
         node.register(Handler::Changes { group_id, check: Arc::new(check) })?,
         control.map_err(exists)?,
+        node.register(Handler::FreesSpace(group_id))?,
         node.add_metrics_handler(move || for_metrics().map_or(Vec::new(), |it| it.metrics()))?,
         node.register(Handler::Health(Arc::new(problems)))?,
     ])

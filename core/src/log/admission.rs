@@ -42,10 +42,7 @@ impl Log {
     ///
     /// This ignores [`Log::failure`], so that a failed disk is not reported as full.
     pub fn admission(&self, bytes: u64) -> Admission {
-        // Every batch is padded to whole blocks, and every entry has a header of a few bytes.
-        let wanted = bytes.saturating_add(bytes / 8).saturating_add(2 * BLOCK_BYTES as u64);
-        let promised = self.unwritten_bytes() + self.spare_bytes();
-        let needed = promised.saturating_add(wanted).saturating_sub(self.room + self.ready_bytes);
+        let needed = self.missing_bytes(bytes, self.spare_bytes());
         if needed > self.allocatable_bytes() {
             Admission::Full
         } else if needed > 0 && self.lacks_resources() {
@@ -61,6 +58,20 @@ impl Log {
         } else {
             Admission::Admitted
         }
+    }
+
+    /// Whether a full log has room for entries that lead to free space. They may take half of the
+    /// spare space.
+    pub fn has_spare_for(&self, bytes: u64) -> bool {
+        self.missing_bytes(bytes, self.spare_bytes() / 2) == 0
+    }
+
+    /// What must be allocated so that `left_bytes` remain after `bytes` of entries.
+    fn missing_bytes(&self, bytes: u64, left_bytes: u64) -> u64 {
+        // Every batch is padded to whole blocks, and every entry has a header of a few bytes.
+        let wanted = bytes.saturating_add(bytes / 8).saturating_add(2 * BLOCK_BYTES as u64);
+        let promised = self.unwritten_bytes() + left_bytes;
+        promised.saturating_add(wanted).saturating_sub(self.room + self.ready_bytes)
     }
 
     /// Whether [`Log::admission`] would admit `bytes` more.

@@ -40,6 +40,8 @@ pub(crate) enum Handler {
         group_id: GroupId,
         check: ChangeCheck,
     },
+    /// The entries of this group delete replicas, so they may use the spare space of a full log.
+    FreesSpace(GroupId),
     /// Returns problems.
     Health(Arc<dyn Fn() -> Vec<String> + Send + Sync>),
 }
@@ -87,6 +89,13 @@ impl Handlers {
             _ => None,
         });
         check.map_or(Ok(()), |check| check(steps))
+    }
+
+    pub(super) fn group_that_frees_space(&self) -> Option<GroupId> {
+        self.0.lock().handlers.values().find_map(|handler| match handler {
+            Handler::FreesSpace(group_id) => Some(*group_id),
+            _ => None,
+        })
     }
 
     pub(super) fn problems(&self) -> Vec<String> {

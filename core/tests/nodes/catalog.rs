@@ -441,7 +441,7 @@ fn a_node_that_is_added_to_the_catalog_again_is_not_ready_until_its_groups_run()
     eventually("its return", || change(catalog, add.clone()).ok());
     eventually("a start", || (returned.program.starts.load(Ordering::SeqCst) > 1).then_some(()));
     let problems = returned.node.health().unwrap().problems;
-    assert!(problems.iter().any(|it| it.contains("started this node's groups")), "{problems:?}");
+    assert!(problems.iter().any(|it| it.contains("starting this node's groups")), "{problems:?}");
     drop(hanging);
     returned.catalog.wait_ready(TIMEOUT).wait().unwrap();
     assert!(returned.node.group(ROOM).is_some());

@@ -102,8 +102,8 @@ pub unsafe extern "C" fn libraft_catalog_get_group(
 ///
 /// **Threads**: any thread, but not in a callback. Blocks.
 /// **Ownership**: not transferred.
-/// **Errors**: as libraft_group_wait_ready; LIBRAFT_ERR_OPEN_FAILED if a group could not be started
-/// or deleted.
+/// **Errors**: as libraft_group_wait_ready; LIBRAFT_ERR_OPEN_FAILED if a callback of the factory
+/// has failed.
 #[no_mangle]
 pub unsafe extern "C" fn libraft_catalog_wait_ready(
     catalog: *mut libraft_catalog,

@@ -5,7 +5,9 @@ use std::path::Path;
 use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
-use libraft::{GroupOptions, Node};
+use libraft::catalog::{Catalog, CatalogGroup, GroupFactory, GroupSpec};
+use libraft::machine::MachineResult;
+use libraft::{Code, GroupOptions, Machine, Node};
 
 use libraft_tests::counter::{alone, count, node_options, Counter, TIMEOUT};
 use libraft_tests::fresh_directory;
@@ -169,5 +171,39 @@ fn a_disk_that_is_too_small_is_named_at_the_opening() {
         let error = Node::open(node_options(&directory)).expect_err("it does not open");
         assert_eq!(error.code, libraft::Code::NoSpace);
         assert!(error.message.contains("needs one of 64 MiB at least"), "{error}");
+    });
+}
+
+struct Counters;
+
+impl GroupFactory for Counters {
+    fn start(&self, group: &CatalogGroup) -> MachineResult<(GroupOptions, Machine)> {
+        Ok((GroupOptions::new(group.group_id), Counter::default().into()))
+    }
+
+    fn delete(&self, _: &CatalogGroup) -> MachineResult<()> {
+        Ok(())
+    }
+}
+
+#[test]
+fn a_catalog_deletes_a_group_although_the_disk_is_full() {
+    in_own_namespace("small_disk::a_catalog_deletes_a_group_although_the_disk_is_full", || {
+        let directory = fresh_directory(env!("CARGO_TARGET_TMPDIR"), "relieved").join("member");
+        let disk = Tmpfs::mount(&directory, 128 * MIB);
+        let node = Node::open(node_options(&directory)).unwrap();
+        let catalog = Catalog::start(&node, alone(), Counters).unwrap();
+        catalog.wait_ready(TIMEOUT).wait().unwrap();
+        catalog.create_group(GroupSpec::new(9, [1])).wait().unwrap();
+        let group = node.group(9).unwrap();
+        disk.fill();
+        for bytes in [64 << 10, 1] {
+            let data = vec![1; bytes];
+            while !group.propose(&data).wait().is_err_and(|it| it.code == Code::NoSpace) {}
+        }
+        catalog.delete_group(9).wait().unwrap();
+        assert!(node.group(9).is_none());
+        disk.clear();
+        node.close().wait().unwrap();
     });
 }

@@ -908,7 +908,7 @@ class Catalog:
         They may not have a leader yet.
 
         Returns a Future of None. It raises UnavailableError after `timeout` seconds, or an error
-        with Code.OPEN_FAILED if a group could not be started or deleted.
+        with Code.OPEN_FAILED if a callback of the factory has failed.
         """
 
     def create_group(

@@ -533,10 +533,14 @@ impl<C> Diagnosis<'_, C> {
             (&roster.own_member()?.address, &self.cx.options.node.advertised_address);
         let is_alone =
             roster.membership().raft_ids().all(|id| id == roster.own_id || !roster.answers(id));
+        let advice = match self.cx.options.charter {
+            Some(_) => "run `raftctl set-address` for each of them in the catalog's own group",
+            None => "give it their present addresses in `initial_members`",
+        };
         (is_alone && listed != actual && !actual.is_empty()).then(|| {
             format!(
-                "this node has moved from {listed} to {actual}: if the others have moved too, give \
-                 it their present addresses in `initial_members`"
+                "this node has moved from {listed} to {actual}: if the others have moved too, \
+                 {advice}"
             )
         })
     }

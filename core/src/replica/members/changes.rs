@@ -174,7 +174,7 @@ impl<C> PendingChange<C> {
             }
             false => format!(
                 "the nodes {added:?} are learners now, but not yet voters: {why}; make the change \
-                 again"
+                 again once that has ended"
             ),
         };
         Error::rejected(Code::Timeout, message)

@@ -109,6 +109,8 @@ pub(super) struct Space {
     /// told.
     admission: Admission,
     of_refused: Admission,
+    /// The group whose replica was told to use the spare space of a full log.
+    exempt: Option<GroupKey>,
     is_scarce: bool,
     /// As the replicas were last told.
     compact_after_bytes: u64,
@@ -123,6 +125,7 @@ impl Default for Space {
             refused_ticks: 0,
             admission,
             of_refused: admission,
+            exempt: None,
             is_scarce: false,
             compact_after_bytes: 0,
         }
@@ -139,6 +142,7 @@ impl EventLoop {
     ) {
         let bytes: usize = proposals.iter().map(|(payload, _)| payload.len()).sum();
         let refusal = self.admission_of_proposals(bytes as u64).cause();
+        let refusal = refusal.filter(|_| self.exempt_group(bytes as u64) != Some(key));
         let refused = match &refusal {
             Some(_) => proposals.split_off(self.fitting(&proposals)),
             None => Vec::new(),
@@ -196,13 +200,28 @@ impl EventLoop {
 
     /// Returns whether the log admits the entries of a message.
     pub(super) fn admission_of(&self, envelope: &Envelope) -> Admission {
-        match (entry_bytes(envelope), &envelope.body) {
+        let bytes = entry_bytes(envelope);
+        let admission = match (bytes, &envelope.body) {
             (0, _) => Admission::Admitted,
             (bytes, PeerMessage::Propose { .. }) => self.admission_of_proposals(bytes),
             // A leader's entries need not leave room for locally queued proposals, which can keep
             // waiting.
             (bytes, _) => self.log.admission(bytes),
+        };
+        let is_addressed = |key| self.keys.get(&envelope.group_id) == Some(&key);
+        match admission {
+            Admission::Full if self.exempt_group(bytes).is_some_and(is_addressed) => {
+                Admission::Admitted
+            }
+            admission => admission,
         }
+    }
+
+    /// The group that may append `bytes` although the log is full: the catalog's, without which no
+    /// replica could be deleted or moved away.
+    fn exempt_group(&self, bytes: u64) -> Option<GroupKey> {
+        let key = self.keys.get(&self.node.handlers.group_that_frees_space()?)?;
+        self.log.has_spare_for(self.groups.get(key)?.queued_bytes + bytes).then_some(*key)
     }
 
     /// Refuses a message whose entries the log does not admit. An append is dropped as if it were
@@ -221,7 +240,7 @@ impl EventLoop {
         self.step(key, Event::Space { admission, of_refused: admission, is_scarce });
         self.step(key, Event::Message { peer, envelope });
         self.execute_effects();
-        self.step(key, self.space_event());
+        self.step(key, self.space_event(key));
     }
 
     /// Counts the proposals that a replica has not appended yet: they were admitted, and still need
@@ -262,17 +281,20 @@ impl EventLoop {
         }
         let before = (self.space.admission, self.space.of_refused);
         let is_scarce = self.log.is_space_scarce();
-        if (admission, of_refused) == before && is_scarce == self.space.is_scarce {
+        let exempt = is_full(admission, of_refused).then(|| self.exempt_group(0)).flatten();
+        if (admission, of_refused) == before
+            && (is_scarce, exempt) == (self.space.is_scarce, self.space.exempt)
+        {
             return;
         }
-        self.space.is_scarce = is_scarce;
+        (self.space.is_scarce, self.space.exempt) = (is_scarce, exempt);
         (self.space.admission, self.space.of_refused) = (admission, of_refused);
         if is_full(admission, of_refused) {
             let snapshots = self.node.snapshots.clone();
             self.node.background.snapshots_saved.run(move || snapshots.free_partial());
         }
         for key in self.keys_of_running_groups() {
-            self.step(key, self.space_event());
+            self.step(key, self.space_event(key));
         }
         // A log that is behind only slows its callers down. Health reports it if that lasts.
         match (is_full(before.0, before.1), is_full(admission, of_refused)) {
@@ -287,8 +309,12 @@ impl EventLoop {
     }
 
     /// The event that reports the log's admission state to a replica.
-    pub(super) fn space_event(&self) -> Event<Call> {
-        let Space { admission, of_refused, is_scarce, .. } = self.space;
+    pub(super) fn space_event(&self, key: GroupKey) -> Event<Call> {
+        let Space { admission, of_refused, is_scarce, exempt, .. } = self.space;
+        let [admission, of_refused] = [admission, of_refused].map(|it| match it {
+            Admission::Full if exempt == Some(key) => Admission::Admitted,
+            it => it,
+        });
         Event::Space { admission, of_refused, is_scarce }
     }
 }

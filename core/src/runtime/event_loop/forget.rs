@@ -135,6 +135,14 @@ impl EventLoop {
                 refuse(Code::GroupNotFound, "has already been forgotten on this node")
             }
             (_, Some((stopped, held))) if stopped.is_released || is_own_group(&held) => Ok(()),
+            (_, Some((stopped, held)))
+                if held.generation != 0 && tombstone(&stopped.held)?.is_some() =>
+            {
+                refuse(
+                    Code::MembershipInvalid,
+                    "belongs to a catalog: use its `move_replica` or `delete_group`",
+                )
+            }
             (_, Some((stopped, _))) if tombstone(&stopped.held)?.is_some() => refuse(
                 Code::MembershipInvalid,
                 "has formed, and its other members may depend on what this node holds: remove the \

@@ -401,7 +401,7 @@ impl EventLoop {
         hosted.queue.push(Work::Open);
         hosted.mark_dirty(&mut self.dirty);
         // Send the current admission state; later changes reach every running replica.
-        self.step(key, self.space_event());
+        self.step(key, self.space_event(key));
         if self.shares.is_drained() {
             self.step(key, Event::Drain { is_drained: true });
         }

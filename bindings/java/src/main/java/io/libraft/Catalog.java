@@ -57,7 +57,7 @@ public final class Catalog {
      *
      * @param timeout the longest time to wait, in whole milliseconds
      * @throws LibraftException {@link ErrorCode#TIMEOUT}, or {@link ErrorCode#OPEN_FAILED} if a
-     *     group could not be started or deleted
+     *     callback of the factory has failed
      */
     public void waitReady(Duration timeout) {
         FlatReader.answer(handle.waitReady(LibraftException.timeoutMillis(timeout)));
