@@ -3,7 +3,6 @@
 import type { CallOptions } from './abort';
 import { ask, query } from './bridge';
 import { withJson } from './json';
-import type { NativeStorage } from './native';
 import { checkFindOptions, refuseSurplus, signalOf, toId, type Id } from './options';
 import { checkStorage, type Storage } from './storage';
 import { StorageHost } from './storage-host';
@@ -67,10 +66,10 @@ export async function findBackup(
   options: FindBackupOptions = {},
 ): Promise<Backup | undefined> {
   refuseSurplus('findBackup', arguments[3]);
-  const [native, id] = [toArchive(archive), toId('groupId', groupId)];
+  const [host, id] = [toArchive(archive), toId('groupId', groupId)];
   const { beforeIndex = 0n, verify = false, signal } = checkFindOptions(options);
-  const begin = (call: number) => native.findBackup(call, id, beforeIndex, verify);
-  const found = await query<Backup | undefined>(begin, signal);
+  const begin = (call: number) => host.native().findBackup(call, id, beforeIndex, verify);
+  const found = await read<Backup | undefined>(host, begin, signal);
   return found && withJson(found);
 }
 
@@ -85,7 +84,7 @@ export async function removeBackup(
   options?: CallOptions,
 ): Promise<void> {
   const signal = signalOf('removeBackup', options);
-  const native = toArchive(archive);
+  const native = toArchive(archive).native();
   const [id, checkedIndex] = [toId('groupId', groupId), toId('index', index)];
   await ask<void>((call) => native.removeBackup(call, id, checkedIndex), { signal });
 }
@@ -93,8 +92,8 @@ export async function removeBackup(
 /** Lists all backups in an archive. This needs no node. Rejects with the errors of the archive. */
 export async function listBackups(archive: Storage, options?: CallOptions): Promise<BackupList> {
   const signal = signalOf('listBackups', options);
-  const native = toArchive(archive);
-  const list = await query<BackupList>((call) => native.listBackups(call), signal);
+  const host = toArchive(archive);
+  const list = await read<BackupList>(host, (call) => host.native().listBackups(call), signal);
   for (const { backup } of list.backups) withJson(backup);
   return list;
 }
@@ -108,10 +107,15 @@ export async function listBackups(archive: Storage, options?: CallOptions): Prom
  */
 export async function pruneBackups(archive: Storage, options?: CallOptions): Promise<number> {
   const signal = signalOf('pruneBackups', options);
-  const native = toArchive(archive);
+  const native = toArchive(archive).native();
   return ask<number>((call) => native.pruneBackups(call), { signal });
 }
 
-function toArchive(given: unknown): NativeStorage {
-  return new StorageHost(checkStorage('the archive', given)).native();
+function toArchive(given: unknown): StorageHost {
+  return new StorageHost(checkStorage('the archive', given));
+}
+
+/** An abort also cancels the calls of the archive, each of which holds a thread. */
+function read<T>(host: StorageHost, begin: (call: number) => void, signal?: AbortSignal) {
+  return query<T>(begin, signal).finally(() => host.stop());
 }

@@ -19,8 +19,8 @@ export interface LogRecord {
   /** What happened, and to what, as `message key=value ...`. */
   message: string;
   /**
-   * The pairs at the end of `message`, such as `{ group: '7', leader: '2' }`. `node` is always the
-   * node that logs; others are `peer`, `leader` or `member`.
+   * The pairs at the end of `message`, such as `{ group: '7', leader: '2' }`. `node`, if present,
+   * is the node that logs; others are `peer`, `leader` or `member`.
    */
   fields: Record<string, string>;
 }

@@ -236,6 +236,9 @@ export function checked<T>(what: string, given: unknown, shape: Shape<T>): Recor
   for (const [name, value] of Object.entries(given)) {
     const type = Object.hasOwn(types, name) ? types[name] : undefined;
     if (type === undefined && isOpen) continue;
+    if (type === undefined && name === 'signal') {
+      throw invalidArgument(`${what}: there is no \`signal\`; a call takes it in its last argument`);
+    }
     if (type === undefined) {
       const known = Object.keys(types).join(', ');
       throw invalidArgument(`${what}: there is no \`${name}\`; there are ${known}`);

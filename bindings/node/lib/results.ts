@@ -38,7 +38,8 @@ export function flatten(results: unknown, count: number): FlatResults {
   );
 }
 
-function fromList(results: unknown[], count: number): FlatResults {
+function fromList(given: unknown[], count: number): FlatResults {
+  let results = given;
   if (results.length !== count) {
     throw invalidArgument(
       `apply returned ${results.length} results for ${count} entries: return one for each`,
@@ -50,7 +51,7 @@ function fromList(results: unknown[], count: number): FlatResults {
     let result = results[i];
     if (typeof result === 'string') {
       result = Buffer.from(result);
-      results = results.slice();
+      if (results === given) results = given.slice();
       results[i] = result;
     }
     if (result instanceof Uint8Array) {

@@ -78,15 +78,15 @@ export class StorageHost {
   }
 
   /**
-   * Called when the node has begun to close. Closing waits for the library's threads, which may
-   * wait for a method that never ends.
+   * Called when the node has begun to close, or when a read of an archive was aborted. The library's
+   * threads may be waiting for a method that never ends.
    */
   stop(): void {
     this.#stopped = true;
     for (const { request, controller } of this.#pending.values()) {
       bridge.abandon(request);
       // Listeners are code of the program, which must not run in the middle of `close`.
-      const reason = new LibraftError('STOPPED', 'the node or the group is stopping');
+      const reason = new LibraftError('STOPPED', 'the call was aborted, or its group is stopping');
       queueMicrotask(() => controller.abort(reason));
     }
     this.#pending.clear();

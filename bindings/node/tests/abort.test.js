@@ -45,6 +45,7 @@ function callsOf({ path, node, group, store, catalog }) {
     (o) => catalog.listGroups(o),
     (o) => libraft.findBackup(archive, 1, o),
     (o) => libraft.listBackups(archive, o),
+    (o) => store.tryLock('l', o),
     (o) => store.waitReady(o),
     (o) => store.get('k', o),
     (o) => store.range({ key: 'k', ...o }),
@@ -84,7 +85,6 @@ function callsOf({ path, node, group, store, catalog }) {
     (o) => store.lease(1000, o),
     (o) => store.renewLease(1, o),
     (o) => store.revokeLease(1, o),
-    (o) => store.tryLock('l', o),
   ];
   return { rejected, unknown };
 }
@@ -199,7 +199,7 @@ test('a lock keeps nothing of an aborted wait for its loss', async (t) => {
   await eventually('it is collected', () => collect() ?? reason.deref() === undefined);
 });
 
-test('a node, store, lease or lock that arrives after an abort is released', async (t) => {
+test('a node, store or lease that arrives after an abort is released', async (t) => {
   const abort = async (call) => {
     const controller = new AbortController();
     const pending = call({ signal: controller.signal });
@@ -208,14 +208,12 @@ test('a node, store, lease or lock that arrives after an abort is released', asy
   };
   const store = await openStore(t);
   await store.waitReady();
-  for (const call of [(o) => store.lease(60_000, o), (o) => store.tryLock('l', { ttlMs: 60_000, ...o })]) {
-    const { appliedIndex } = await store.status();
-    await abort(call);
-    await eventually('it is granted and released', async () => {
-      const now = await store.status();
-      return now.appliedIndex >= appliedIndex + 2n && now.leases === 0;
-    });
-  }
+  const { appliedIndex } = await store.status();
+  await abort((o) => store.lease(60_000, o));
+  await eventually('it is granted and released', async () => {
+    const now = await store.status();
+    return now.appliedIndex >= appliedIndex + 2n && now.leases === 0;
+  });
   const records = [];
   libraft.setLogger((record) => records.push(record));
   t.after(() => libraft.setLogger(null));
@@ -319,4 +317,33 @@ test('an open that follows an aborted one runs the node itself', async (t) => {
     (Opened === Store ? opened.group : opened).status();
     await opened.close();
   }
+});
+
+test('an aborted read of an archive cancels the call of the storage', async () => {
+  for (const read of [libraft.listBackups, (archive, o) => libraft.findBackup(archive, 1, o)]) {
+    const [archive, controller] = [new MemoryStorage(), new AbortController()];
+    let given;
+    archive.list = archive.get = (name, signal) => new Promise(() => (given = signal));
+    const reading = read(archive, { signal: controller.signal });
+    await eventually('the storage is called', () => given);
+    controller.abort();
+    await assertAborted(reading, controller.signal, 'rejected');
+    await eventually('its call is cancelled', () => given.aborted);
+  }
+});
+
+test('a tryLock that is aborted during its delivery holds nothing after a close', async (t) => {
+  const options = storeOptions(folder(t));
+  const store = await Store.open(options);
+  await store.waitReady();
+  await store.put('k', 'v');
+  const [controller, before] = [new AbortController(), store.group.status().appliedIndex];
+  const trying = errorOf(store.tryLock('l', { ttlMs: 60_000, signal: controller.signal }));
+  // The lease and the key, while the event loop is busy.
+  while (store.group.status().appliedIndex < before + 2n);
+  controller.abort();
+  await trying;
+  await store.close();
+  const again = await Store.open(options);
+  assert.equal(await again.holder('l').finally(() => again.close()), undefined);
 });

@@ -59,8 +59,8 @@ pub struct LogRecord {
     /// The text, followed by the record's fields: `message key=value ...`. It is one line of at
     /// most 8 KiB; control characters are escaped.
     pub message: String,
-    /// The same fields by name, each escaped and limited like the message. `node` is always the
-    /// node that logs; others are `peer`, `leader` or `member`.
+    /// The same fields by name, each escaped and limited like the message. `node`, if present,
+    /// is the node that logs; others are `peer`, `leader` or `member`.
     pub fields: Vec<(&'static str, String)>,
     /// The origin that [`with_log_origin`] assigned to the logging node, or 0.
     pub origin: u64,

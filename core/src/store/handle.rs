@@ -122,8 +122,8 @@ impl Store {
         client.scheduler.close_after(client.clone().close())
     }
 
-    /// Another handle to this store, whose waits can be cancelled: `changes`, watches and `lock`
-    /// then fail with `Stopped`. Other calls complete as usual.
+    /// Another handle to this store, whose waits can be cancelled: `changes`, watches, `lock` and
+    /// `try_lock` then fail with `Stopped`. Other calls complete as usual.
     pub fn cancellable(&self) -> (Store, Canceller) {
         let (mut store, cancelled) = (self.clone(), Arc::new(Latch::default()));
         let process_id = std::process::id();
@@ -314,9 +314,9 @@ impl Store {
         options: LockOptions,
     ) -> Pending<'static, Option<Lock>> {
         let (store, name) = (self.clone(), copied(name));
-        self.run(
-            |client| async move { Contender { store, client, name, options }.try_lock().await },
-        )
+        self.run_wait(|client| async move {
+            Contender { store, client, name, options }.try_lock().await
+        })
     }
 
     /// The key that holds the lock `name`, read linearizably. Its value is that of the holder's

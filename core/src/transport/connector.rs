@@ -506,7 +506,7 @@ impl Transport {
         let why = failure.why;
         let is_local = tried.is_empty() || failure.code == Code::ResourceExhausted;
         if is_local && self.log_limit.allows(self.now_ms, &format!("dialing {node_id}: {why}")) {
-            tracing::info!(node_id, why, "cannot dial a peer");
+            tracing::info!(peer = node_id, why, "cannot dial a peer");
         }
         if let Some(peer) = self.peers.get_mut(&node_id) {
             peer.dial_after(self.backoff.wait_ms(peer.failures));

@@ -466,7 +466,7 @@ impl Transport {
                 self.record_last_seen(connection, node_id, refuse.incarnation);
                 let why = refuse.sentence;
                 if is_news && self.log_limit.allows(self.now_ms, &why) {
-                    tracing::warn!(node_id, %remote, why, "a peer refused the connection");
+                    tracing::warn!(peer = node_id, %remote, why, "a peer refused the connection");
                 }
                 return Ok(Next::Close(Failure::refusal(format!("it refuses: {why}"))));
             }

@@ -26,7 +26,7 @@ export interface NativeStore {
   leaseInfo(call: number, id: bigint): void;
   leases(call: number): void;
   lock(call: number, name: Uint8Array, options: object): NativeCanceller;
-  tryLock(call: number, name: Uint8Array, options: object): void;
+  tryLock(call: number, name: Uint8Array, options: object): NativeCanceller;
   holder(call: number, name: Uint8Array): void;
   group(host: number): NativeGroup | NativeError;
   status(call: number): void;

@@ -300,11 +300,7 @@ export class Store implements AsyncDisposable {
     const bytes = toBytes('the name', name);
     const { signal, ...checked } = checkOptions('lock', options, TYPES.lock);
     const begin = (call: number) => this.#native.lock(call, bytes, checked);
-    const lock = new Lock(await askCancellable<NativeLock>(begin, [signal]));
-    // The signal was aborted while the lock was being delivered.
-    if (signal?.aborted) void lock[Symbol.asyncDispose]();
-    throwIfAborted(signal);
-    return lock;
+    return unlessAborted(new Lock(await askCancellable<NativeLock>(begin, [signal])), signal);
   }
 
   /**
@@ -336,10 +332,9 @@ export class Store implements AsyncDisposable {
     refuseSurplus('tryLock', arguments[2]);
     const bytes = toBytes('the name', name);
     const { signal, ...checked } = checkOptions('tryLock', options, TYPES.tryLock);
-    const release = (late: NativeLock | null) => (late ? new Lock(late).unlock() : undefined);
     const begin = (call: number) => this.#native.tryLock(call, bytes, checked);
-    const lock = await ask(begin, { signal, release });
-    return lock === null ? undefined : new Lock(lock);
+    const lock = await askCancellable<NativeLock | null>(begin, [signal]);
+    return unlessAborted(lock === null ? undefined : new Lock(lock), signal);
   }
 
   /**
@@ -415,4 +410,11 @@ export class Store implements AsyncDisposable {
     const begin = (call: number, at: bigint) => this.#native.changes(call, copied, at, Infinity);
     return new Watch(begin, BigInt(revision), signal);
   }
+}
+
+/** Releases a lock whose signal was aborted while it was being delivered. */
+function unlessAborted<T extends Lock | undefined>(lock: T, signal: AbortSignal | undefined): T {
+  if (signal?.aborted) void lock?.[Symbol.asyncDispose]();
+  throwIfAborted(signal);
+  return lock;
 }

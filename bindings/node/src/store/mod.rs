@@ -149,9 +149,11 @@ impl NativeStore {
     }
 
     #[napi(catch_unwind)]
-    pub fn try_lock(&self, call: u32, name: &[u8], options: NativeLockOptions) {
-        let (pending, mailbox) = (self.store.try_lock(name, options.into()), self.mailbox.clone());
+    pub fn try_lock(&self, call: u32, name: &[u8], options: NativeLockOptions) -> NativeCanceller {
+        let ((store, canceller), mailbox) = (self.store.cancellable(), self.mailbox.clone());
+        let pending = store.try_lock(name, options.into());
         self.mailbox.answer(call, Ok(pending), |lock| lock.map(|it| NativeLock::new(it, mailbox)));
+        NativeCanceller(canceller)
     }
 
     #[napi(catch_unwind)]
