@@ -78,8 +78,8 @@ export class StorageHost {
   }
 
   /**
-   * Called when the node has begun to close, or when a read of an archive was aborted. The library's
-   * threads may be waiting for a method that never ends.
+   * Called when the node has begun to close, or when a read of an archive was aborted. The
+   * library's threads may be waiting for a method that never ends.
    */
   stop(): void {
     this.#stopped = true;

@@ -6,6 +6,8 @@ import java.lang.System.Logger.Level;
 import java.lang.ref.Cleaner;
 import java.nio.ByteBuffer;
 import java.nio.ByteOrder;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
@@ -47,6 +49,16 @@ final class Deliveries {
 
     PendingCalls calls() {
         return calls;
+    }
+
+    /** Adds a stall of the deliveries, which the native half cannot see. */
+    Health addStall(Health health) {
+        if (!threads.isStalled()) {
+            return health;
+        }
+        List<String> problems = new ArrayList<>(health.problems());
+        problems.add(DeliveryThreads.STALL);
+        return new Health(false, health.canStop(), List.copyOf(problems));
     }
 
     /** Registers the events of a group, in place of those of an earlier group with the same id. */

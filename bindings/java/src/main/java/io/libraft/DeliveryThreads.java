@@ -1,19 +1,35 @@
 package io.libraft;
 
 import java.lang.System.Logger.Level;
+import java.util.concurrent.CompletableFuture;
 
 /**
  * The delivery thread of a node, and the watchdog that replaces it when the program blocks it. The
- * program may be waiting for a later delivery in a way that no future of libraft can refuse: through
- * {@code allOf}, a lock, or the shutdown hooks that {@code System.exit} runs.
+ * program may be waiting for a later delivery in a way that no future of libraft can refuse:
+ * through {@code allOf}, a lock, or the shutdown hooks that {@code System.exit} runs.
  *
  * <p>One thread is <em>active</em> at a time. One that was replaced ends when the program returns.
  */
 final class DeliveryThreads {
+    static final String STALL =
+            "continuations or listeners block all delivery threads, so no call completes: move that"
+                    + " code to an executor";
+    private static final String REPLACEMENT =
+            "a continuation or a listener has delayed all calls for a second, so a new delivery"
+                    + " thread takes over: move that code to an executor";
+
     private static final long PERIOD_MS = 250;
 
     /** Periods are counted, so that a pause of the whole process replaces no thread. */
     private static final int PERIODS_MAX = 4;
+
+    /** The period in a <em>convoy</em>: the deliveries behind a blocked one often block as well. */
+    private static final long CONVOY_PERIOD_MS = 2;
+
+    /** A convoy ends with its first thread, or after this many periods without a replacement. */
+    private static final int CONVOY_PERIODS = 250;
+
+    private static final int REPLACED_MAX = 256;
 
     /** The part of a delivery that runs code of the program. It reads no native memory. */
     interface Delivery {
@@ -23,7 +39,11 @@ final class DeliveryThreads {
     private final String name;
     private final Runnable loop;
     private final Thread watchdog;
-    private volatile Thread active;
+    private volatile Worker active;
+    private volatile boolean isStalled;
+
+    /** How many replaced threads are still in the program. */
+    private int replaced;
 
     /** How many deliveries the active threads have begun to finish. */
     private long count;
@@ -52,6 +72,24 @@ final class DeliveryThreads {
     /** Whether this is a delivery thread of any node. */
     static boolean isOnAny() {
         return Thread.currentThread() instanceof Worker;
+    }
+
+    /**
+     * Notes the future whose dependents this thread runs, so that a successor can run the
+     * others. Returns the previous one, which the caller must note again afterwards.
+     */
+    static CompletableFuture<?> noteCompleting(CompletableFuture<?> future) {
+        if (!(Thread.currentThread() instanceof Worker worker)) {
+            return null;
+        }
+        CompletableFuture<?> outer = worker.completing;
+        worker.completing = future;
+        return outer;
+    }
+
+    /** Whether the active thread is blocked, and cannot be replaced. */
+    boolean isStalled() {
+        return isStalled;
     }
 
     boolean isActive() {
@@ -86,11 +124,13 @@ final class DeliveryThreads {
     private synchronized boolean leave() {
         if (isActive()) {
             rest = null;
+        } else {
+            replaced--;
         }
         return isActive();
     }
 
-    /** Waits for the end of the loop, but not for replaced threads, nor for this one. */
+    /** Waits until the loop ends or stalls, but not for replaced threads, nor for this one. */
     void join() {
         if (!isActive()) {
             Blocking.run(this::awaitEnd);
@@ -99,9 +139,9 @@ final class DeliveryThreads {
 
     private void awaitEnd() {
         boolean interrupted = false;
-        while (watchdog.isAlive()) {
+        while (watchdog.isAlive() && !isStalled) {
             try {
-                watchdog.join();
+                watchdog.join(PERIOD_MS);
             } catch (InterruptedException e) {
                 interrupted = true;
             }
@@ -114,15 +154,28 @@ final class DeliveryThreads {
     private void watch() {
         long seen = runningDelivery();
         int periods = 0;
+        Thread firstOfConvoy = null;
+        int convoyPeriods = 0;
         while (active.isAlive()) {
             try {
                 Thread watched = active;
-                watched.join(PERIOD_MS);
+                boolean isConvoy = convoyPeriods > 0 && firstOfConvoy.isAlive();
+                convoyPeriods = isConvoy ? convoyPeriods - 1 : 0;
+                watched.join(isConvoy ? CONVOY_PERIOD_MS : PERIOD_MS);
                 long running = runningDelivery();
-                periods = running != 0 && running == seen ? periods + 1 : 0;
+                periods = running != 0 && running == seen ? Math.min(periods + 1, PERIODS_MAX) : 0;
                 seen = running;
-                if (periods >= PERIODS_MAX && replace(running)) {
-                    report(watched);
+                boolean wasStalled = isStalled;
+                boolean isReplaced = periods == PERIODS_MAX && replace(running);
+                isStalled = periods == PERIODS_MAX && !isConvoy && runningDelivery() == running;
+                if (isReplaced) {
+                    firstOfConvoy = isConvoy ? firstOfConvoy : watched;
+                    convoyPeriods = CONVOY_PERIODS;
+                }
+                if (isReplaced && !isConvoy) {
+                    report(watched, Level.WARNING, REPLACEMENT);
+                } else if (isStalled && !wasStalled) {
+                    report(watched, Level.ERROR, STALL);
                 }
             } catch (InterruptedException e) {
                 // It ends only with the loop.
@@ -139,37 +192,59 @@ final class DeliveryThreads {
 
     /** Changes nothing if that delivery has ended, or if no thread can be started. */
     private synchronized boolean replace(long delivery) {
-        if (runningDelivery() != delivery) {
+        if (runningDelivery() != delivery || replaced == REPLACED_MAX) {
             return false;
         }
         Runnable remainder = rest;
-        Thread successor = new Worker(() -> succeed(remainder));
-        successor.start();
-        active = successor;
+        CompletableFuture<?> completing = active.completing;
+        try {
+            Delivery dependents = () -> runDependents(completing);
+            Worker successor = new Worker(() -> succeed(dependents, remainder));
+            successor.start();
+            active = successor;
+        } catch (OutOfMemoryError e) {
+            return false;
+        }
         rest = null;
+        replaced++;
         return true;
     }
 
-    private void succeed(Runnable remainder) {
+    private void succeed(Delivery dependents, Runnable remainder) {
         synchronized (this) {
             // `replace` holds the lock until this is true.
             assert isActive();
         }
-        remainder.run();
-        loop.run();
+        if (finish(dependents, remainder)) {
+            remainder.run();
+            loop.run();
+        }
     }
 
-    private static void report(Thread blocked) {
+    /** Completing a future again runs those of its dependents that have not begun. */
+    private static void runDependents(CompletableFuture<?> future) {
+        if (future == null || !future.isDone()) {
+            return;
+        }
+        noteCompleting(future);
+        if (future instanceof Pending<?> pending) {
+            pending.completeAgain();
+        } else {
+            future.complete(null);
+        }
+        noteCompleting(null);
+    }
+
+    private static void report(Thread blocked, Level level, String message) {
         Throwable where = new Throwable(blocked.getName() + " is here");
         where.setStackTrace(blocked.getStackTrace());
-        String message =
-                "a continuation or a listener has delayed all calls for a second, so a new delivery"
-                        + " thread takes over: move that code to an executor";
         // The log handler may be what blocks.
-        OpenNodes.thread(() -> LogThread.log(Level.WARNING, message, where), "libraft-log").start();
+        OpenNodes.thread(() -> LogThread.log(level, message, where), "libraft-log").start();
     }
 
     private final class Worker extends Thread {
+        volatile CompletableFuture<?> completing;
+
         Worker(Runnable body) {
             super(body, "libraft-delivery-" + name);
             setDaemon(true);

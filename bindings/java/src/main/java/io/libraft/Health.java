@@ -4,7 +4,8 @@ import java.util.ArrayList;
 import java.util.List;
 
 /**
- * Whether a node is healthy, and if not, why. {@code raftctl health} reports the same.
+ * Whether a node is healthy, and if not, why. {@code raftctl health} reports the same, except
+ * when the program blocks all delivery threads.
  *
  * @param healthy whether the node and all of its groups are in service. If so, a rolling restart
  *     can proceed to the next node.

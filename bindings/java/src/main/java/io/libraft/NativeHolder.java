@@ -2,10 +2,8 @@ package io.libraft;
 
 import java.lang.System.Logger.Level;
 import java.time.Duration;
-import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ExecutionException;
+import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.TimeoutException;
 import java.util.function.Function;
 
 /**
@@ -29,15 +27,17 @@ final class NativeHolder {
 
     private final long pointer;
     private final StoreCalls calls;
-    private final CompletableFuture<Void> lost = new CompletableFuture<>();
-    private final Pending<Void> signal;
+    private final Pending<Void> signal = new Pending<>(Pending.Effect.SIGNAL);
+
+    /** A thread that waited for the signal could be made to run its continuations. */
+    private final CountDownLatch lost = new CountDownLatch(1);
+
     private boolean isOwner;
 
     /** Has no effect, so that a result can be decoded again. {@link #adopt} must follow. */
     NativeHolder(long pointer, StoreCalls calls) {
         this.pointer = pointer;
         this.calls = calls;
-        signal = new Pending<Void>(Pending.Effect.SIGNAL).follow(lost);
     }
 
     /** Takes ownership of the pointer. May be repeated if it runs out of memory. */
@@ -47,7 +47,12 @@ final class NativeHolder {
             isOwner = true;
         }
         // The call fails only if the store is closed, which is a loss too.
-        call(LOST, done -> null).whenComplete((done, error) -> lost.complete(null));
+        call(LOST, done -> null).whenComplete((done, error) -> onLost());
+    }
+
+    private void onLost() {
+        lost.countDown();
+        signal.succeed(null);
     }
 
     Duration validFor() {
@@ -72,11 +77,9 @@ final class NativeHolder {
             if (leftNanos <= 0) {
                 return false;
             }
-            try {
-                lost.get(Math.min(leftNanos, POLL_NANOS), TimeUnit.NANOSECONDS);
+            // The delivery thread may be too busy to report the loss.
+            if (lost.await(Math.min(leftNanos, POLL_NANOS), TimeUnit.NANOSECONDS)) {
                 break;
-            } catch (TimeoutException | ExecutionException e) {
-                // The delivery thread may be too busy to report the loss.
             }
         }
         return true;

@@ -271,7 +271,7 @@ public final class Node implements AutoCloseable {
      * @return the health
      */
     public Health health() {
-        return Health.read(FlatReader.answer(handle.health()));
+        return deliveries.addStall(Health.read(FlatReader.answer(handle.health())));
     }
 
     /**

@@ -24,7 +24,7 @@ import java.util.function.Function;
  * {@code await}, {@code join} and {@code get} fail with {@link ErrorCode#WOULD_DEADLOCK}, unless
  * the future is done. So do those of dependent futures, such as the result of {@code thenApply}.
  * Any other wait on the delivery thread, such as for the result of {@code allOf}, delays all calls
- * for about a second, until a new thread takes over.
+ * for about a second, until a new thread takes over. At most 256 threads can wait in that way.
  *
  * <p><b>Cancellation.</b> {@code cancel} and {@code orTimeout} end a wait for a lock or for
  * changes, and release a lock or a lease that is granted nevertheless. They do not undo a write.
@@ -340,12 +340,15 @@ public final class Pending<T> extends CompletableFuture<T> {
             return false;
         }
         while (true) {
+            CompletableFuture<?> outer = DeliveryThreads.noteCompleting(this);
             try {
                 // A repetition runs the continuations that are left.
                 super.complete(result);
                 return !isCompletedExceptionally() && getNow(null) == result;
             } catch (Error e) {
                 Shortage.pauseAfter(e);
+            } finally {
+                DeliveryThreads.noteCompleting(outer);
             }
         }
     }
@@ -353,14 +356,22 @@ public final class Pending<T> extends CompletableFuture<T> {
     /** Completes with the call's error, and waits for memory if need be. */
     void fail(Throwable error) {
         while (true) {
+            CompletableFuture<?> outer = DeliveryThreads.noteCompleting(this);
             try {
                 boolean isWrapped = error instanceof CompletionException && error.getCause() != null;
                 super.completeExceptionally(isWrapped ? error.getCause() : error);
                 return;
             } catch (Error e) {
                 Shortage.pauseAfter(e);
+            } finally {
+                DeliveryThreads.noteCompleting(outer);
             }
         }
+    }
+
+    /** This future must be done. */
+    void completeAgain() {
+        super.complete(null);
     }
 
     static LibraftException deadlock(Outcome outcome) {

@@ -1,5 +1,6 @@
 package io.libraft;
 
+import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
 
 /** The future of a call that the native half has not completed yet. */
@@ -42,8 +43,8 @@ class PendingCall<T> extends CallFuture<T> implements DeliveryThreads.Delivery {
     }
 
     /**
-     * A large result for which the heap has no room fails the call, because the deliveries behind it
-     * may release memory.
+     * A large result for which the heap has no room fails the call, because the deliveries behind
+     * it may release memory.
      *
      * @throws OutOfMemoryError if this must be repeated
      */
@@ -105,11 +106,14 @@ class PendingCall<T> extends CallFuture<T> implements DeliveryThreads.Delivery {
     public final void finish() {
         leave();
         while (true) {
+            CompletableFuture<?> outer = DeliveryThreads.noteCompleting(this);
             try {
                 report(received, Shortage.caused(failure) ? tooLarge() : failure);
                 return;
             } catch (Error e) {
                 Shortage.pauseAfter(e);
+            } finally {
+                DeliveryThreads.noteCompleting(outer);
             }
         }
     }

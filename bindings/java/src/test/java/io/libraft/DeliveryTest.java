@@ -206,6 +206,40 @@ class DeliveryTest {
     }
 
     @Test
+    void aBlockedContinuationDoesNotKeepTheOthersOfItsFuture() throws Exception {
+        try (Store store = OneStore.open(OneNode.folder())) {
+            Lock lock = store.lock("x").await();
+            CompletableFuture<Void> first = new CompletableFuture<>();
+            CompletableFuture<Void> second = new CompletableFuture<>();
+            // Each needs the other, whichever runs first.
+            var one = lock.lost().thenApply(done -> first.complete(null) && second.join() == null);
+            var two = lock.lost().thenApply(done -> second.complete(null) && first.join() == null);
+            lock.unlock();
+            assertTrue(OneNode.await(one) && OneNode.await(two));
+        }
+    }
+
+    @Test
+    void tooManyBlockedContinuationsFailTheHealthAndDoNotKeepTheNodeOpen() throws Exception {
+        OneNode one = new OneNode(new Ledger()).ready();
+        CompletableFuture<Void> release = new CompletableFuture<>();
+        List<CompletableFuture<Void>> blocked = new ArrayList<>();
+        Supplier<Void> code =
+                () -> {
+                    for (int i = 0; i < 300; i++) {
+                        var call = one.group.propose(OneNode.bytes("b"));
+                        blocked.add(call.handle((done, error) -> release.join()));
+                    }
+                    return null;
+                };
+        OneNode.await(deliver(one, code));
+        CatalogTest.waitForProblem(one.node, "block all delivery threads");
+        one.close();
+        release.complete(null);
+        blocked.forEach(OneNode::await);
+    }
+
+    @Test
     void waitingForACallOfAnotherNodeOnTheDeliveryThreadFails() throws Exception {
         try (OneNode one = new OneNode(new Ledger()).ready();
                 Store store = OneStore.open(OneNode.folder())) {

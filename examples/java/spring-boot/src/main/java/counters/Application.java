@@ -15,6 +15,7 @@ import org.springframework.scheduling.annotation.EnableScheduling;
 
 import java.nio.file.Path;
 import java.util.Map;
+import java.util.concurrent.TimeUnit;
 
 /** A web service whose instances replicate counters among themselves. */
 @SpringBootApplication
@@ -44,7 +45,7 @@ public class Application {
     @Bean
     HealthIndicator raftHealthIndicator(Store store) {
         return () -> {
-            io.libraft.Health health = store.health().join();
+            io.libraft.Health health = store.health().orTimeout(5, TimeUnit.SECONDS).join();
             return (health.healthy() ? Health.up() : Health.down())
                     .withDetail("problems", health.problems())
                     .build();
