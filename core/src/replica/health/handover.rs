@@ -265,7 +265,7 @@ impl<C> Handover<C> {
             (suits && is_due).then_some((
                 ignored,
                 is_well,
-                is_linked,
+                is_linked && peer.reported.priority != DRAINED,
                 is_idle,
                 peer.reported.priority,
                 recency,
@@ -361,7 +361,8 @@ impl<C> Diagnosis<'_, C> {
             let (roster, comparisons) = (self.roster()?, machine.comparisons());
             let is_tied = |id| comparisons.different_at(id) > 0 && !comparisons.is_outvoted(id);
             let mut voters = roster.membership().voters().map(Member::raft_id);
-            let tied = voters.find(|id| is_tied(*id) && roster.can_take_over(*id));
+            let can_lead = |id| roster.can_take_over(id) && links::reaches_majority(&roster, id);
+            let tied = voters.find(|id| is_tied(*id) && can_lead(*id));
             Some(tied.map_or(Reason::Snapshots, Reason::Outvoted))
         } else if cannot_save {
             Some(Reason::Snapshots)

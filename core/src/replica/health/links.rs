@@ -76,13 +76,19 @@ impl Quorum<'_> {
 /// Whether a voter could win an election, as far as the reports to this leader tell.
 pub fn reaches_majority(roster: &Roster<'_>, voter: RaftId) -> bool {
     let (quorum, voters) = (of_followers(roster), || roster.membership().voters());
-    voters().filter(|other| quorum.are_linked(voter, other.raft_id())).count()
-        > voters().count() / 2
+    let linked = voters().filter(|other| quorum.are_linked(voter, other.raft_id()));
+    linked.count() > voters().count() / 2 || are_reports_ambiguous(roster)
 }
 
 /// Whether a voter has a link with each voter that works.
 pub fn reaches_all(roster: &Roster<'_>, voter: RaftId) -> bool {
-    of_followers(roster).unlinked_from(voter).is_empty()
+    of_followers(roster).unlinked_from(voter).is_empty() || are_reports_ambiguous(roster)
+}
+
+/// Whether two voters share a bit of a [`MemberSet`]. A false positive must not veto a transfer.
+fn are_reports_ambiguous(roster: &Roster<'_>) -> bool {
+    let ids = || roster.membership().voters().map(Member::raft_id);
+    ids().any(|id| MemberSet::of(ids().filter(|other| *other != id)).contains(id))
 }
 
 /// The leader's own log has no bearing on links.

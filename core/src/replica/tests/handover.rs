@@ -367,6 +367,21 @@ fn a_voter_without_links_to_a_majority_is_not_offered_the_leadership() {
 }
 
 #[test]
+fn a_voter_that_lacks_one_link_is_a_better_successor_than_a_drained_one() {
+    let mut world = World::formed(5);
+    cannot_dial(&mut world, 3, &[4, 5]);
+    world.step(2, Event::Drain { is_drained: true });
+    live(&mut world, 4, &[], &[]);
+    world.step(1, Event::HandOver);
+    let mut offered = Vec::new();
+    live_losing(&mut world, 4, &[], &[], &mut |packet| {
+        offered.extend(is_offer(packet).then_some(packet.to));
+        false
+    });
+    assert!(!offered.is_empty() && !offered.contains(&2), "{offered:?}");
+}
+
+#[test]
 fn leaders_are_not_spread_to_a_voter_that_cannot_reach_another() {
     let mut world = World::formed(3);
     for (unreachable, expected) in [(&[3][..], 1), (&[], 2)] {
