@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 
 use super::machine::{entry_of, outcome_of, Applied};
 use super::state::{Command, State};
+use crate::log::Admission;
 use crate::os::lock::Mutex;
 use crate::runtime::NodeHandle;
 use crate::store::waiting::{detach, unless, Deadline, Latch};
@@ -154,6 +155,11 @@ impl Agent {
 
     /// Returns `None` if the command has had no effect: see [`outcome_of`].
     pub async fn propose(&self, command: Command) -> Result<Option<Generation>> {
+        // The spare space of a full log is for the commands that lead to free space.
+        if matches!(command, Command::Create { .. } | Command::Report { .. }) && self.node.is_full()
+        {
+            Admission::Full.cause().map_or(Ok(()), Err)?;
+        }
         let entry = entry_of(&command);
         Ok(outcome_of(&self.group.propose(&entry).await?.result))
     }

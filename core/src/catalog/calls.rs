@@ -377,9 +377,9 @@ impl Agent {
             () => None,
         };
         let advice = format!(
-            "it may wait for other moves to the same nodes, have no leader, have a leader that is \
-             cut off from the catalog (`raftctl drain`), or have been recovered and not adopted: \
-             the health of the nodes {nodes:?} says which"
+            "it may wait for other moves to the same nodes, have no leader or no disk space, have a \
+             leader that is cut off from the catalog (`raftctl drain`), or have been recovered and \
+             not adopted: the health of the nodes {nodes:?} says which"
         );
         nodes.iter().filter_map(describe).chain([advice]).collect::<Vec<String>>().join("; ")
     }

@@ -201,6 +201,11 @@ fn a_catalog_deletes_a_group_although_the_disk_is_full() {
             let data = vec![1; bytes];
             while !group.propose(&data).wait().is_err_and(|it| it.code == Code::NoSpace) {}
         }
+        while !node.status().unwrap().full {
+            drop(group.propose(&[1]).wait());
+        }
+        let refused = catalog.create_group(GroupSpec::new(10, [1])).wait().unwrap_err();
+        assert_eq!(refused.code, Code::NoSpace, "{refused}");
         catalog.delete_group(9).wait().unwrap();
         assert!(node.group(9).is_none());
         disk.clear();

@@ -428,6 +428,10 @@ impl NodeHandle {
         nodes.iter().find(|peer| peer.node_id == node_id).map(|peer| peer.incarnation)
     }
 
+    pub(crate) fn is_full(&self) -> bool {
+        self.status.lock().full
+    }
+
     pub(crate) fn status(&self) -> NodeStatus {
         let snapshot_bytes = self.snapshots.total_bytes();
         let expires = self.security.as_ref().map_or(0, |security| security.expires_seconds());
