@@ -342,7 +342,10 @@ impl Recovered {
         let mut last_lsn = None;
         while let Some(batch) = scanner.next(Some(segment.header.salt))? {
             let expected = replay.end.as_ref().map(|_| self.next_batch);
-            let begins = batch.header.first_lsn <= self.last_lsn + 1;
+            // The first batch must not continue a record that is to be replayed.
+            let first = frames(batch.frames).next().flatten();
+            let may_add = expected.is_some() || first.is_none_or(|(_, it)| begins_record(&it));
+            let begins = batch.header.first_lsn <= self.last_lsn + u64::from(may_add);
             if expected.is_some_and(|expected| expected != batch.header.sequence) || !begins {
                 let are_gone = replay.sequence + 1 < segment.header.sequence;
                 return Err(match &replay.end {

@@ -265,6 +265,30 @@ fn a_sealed_segment_that_has_its_unused_header_again_is_named() {
 }
 
 #[test]
+fn a_segment_is_named_if_the_first_record_to_replay_begins_in_it_and_ends_in_another() {
+    let disk = MemoryDisk::new();
+    let (mut log, _) = open(&disk, 1).unwrap();
+    let log_id = log.create_group(1);
+    log.barrier().unwrap();
+    drop(log);
+    for index in 1..12 {
+        // Each opening begins a segment.
+        let (mut log, _) = open(&disk, index + 2).unwrap();
+        log.append(log_id, entries(index, 1, 1, 100_000), true);
+        log.barrier().unwrap();
+        log.maintain().unwrap();
+        let oldest = &log.live.front().unwrap().segment.file;
+        let damaged = disk.crash(1);
+        // Free files may hold earlier batches, which would show where the gap is.
+        log.ready.iter().for_each(|free| damaged.damage(&free.path, 4096, 0).unwrap());
+        damaged.damage(&oldest.path, 4096, 0).unwrap();
+        if let Err(error) = describe(&damaged) {
+            assert!(error.message.contains(&*oldest.display), "{index}: {error}");
+        }
+    }
+}
+
+#[test]
 fn a_missing_segment_is_named() {
     for is_sealed in [true, false] {
         let disk = written(is_sealed);
