@@ -330,8 +330,12 @@ impl Attempt<'_> {
         let group_id = self.group.group_id();
         let period = agent.node.options.election_timeout().min(agent.timeout / 3);
         let mut reported_at = agent.scheduler.now();
+        let uncommitted_after = || {
+            let status = self.group.status().ok()?;
+            (status.commit_index < status.last_index).then_some(status.commit_index)
+        };
         loop {
-            let end = Deadline::after(&agent.scheduler, period);
+            let (end, before) = (Deadline::after(&agent.scheduler, period), uncommitted_after());
             let Ok(None) = agent.wait_for(group_id, end, |it| self.is_superseded(it)).await else {
                 return;
             };
@@ -341,7 +345,9 @@ impl Attempt<'_> {
             // A target that cannot start or restore this group may well run the next.
             drop(turn.take_if(|turn| turn.is_stalled(&self.group.members().unwrap_or_default())));
             let now = agent.scheduler.now();
-            if now + period > reported_at + agent.timeout / 3 {
+            // Its members' disks may be full, and each report takes space there.
+            let commits = before.is_none() || before != uncommitted_after();
+            if commits && now + period > reported_at + agent.timeout / 3 {
                 reported_at = now;
                 // The change goes on without the catalog.
                 let report = Command::Report { group_id, revision, problem: String::new() };
