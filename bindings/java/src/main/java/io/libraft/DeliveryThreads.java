@@ -1,6 +1,7 @@
 package io.libraft;
 
 import java.lang.System.Logger.Level;
+import java.util.Arrays;
 import java.util.concurrent.CompletableFuture;
 
 /**
@@ -30,6 +31,9 @@ final class DeliveryThreads {
     private static final int CONVOY_PERIODS = 250;
 
     private static final int REPLACED_MAX = 256;
+
+    /** How many nested completions are noted. */
+    private static final int DEPTH_MAX = 16;
 
     /** The part of a delivery that runs code of the program. It reads no native memory. */
     interface Delivery {
@@ -74,17 +78,19 @@ final class DeliveryThreads {
         return Thread.currentThread() instanceof Worker;
     }
 
-    /**
-     * Notes the future whose dependents this thread runs, so that a successor can run the
-     * others. Returns the previous one, which the caller must note again afterwards.
-     */
-    static CompletableFuture<?> noteCompleting(CompletableFuture<?> future) {
-        if (!(Thread.currentThread() instanceof Worker worker)) {
-            return null;
+    /** Notes a future whose dependents this thread runs, so that a successor can run the others. */
+    static void beginCompleting(CompletableFuture<?> future) {
+        if (Thread.currentThread() instanceof Worker worker) {
+            worker.note(future);
+            worker.depth++;
         }
-        CompletableFuture<?> outer = worker.completing;
-        worker.completing = future;
-        return outer;
+    }
+
+    static void endCompleting() {
+        if (Thread.currentThread() instanceof Worker worker) {
+            worker.depth--;
+            worker.note(null);
+        }
     }
 
     /** Whether the active thread is blocked, and cannot be replaced. */
@@ -196,8 +202,9 @@ final class DeliveryThreads {
             return false;
         }
         Runnable remainder = rest;
-        CompletableFuture<?> completing = active.completing;
         try {
+            int depth = Math.min(active.depth, DEPTH_MAX);
+            CompletableFuture<?>[] completing = Arrays.copyOf(active.completing, depth);
             Delivery dependents = () -> runDependents(completing);
             Worker successor = new Worker(() -> succeed(dependents, remainder));
             successor.start();
@@ -222,17 +229,19 @@ final class DeliveryThreads {
     }
 
     /** Completing a future again runs those of its dependents that have not begun. */
-    private static void runDependents(CompletableFuture<?> future) {
-        if (future == null || !future.isDone()) {
-            return;
+    private static void runDependents(CompletableFuture<?>[] futures) {
+        for (CompletableFuture<?> future : futures) {
+            beginCompleting(future);
         }
-        noteCompleting(future);
-        if (future instanceof Pending<?> pending) {
-            pending.completeAgain();
-        } else {
-            future.complete(null);
+        for (int i = futures.length - 1; i >= 0; i--) {
+            boolean isDone = futures[i] != null && futures[i].isDone();
+            if (isDone && futures[i] instanceof Pending<?> pending) {
+                pending.completeAgain();
+            } else if (isDone) {
+                futures[i].complete(null);
+            }
+            endCompleting();
         }
-        noteCompleting(null);
     }
 
     private static void report(Thread blocked, Level level, String message) {
@@ -243,11 +252,20 @@ final class DeliveryThreads {
     }
 
     private final class Worker extends Thread {
-        volatile CompletableFuture<?> completing;
+        /** Outermost first. Only this thread writes these two. */
+        final CompletableFuture<?>[] completing = new CompletableFuture<?>[DEPTH_MAX];
+
+        volatile int depth;
 
         Worker(Runnable body) {
             super(body, "libraft-delivery-" + name);
             setDaemon(true);
+        }
+
+        void note(CompletableFuture<?> future) {
+            if (depth < DEPTH_MAX) {
+                completing[depth] = future;
+            }
         }
     }
 }

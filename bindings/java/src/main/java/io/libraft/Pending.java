@@ -340,7 +340,7 @@ public final class Pending<T> extends CompletableFuture<T> {
             return false;
         }
         while (true) {
-            CompletableFuture<?> outer = DeliveryThreads.noteCompleting(this);
+            DeliveryThreads.beginCompleting(this);
             try {
                 // A repetition runs the continuations that are left.
                 super.complete(result);
@@ -348,7 +348,7 @@ public final class Pending<T> extends CompletableFuture<T> {
             } catch (Error e) {
                 Shortage.pauseAfter(e);
             } finally {
-                DeliveryThreads.noteCompleting(outer);
+                DeliveryThreads.endCompleting();
             }
         }
     }
@@ -356,7 +356,7 @@ public final class Pending<T> extends CompletableFuture<T> {
     /** Completes with the call's error, and waits for memory if need be. */
     void fail(Throwable error) {
         while (true) {
-            CompletableFuture<?> outer = DeliveryThreads.noteCompleting(this);
+            DeliveryThreads.beginCompleting(this);
             try {
                 boolean isWrapped = error instanceof CompletionException && error.getCause() != null;
                 super.completeExceptionally(isWrapped ? error.getCause() : error);
@@ -364,7 +364,7 @@ public final class Pending<T> extends CompletableFuture<T> {
             } catch (Error e) {
                 Shortage.pauseAfter(e);
             } finally {
-                DeliveryThreads.noteCompleting(outer);
+                DeliveryThreads.endCompleting();
             }
         }
     }

@@ -1,6 +1,5 @@
 package io.libraft;
 
-import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
 
 /** The future of a call that the native half has not completed yet. */
@@ -106,14 +105,14 @@ class PendingCall<T> extends CallFuture<T> implements DeliveryThreads.Delivery {
     public final void finish() {
         leave();
         while (true) {
-            CompletableFuture<?> outer = DeliveryThreads.noteCompleting(this);
+            DeliveryThreads.beginCompleting(this);
             try {
                 report(received, Shortage.caused(failure) ? tooLarge() : failure);
                 return;
             } catch (Error e) {
                 Shortage.pauseAfter(e);
             } finally {
-                DeliveryThreads.noteCompleting(outer);
+                DeliveryThreads.endCompleting();
             }
         }
     }

@@ -213,7 +213,8 @@ class DeliveryTest {
             CompletableFuture<Void> second = new CompletableFuture<>();
             // Each needs the other, whichever runs first.
             var one = lock.lost().thenApply(done -> first.complete(null) && second.join() == null);
-            var two = lock.lost().thenApply(done -> second.complete(null) && first.join() == null);
+            var timed = lock.lost().orTimeout(1, TimeUnit.HOURS);
+            var two = timed.thenApply(done -> second.complete(null) && first.join() == null);
             lock.unlock();
             assertTrue(OneNode.await(one) && OneNode.await(two));
         }
