@@ -76,19 +76,30 @@ impl Quorum<'_> {
 /// Whether a voter could win an election, as far as the reports to this leader tell.
 pub fn reaches_majority(roster: &Roster<'_>, voter: RaftId) -> bool {
     let (quorum, voters) = (of_followers(roster), || roster.membership().voters());
-    let linked = voters().filter(|other| quorum.are_linked(voter, other.raft_id()));
-    linked.count() > voters().count() / 2 || are_reports_ambiguous(roster)
+    let linked = voters().filter(|other| !is_surely_cut(&quorum, voter, other.raft_id()));
+    linked.count() > voters().count() / 2
 }
 
 /// Whether a voter has a link with each voter that works.
 pub fn reaches_all(roster: &Roster<'_>, voter: RaftId) -> bool {
-    of_followers(roster).unlinked_from(voter).is_empty() || are_reports_ambiguous(roster)
+    let (quorum, peers) = (of_followers(roster), roster.peers());
+    // A new leader has not heard from every voter yet.
+    let is_new = peers.leads_since().is_none_or(|since| !roster.clock.has_lasted(since));
+    let may_work = |other: &&Member| {
+        quorum.stores_entries(other.raft_id())
+            || is_new && peers.dial_failure(other.node_id).is_none()
+    };
+    let mut others = roster.membership().voters().filter(may_work);
+    !others.any(|other| is_surely_cut(&quorum, voter, other.raft_id()))
 }
 
-/// Whether two voters share a bit of a [`MemberSet`]. A false positive must not veto a transfer.
-fn are_reports_ambiguous(roster: &Roster<'_>) -> bool {
-    let ids = || roster.membership().voters().map(Member::raft_id);
-    ids().any(|id| MemberSet::of(ids().filter(|other| *other != id)).contains(id))
+/// Ignores the reports about voters that share a bit of a [`MemberSet`], because a false positive
+/// must not veto a transfer.
+fn is_surely_cut(quorum: &Quorum<'_>, one: RaftId, other: RaftId) -> bool {
+    let ids = || quorum.roster.membership().voters().map(Member::raft_id);
+    let is_ambiguous = |to| MemberSet::of(ids().filter(|id| *id != to)).contains(to);
+    let is_cut = |from, to| quorum.cannot_dial(from, to) && !is_ambiguous(to);
+    is_cut(one, other) || is_cut(other, one)
 }
 
 /// The leader's own log has no bearing on links.
