@@ -163,15 +163,20 @@ impl<'a> Turn<'a> {
     /// Whether no change that adds these nodes has advanced since the last look. While one does,
     /// the others may be waiting for its snapshot transfer.
     fn is_stalled(&mut self, members: &[Member]) -> bool {
-        let added = members.iter().filter(|member| self.added.contains(&member.node_id));
-        let reached = added.map(|it| it.applied_index.wrapping_add(it.sent_snapshot_bytes));
-        let reached = reached.fold(0, u64::wrapping_add);
+        let reached = progress_of(&self.added, members);
         let changes = &mut self.agent.work.lock().changes;
         let Some(turns) = changes.get_mut(&self.added) else { return true };
         turns.advances += u64::from(reached != self.seen.0);
         let (_, advances) = std::mem::replace(&mut self.seen, (reached, turns.advances));
         advances == turns.advances
     }
+}
+
+/// A number that changes while these nodes receive the state.
+fn progress_of(added: &[NodeId], members: &[Member]) -> u64 {
+    let added = members.iter().filter(|member| added.contains(&member.node_id));
+    let reached = added.map(|it| it.applied_index.wrapping_add(it.sent_snapshot_bytes));
+    reached.fold(0, u64::wrapping_add)
 }
 
 impl Drop for Turn<'_> {
@@ -316,7 +321,7 @@ impl Attempt<'_> {
         let change =
             group.change_membership_for(steps, Asker::Catalog(self.term), cancellation.clone());
         let mut change = change.submit()?;
-        match unless(&mut change, self.report_until(is_outdated, Some(turn))).await {
+        match unless(&mut change, self.report_until(is_outdated, turn)).await {
             Err(result) => result.map(drop),
             Ok(()) => {
                 group.cancel_change(&cancellation);
@@ -325,11 +330,16 @@ impl Attempt<'_> {
         }
     }
 
-    async fn report_until(&self, is_outdated: impl Fn() -> bool, mut turn: Option<Turn<'_>>) {
+    async fn report_until(&self, is_outdated: impl Fn() -> bool, turn: Turn<'_>) {
         let Attempt { agent, revision, .. } = *self;
         let group_id = self.group.group_id();
         let period = agent.node.options.election_timeout().min(agent.timeout / 3);
         let mut reported_at = agent.scheduler.now();
+        let (added, mut turn) = (turn.added.clone(), Some(turn));
+        let progress = || progress_of(&added, &self.group.members().unwrap_or_default());
+        let has_problem =
+            || agent.applied.state().record(group_id).is_some_and(|it| !it.problem().is_empty());
+        let at_first = progress();
         let uncommitted_after = || {
             let status = self.group.status().ok()?;
             (status.commit_index < status.last_index).then_some(status.commit_index)
@@ -345,9 +355,11 @@ impl Attempt<'_> {
             // A target that cannot start or restore this group may well run the next.
             drop(turn.take_if(|turn| turn.is_stalled(&self.group.members().unwrap_or_default())));
             let now = agent.scheduler.now();
-            // Its members' disks may be full, and each report takes space there.
+            // A move that is stuck must fall silent: each report takes space on disks that may be
+            // full. So a recorded problem stays until the new members advance.
             let commits = before.is_none() || before != uncommitted_after();
-            if commits && now + period > reported_at + agent.timeout / 3 {
+            let is_at_work = commits && (!has_problem() || progress() != at_first);
+            if is_at_work && now + period > reported_at + agent.timeout / 3 {
                 reported_at = now;
                 // The change goes on without the catalog.
                 let report = Command::Report { group_id, revision, problem: String::new() };
