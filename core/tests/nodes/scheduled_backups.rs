@@ -584,9 +584,9 @@ fn one_prune_serves_all_groups_that_share_an_archive() {
     let gate = Arc::new(Mutex::new(()));
     let (closed, waiting) = (gate.lock().unwrap(), gate.clone());
     let gated = hooked(&open_archive(&folder.node(7)), move |method, name| {
-        if method == "put" && name.starts_with("backup-marks/prune-") {
+        // Only at its end does a wait not lengthen the pause that follows.
+        if method == "remove" && name.starts_with("backup-marks/prune-") {
             drop(waiting.lock());
-            return Err(Error::rejected(Code::Io, "out of order"));
         }
         Ok(())
     });
