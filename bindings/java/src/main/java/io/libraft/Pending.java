@@ -181,7 +181,7 @@ public final class Pending<T> extends CompletableFuture<T> {
     @Override
     public boolean complete(T value) {
         if (effect == Effect.GRANT) {
-            return decide() && super.complete(value);
+            return decide() && endEarly(() -> super.complete(value));
         }
         return endEarly(() -> super.complete(value));
     }
@@ -228,9 +228,11 @@ public final class Pending<T> extends CompletableFuture<T> {
             return false;
         }
         boolean isAbandoned = grant != null && !isDone() && grant.decide();
+        DeliveryThreads.beginCompleting(this);
         try {
             return end.getAsBoolean();
         } finally {
+            DeliveryThreads.endCompleting();
             if (isAbandoned) {
                 grant.cancel(false);
             }
