@@ -31,7 +31,10 @@ test('events can be written as JSON', async (t) => {
   node.ref();
   const events = group.events();
   const index = await group.takeSnapshot();
-  const { value } = await events.next();
+  // The events of the election may still be on their way.
+  let value;
+  do ({ value } = await events.next());
+  while (value.kind !== 'snapshot-taken');
   assert.deepEqual(written(value), { kind: 'snapshot-taken', index: Number(index), bytes: value.bytes });
 });
 
