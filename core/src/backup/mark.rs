@@ -8,11 +8,18 @@
 //!
 //! The mark of a scheduled operation names its *owner*, and is removed much sooner. That is safe
 //! however long its calls take: see `pending.rs`.
+//!
+//! The mark of a scheduled prune lists the blocks that it may remove, so backups need not abort for
+//! it: see `prune.rs`.
+
+use std::collections::BTreeSet;
 
 use super::archive::cluster_number;
+use super::candidates::{encode, Candidates};
 use super::claim::is_stale_claim;
 use super::pending::Removal;
 use crate::diagnostics::printable::{printable, NAME_BYTES_MAX};
+use crate::snapshot::block::BlockHash;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{GroupId, NodeId, Uuid};
 use crate::types::storage::Storage;
@@ -21,7 +28,7 @@ pub(super) const MARKS: &str = "backup-marks/";
 const RENEWED_AFTER_SECONDS: u64 = 60;
 const DEAD_AFTER_SECONDS: u64 = 3600;
 const OWNED_DEAD_AFTER_SECONDS: u64 = 600;
-/// How often the marks are listed, while each listing has one to remove.
+/// How often the marks are listed, while each listing has one that is dead or has vanished.
 const LISTINGS_MAX: usize = 4;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -39,7 +46,7 @@ impl Work {
     }
 }
 
-/// The replica whose schedule runs an operation. It runs one at a time.
+/// The replica whose schedule runs an operation. It runs one of each kind at a time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Owner {
     /// Two clusters with the same ids may both be making the first backup in an archive.
@@ -55,10 +62,16 @@ impl Owner {
 }
 
 /// An operation in progress that excludes this one.
-pub(crate) struct Rival {
-    pub(crate) work: Work,
-    /// `Busy`, with the name of its mark.
-    pub(crate) error: Error,
+pub(super) struct Rival {
+    pub(super) work: Work,
+    name: String,
+}
+
+impl Rival {
+    /// Unlike the name of its mark, this survives a renewal.
+    pub(super) fn id(&self) -> &str {
+        self.name[MARKS.len()..].split('-').nth(1).unwrap_or_default()
+    }
 }
 
 /// The mark of a backup or prune in progress.
@@ -68,7 +81,11 @@ pub(crate) struct Mark {
     owner: Option<Owner>,
     /// When it was written, in seconds since the Unix epoch; 0 if unknown.
     put_at: u64,
+    /// Empty, or the candidates of a scheduled prune.
+    content: Vec<u8>,
     has_displaced_another: bool,
+    /// Those of the prunes beside which a backup runs.
+    candidates: Vec<Candidates>,
     /// The removals that earlier prunes have left unanswered.
     removals: Vec<Removal>,
 }
@@ -100,8 +117,8 @@ impl Mark {
     pub(super) fn put(archive: &dyn Storage, work: Work, id: Uuid, now: u64) -> Result<Mark> {
         let mut mark = Mark::new(work, id, None, now);
         mark.write(archive)?;
-        let rival = mark.find_rival(archive, now, &|_| true);
-        let begun = rival.and_then(|rival| rival.map_or(Ok(()), |rival| Err(rival.error)));
+        let refusal = mark.find_rival(archive, now, &|_, _| true);
+        let begun = refusal.and_then(|refusal| refusal.map_or(Ok(()), Err));
         if begun.is_err() {
             mark.remove(archive);
         }
@@ -110,12 +127,33 @@ impl Mark {
 
     /// The operation may begin once the mark is written, and `find_rival` has then found none.
     pub(crate) fn new(work: Work, id: Uuid, owner: Option<Owner>, now: u64) -> Mark {
-        Mark { work, id, owner, put_at: now, has_displaced_another: false, removals: Vec::new() }
+        let is_scheduled_prune = work == Work::Prune && owner.is_some();
+        let content = if is_scheduled_prune { encode(&BTreeSet::new()) } else { Vec::new() };
+        let (has_displaced_another, candidates, removals) = Default::default();
+        Mark { work, id, owner, put_at: now, content, has_displaced_another, candidates, removals }
     }
 
-    pub(crate) fn write(&self, archive: &dyn Storage) -> Result<()> {
-        // An empty file needs no block, so a prune can begin on a disk that is full.
+    pub(crate) fn write(&mut self, archive: &dyn Storage) -> Result<()> {
+        let written = archive.put(&self.name(), &self.content);
+        if written.is_ok() || self.content.is_empty() {
+            return written;
+        }
+        // An empty file needs no block, so a prune can run on a disk that is full, though not
+        // beside backups. It takes another name: a put that arrives late must not revive the mark.
+        self.remove(archive);
+        self.put_at += 1;
         archive.put(&self.name(), &[])
+    }
+
+    /// Replaces the mark of a scheduled prune by one that lists these candidates.
+    pub(super) fn announce(
+        &mut self,
+        archive: &dyn Storage,
+        candidates: &BTreeSet<BlockHash>,
+        now: u64,
+    ) -> Result<()> {
+        self.content = encode(candidates);
+        self.replace(archive, now.max(self.put_at + 1))
     }
 
     pub(super) fn id(&self) -> Uuid {
@@ -131,6 +169,10 @@ impl Mark {
         std::mem::take(&mut self.removals)
     }
 
+    pub(super) fn take_candidates(&mut self) -> Vec<Candidates> {
+        std::mem::take(&mut self.candidates)
+    }
+
     fn name(&self) -> String {
         let owner =
             self.owner.map(|it| format!("-{:016x}-{}-{}", it.cluster, it.node_id, it.group_id));
@@ -138,21 +180,33 @@ impl Mark {
         format!("{MARKS}{work}-{}{owner}-{}", hex(self.id), self.put_at)
     }
 
-    /// Removes the marks of dead operations, and returns a live one that excludes this one: a prune
-    /// if there is any. `is_busy` returns whether the schedule of a group runs an operation on the
-    /// owner's node.
+    /// Returns `Busy` if there is an operation that excludes this one: see `find_rivals`.
     pub(crate) fn find_rival(
         &mut self,
         archive: &dyn Storage,
         now: u64,
-        is_busy: &dyn Fn(GroupId) -> bool,
-    ) -> Result<Option<Rival>> {
+        is_busy: &dyn Fn(GroupId, Work) -> bool,
+    ) -> Result<Option<Error>> {
+        let rivals = self.find_rivals(archive, now, is_busy)?;
+        let rival = rivals.iter().max_by_key(|rival| rival.work == Work::Prune);
+        Ok(rival.map(|rival| self.refusal(archive, rival)))
+    }
+
+    /// Removes the marks of dead operations, and returns the live ones that exclude this one.
+    /// `is_busy` returns whether the schedule of a group runs such work on the owner's node.
+    pub(super) fn find_rivals(
+        &mut self,
+        archive: &dyn Storage,
+        now: u64,
+        is_busy: &dyn Fn(GroupId, Work) -> bool,
+    ) -> Result<Vec<Rival>> {
         let (own_name, mut rivals) = (self.name(), Vec::new());
         for _ in 0..LISTINGS_MAX {
             // Before its mark was removed, an operation may have renewed it or begun a removal.
-            let mut has_displaced = false;
+            let mut is_outdated = false;
             rivals.clear();
             self.removals.clear();
+            self.candidates.clear();
             for name in archive.list(MARKS)?.into_iter().filter(|name| *name != own_name) {
                 match Removal::parse(&name) {
                     Some(removal) if removal.has_expired(now) => archive.remove(&name)?,
@@ -163,7 +217,7 @@ impl Mark {
                 let Some((work, owner)) = parse(&name) else { continue };
                 let is_abandoned = self.owner.zip(owner).is_some_and(|(own, other)| {
                     (own.cluster, own.node_id) == (other.cluster, other.node_id)
-                        && (own == other || !is_busy(other.group_id))
+                        && ((own, self.work) == (other, work) || !is_busy(other.group_id, work))
                 });
                 if !self.excludes(work, owner) {
                     if is_abandoned {
@@ -172,27 +226,35 @@ impl Mark {
                     }
                     continue;
                 }
-                if is_abandoned || self.outlives(&name, owner, now) {
-                    archive.remove(&name)?;
-                    (has_displaced, self.has_displaced_another) = (true, true);
+                let (rival, mut content) = (Rival { work, name }, Vec::new());
+                if is_abandoned || self.outlives(&rival.name, owner, now) {
+                    archive.remove(&rival.name)?;
+                    (is_outdated, self.has_displaced_another) = (true, true);
+                } else if self.work == Work::Backup && owner.is_some() {
+                    is_outdated |= !archive.get(&rival.name, &mut content).unwrap_or(false);
                 }
-                rivals.push((work, name));
+                match Candidates::decode(rival.id(), &content) {
+                    Some(candidates) => self.candidates.push(candidates),
+                    None => rivals.push(rival),
+                }
             }
-            if !has_displaced {
+            if !is_outdated {
                 break;
             }
         }
-        let rival = rivals.into_iter().max_by_key(|(work, _)| *work == Work::Prune);
-        Ok(rival.map(|(work, name)| {
-            let (other, own) = (work.name(), self.work.name());
-            let message = format!(
-                "a {other} is under way in the archive, as {} says: try the {own} again when it \
-                 has ended. If its process died, delete that file, or wait until an hour after \
-                 the Unix time at the end of its name",
-                archive.display(&printable(&name, NAME_BYTES_MAX))
-            );
-            Rival { work, error: Error::rejected(Code::Busy, message) }
-        }))
+        Ok(rivals)
+    }
+
+    /// `Busy`, with the name of the rival's mark.
+    pub(super) fn refusal(&self, archive: &dyn Storage, rival: &Rival) -> Error {
+        let (other, own) = (rival.work.name(), self.work.name());
+        let message = format!(
+            "a {other} is under way in the archive, as {} says: try the {own} again when it has \
+             ended. If its process died, delete that file, or wait until an hour after the Unix \
+             time at the end of its name",
+            archive.display(&printable(&rival.name, NAME_BYTES_MAX))
+        );
+        Error::rejected(Code::Busy, message)
     }
 
     /// Prunes by hand do not exclude each other, so that an interrupted one can be repeated.
@@ -203,7 +265,7 @@ impl Mark {
     /// Whether another mark is stale, or is that of a former leader of the same group.
     fn outlives(&self, name: &str, owner: Option<Owner>, now: u64) -> bool {
         let Some(other) = owner else { return is_older(name, now, DEAD_AFTER_SECONDS) };
-        self.owner.is_some_and(|own| (own.cluster, own.group_id) == (other.cluster, other.group_id))
+        self.owner.is_some_and(|own| own != other && own == Owner { node_id: own.node_id, ..other })
             || is_older(name, now, OWNED_DEAD_AFTER_SECONDS)
     }
 
@@ -212,16 +274,21 @@ impl Mark {
         if now.abs_diff(self.put_at) < RENEWED_AFTER_SECONDS {
             return Ok(());
         }
+        self.replace(archive, now)
+    }
+
+    fn replace(&mut self, archive: &dyn Storage, put_at: u64) -> Result<()> {
         self.check(archive)?;
-        let old = Mark::new(self.work, self.id, self.owner, self.put_at);
-        let new = Mark::new(self.work, self.id, self.owner, now);
+        let content = self.content.clone();
+        let mut new = Mark { content, ..Mark::new(self.work, self.id, self.owner, put_at) };
         new.write(archive)?;
         if self.owner.is_some() {
             // Even a fresh mark may be removed at any moment, and must then stay so.
-            old.check(archive).inspect_err(|_| new.remove(archive))?;
+            self.check(archive).inspect_err(|_| new.remove(archive))?;
         }
-        self.put_at = now;
-        archive.remove(&old.name())
+        let old_name = self.name();
+        self.put_at = new.put_at;
+        archive.remove(&old_name)
     }
 
     /// Fails if another operation has removed the mark as stale.

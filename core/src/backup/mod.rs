@@ -14,10 +14,14 @@ use crate::types::ids::{GroupId, Index, Term, Uuid};
 use crate::types::storage::Storage;
 
 mod archive;
+mod candidates;
 mod claim;
 mod manifest;
 mod mark;
 mod pending;
+mod prune;
+#[cfg(test)]
+mod prune_tests;
 mod retention;
 #[cfg(test)]
 mod tests;
@@ -27,11 +31,12 @@ mod writer;
 pub(crate) use archive::{Archive, Place};
 pub(crate) use manifest::{BackupManifest, Origin};
 pub(crate) use mark::{Mark, Owner, Work};
+pub use prune::prune;
+pub(crate) use prune::{prune_beside_backups, PruneSchedule, Pruned};
 pub(crate) use retention::{
     is_damage, read_with_retry, recheck_blocks, remove_expired, verify_blocks, Retention, Verdicts,
 };
-pub(crate) use upkeep::remove_unused;
-pub use upkeep::{list, prune, verify, ArchivedBackup};
+pub use upkeep::{list, verify, ArchivedBackup};
 pub(crate) use writer::{BackupContext, BackupWriter, ScheduledBackup};
 
 /// A backup of a group.
@@ -79,7 +84,7 @@ pub fn find(
 }
 
 /// Removes the backup of a group at `index`, if it exists. Other backups may share its blocks, so
-/// they stay in the archive until [`prune`] removes the unreferenced ones.
+/// they stay in the archive until [`prune()`] removes the unreferenced ones.
 ///
 /// **Threads**: blocks until the removal is durable. **Errors**: as [`find`]; `InvalidArgument` if
 /// several formations have a backup at `index`, as they may after a restore.

@@ -3,8 +3,9 @@
 //! the mark of a dead process can be removed at once.
 
 use super::archive::block_name;
+use super::candidates::pin_name;
 use super::manifest::BackupManifest;
-use super::mark::{hex, is_older, MARKS};
+use super::mark::{hex, is_older, Mark, MARKS};
 use super::BackupContext;
 use crate::snapshot::block::BlockHash;
 use crate::types::error::{Code, Error, Result};
@@ -98,21 +99,24 @@ impl Removal {
         archive.put(&name, &[])
     }
 
-    /// Removes the block, and returns whether it did. `marks` lists the marks once the record is in
-    /// place, and fails if the prune must end.
+    /// Removes the block, and returns whether it did. It does not if the block is pinned, or if
+    /// another removal of it is pending.
     pub(super) fn run(
         &self,
         archive: &dyn Storage,
         context: &dyn BackupContext,
-        marks: impl FnOnce() -> Result<Vec<String>>,
+        mark: &Mark,
     ) -> Result<bool> {
         let is_rival = |other: Removal| {
             other.hash == self.hash && other.name != self.name && !other.has_failed()
         };
         let mut may_arrive = false;
         let recorded = archive.put(&self.name, &[]);
-        let removed = recorded.and_then(|()| marks()).and_then(|marks| {
-            if marks.iter().filter_map(|name| Removal::parse(name)).any(is_rival) {
+        // A process whose clock differs by an hour takes even a new mark for stale.
+        let removed = recorded.and_then(|()| mark.list_checked(archive)).and_then(|marks| {
+            if marks.contains(&pin_name(&hex(mark.id()), &self.hash))
+                || marks.iter().filter_map(|name| Removal::parse(name)).any(is_rival)
+            {
                 return Ok(false);
             }
             let removed = archive.remove(&block_name(&self.hash));

@@ -57,19 +57,31 @@ fn back_up_cluster(
     index: Index,
     now: u64,
 ) -> Result<Backup> {
+    let parts = [0, index / 10, index / 10 + 1];
+    back_up_parts(cluster, archive, (GROUP, index), &parts, Box::new(At(now)))
+}
+
+/// Each part is a block.
+pub(super) fn back_up_parts(
+    cluster: &str,
+    archive: &Arc<dyn Storage>,
+    (group_id, index): (GroupId, Index),
+    parts: &[u64],
+    context: Box<dyn BackupContext>,
+) -> Result<Backup> {
     let (snapshot, membership) = (Uuid([index as u8; 16]), membership().to_bytes());
-    let point = SnapshotPoint { group_id: GROUP, snapshot, index, term: 1, membership };
+    let point = SnapshotPoint { group_id, snapshot, index, term: 1, membership };
     let origin = Origin {
         cluster: cluster.to_string(),
         formation: Uuid([1; 16]),
         machine_kind: MachineKind::InMemory,
-        made_at_seconds: now,
+        made_at_seconds: context.unix_seconds(),
     };
-    let number = Archive::new(&**archive).places(GROUP)?.last().map_or(1, |place| place.number + 1);
-    let context = Box::new(At(now));
+    let number =
+        Archive::new(&**archive).places(group_id)?.last().map_or(1, |place| place.number + 1);
     let mut writer =
         BackupWriter::begin(archive.clone(), snapshot, origin, point, number, context, None)?;
-    for part in [0, index / 10, index / 10 + 1] {
+    for &part in parts {
         let content = vec![part as u8; 1000];
         let block = Block::of(&content);
         if !writer.add(block)? {
@@ -609,14 +621,14 @@ fn a_removal_that_has_failed_may_arrive_for_twenty_minutes_even_if_it_was_repeat
     remove(&*storage, GROUP, 10).unwrap();
     let faulty = Faulty::new(&storage, "remove", "backup-blocks/", 0);
     let prune = |id| {
-        let mut mark = Mark::put(&faulty, Work::Prune, Uuid([id; 16]), 5000).unwrap();
-        let pruned = remove_unused(&faulty, &mut mark, &At(5000), &mut |_, _| ());
-        mark.remove(&faulty);
-        pruned
+        let mark =
+            Mark::new(Work::Prune, Uuid([id; 16]), Some(Owner::new("tests", 1, GROUP)), 5000);
+        prune_beside_backups(&faulty, &At(5000), mark, &prune_tests::Schedule)
     };
     assert_eq!(prune(1).unwrap_err().code, Code::Io);
     assert_eq!(back_up(&storage, 11, 5000).unwrap_err().code, Code::Busy);
-    assert_eq!(prune(2).unwrap(), 1);
+    assert_eq!(prune(2).unwrap(), Pruned::All);
+    assert_eq!(Archive::new(&*storage).blocks().unwrap().len(), 3);
     assert_eq!(back_up(&storage, 11, 6200).unwrap_err().code, Code::Busy);
     back_up(&storage, 30, 6200).expect("it does not need the block");
     back_up(&storage, 11, 6201).unwrap();

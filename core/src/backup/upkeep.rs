@@ -1,16 +1,13 @@
-//! Lists, verifies and prunes an archive.
+//! Lists and verifies an archive.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::archive::{Archive, Place};
-use super::mark::{Mark, Work};
-use super::pending::{drafted_blocks, Removal};
-use super::{Backup, BackupContext, BackupManifest};
+use super::{Backup, BackupManifest};
 use crate::snapshot::block::BlockHash;
 use crate::snapshot::Block;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::Uuid;
-use crate::types::order::tree_of;
 use crate::types::storage::Storage;
 
 /// A backup and its origin.
@@ -111,107 +108,4 @@ fn blocks_still_needed(archive: Archive, places: &[Place]) -> Option<BTreeSet<(B
         }
     }
     Some(needed)
-}
-
-/// Removes unreferenced blocks, left over from removed or failed backups, and returns their number.
-/// Calls `progress` with the blocks removed and the total to remove. It is safe to interrupt.
-///
-/// **Errors**: `Busy` if a backup or a scheduled prune of this archive is in progress; `Corrupted`
-/// or `NewerFormat` if a manifest cannot be read, because its blocks are then unknown; any error
-/// from the archive.
-pub fn prune(archive: &dyn Storage, progress: &mut dyn FnMut(u64, u64)) -> Result<u64> {
-    let mut mark = Mark::put(archive, Work::Prune, random_id()?, unix_seconds())?;
-    let pruned = remove_unused(archive, &mut mark, &ByHand, progress);
-    mark.remove(archive);
-    pruned
-}
-
-/// The work of a prune whose mark has no rival.
-pub(crate) fn remove_unused(
-    storage: &dyn Storage,
-    mark: &mut Mark,
-    context: &dyn BackupContext,
-    progress: &mut dyn FnMut(u64, u64),
-) -> Result<u64> {
-    let archive = Archive::new(storage);
-    if let Some(error) = archive.strays()?.pop() {
-        return Err(Error { message: format!("{}. Nothing was pruned", error.message), ..error });
-    }
-    let mut proceed = || {
-        context.check_not_cancelled()?;
-        mark.renew(storage, context.unix_seconds())
-    };
-    // If a backup is removed after its manifest was read, the next prune removes its blocks.
-    let mut needed: BTreeSet<BlockHash> = tree_of(drafted_blocks(storage, context.unix_seconds())?);
-    // One listing that is incomplete must not cost the blocks of the backups that it leaves out.
-    let listings = archive.all_places()?.into_iter().chain(archive.all_places()?);
-    let places: BTreeMap<String, Place> = tree_of(listings.map(|place| (place.name(), place)));
-    if places.is_empty() && context.has_schedule() {
-        // The retention never removes the last backup, so the archive is not to be trusted.
-        return Ok(0);
-    }
-    for place in places.into_values() {
-        match archive.read_manifest(&place) {
-            Ok(manifest) => needed.extend(manifest.snapshot.blocks.iter().map(|block| block.hash)),
-            // The retention of another group has just removed it.
-            Err(_) if archive.has_lost(&place)? => {}
-            Err(error) if error.code != Code::Corrupted && error.code != Code::NewerFormat => {
-                return Err(error)
-            }
-            Err(error) => {
-                let message = format!(
-                    "{}. Nothing was pruned, because it is not known which blocks this backup \
-                     needs: if you can do without it, delete {}",
-                    error.message,
-                    storage.display(&place.name())
-                );
-                return Err(Error { message, ..error });
-            }
-        }
-        proceed()?;
-    }
-    // A power cut must not bring back a manifest whose blocks are gone.
-    storage.sync()?;
-    let mut unused = archive.blocks()?;
-    unused.retain(|hash| !needed.contains(hash));
-    let (all, mut removed) = (unused.len() as u64, 0);
-    for (hash, done) in unused.into_iter().zip(1..) {
-        context.check_not_cancelled()?;
-        let now = context.unix_seconds();
-        mark.renew(storage, now)?;
-        // A process whose clock differs by an hour takes even a new mark for stale.
-        let marks = || mark.list_checked(storage);
-        removed += u64::from(Removal::new(hash, mark.id(), now).run(storage, context, marks)?);
-        progress(done, all);
-    }
-    storage.sync()?;
-    Ok(removed)
-}
-
-/// The context of a prune that runs without a node.
-struct ByHand;
-
-impl BackupContext for ByHand {
-    fn check_not_cancelled(&self) -> Result<()> {
-        Ok(())
-    }
-
-    fn unix_seconds(&self) -> u64 {
-        unix_seconds()
-    }
-}
-
-#[allow(clippy::disallowed_methods)] // A node prunes with its own clock.
-fn unix_seconds() -> u64 {
-    let now = std::time::SystemTime::now().duration_since(std::time::SystemTime::UNIX_EPOCH);
-    now.map_or(0, |since| since.as_secs())
-}
-
-#[allow(clippy::disallowed_methods)]
-fn random_id() -> Result<Uuid> {
-    let mut id = [0; 16];
-    getrandom::fill(&mut id).map_err(|error| {
-        Error::rejected(Code::Io, format!("the system gave no random numbers: {error}"))
-    })?;
-    Ok(Uuid(id))
 }

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::archive::{block_name, Archive, Place};
+use super::candidates::Candidates;
 use super::claim::Claim;
 use super::manifest::{BackupManifest, Origin};
 use super::mark::{Mark, Work};
@@ -21,12 +22,18 @@ use crate::types::error::{Code, Error, Result};
 use crate::types::ids::Uuid;
 use crate::types::storage::Storage;
 
+/// How often a backup lists the marks while a prune is removing a block that it needs. The prune
+/// makes three more calls for that.
+const REMOVAL_LISTINGS_MAX: usize = 32;
+
 /// What a backup or a prune needs from the runtime.
 pub(crate) trait BackupContext: Send {
     /// Fails if the backup has been cancelled. Called before each block.
     fn check_not_cancelled(&self) -> Result<()>;
     /// Seconds since the Unix epoch; 0 if unknown.
     fn unix_seconds(&self) -> u64;
+    /// Waits for some milliseconds.
+    fn pause(&self) {}
     /// Whether the group has `backup_to`, so that a prune may follow a failed backup at once.
     fn has_schedule(&self) -> bool {
         false
@@ -57,6 +64,8 @@ pub(crate) struct BackupWriter {
     scheduled: Option<ScheduledBackup>,
     /// The blocks that may be removed at any moment.
     removals: Vec<Removal>,
+    /// Those of the prunes in progress.
+    candidates: Vec<Candidates>,
     /// The blocks that the archive has.
     present: BTreeSet<BlockHash>,
     blocks: Vec<Block>,
@@ -85,6 +94,7 @@ impl BackupWriter {
             }
         };
         let (present, blocks, stream_bytes, written_bytes) = Default::default();
+        let candidates = mark.lock().take_candidates();
         let mut writer = BackupWriter {
             archive,
             origin,
@@ -94,12 +104,13 @@ impl BackupWriter {
             mark,
             scheduled,
             removals: Vec::new(),
+            candidates,
             present,
             blocks,
             stream_bytes,
             written_bytes,
         };
-        // From here on, the mark keeps a prune from removing blocks.
+        // From here on, the mark keeps a prune from removing other blocks than its candidates.
         writer.present = Archive::new(&*writer.archive).blocks()?;
         let removals = writer.mark.lock().take_removals();
         for removal in removals {
@@ -120,9 +131,7 @@ impl BackupWriter {
     pub(crate) fn add(&mut self, block: Block) -> Result<bool> {
         self.context.check_not_cancelled()?;
         self.mark.lock().renew(&*self.archive, self.context.unix_seconds())?;
-        if let Some(removal) = self.removals.iter().find(|removal| removal.hash == block.hash) {
-            return Err(removal.refusal(&*self.archive));
-        }
+        self.protect(block.hash)?;
         if self.blocks.len() == BLOCKS_MAX {
             let message =
                 format!("a backup has at most {BLOCKS_MAX} blocks, and this one has more");
@@ -131,6 +140,36 @@ impl BackupWriter {
         self.blocks.push(block);
         self.stream_bytes += u64::from(block.bytes);
         Ok(self.present.contains(&block.hash))
+    }
+
+    /// Makes sure that no prune removes the block from now on.
+    fn protect(&mut self, hash: BlockHash) -> Result<()> {
+        let mut is_candidate = false;
+        for candidates in &mut self.candidates {
+            is_candidate |= candidates.pin(&*self.archive, &hash)?;
+        }
+        if is_candidate {
+            self.present.remove(&hash);
+            self.removals.retain(|removal| removal.hash != hash);
+            self.removals.extend(self.lasting_removal(hash)?);
+        }
+        let removal = self.removals.iter().find(|removal| removal.hash == hash);
+        removal.map_or(Ok(()), |removal| Err(removal.refusal(&*self.archive)))
+    }
+
+    /// The removal of a pinned block, if one is under way and does not end soon.
+    fn lasting_removal(&self, hash: BlockHash) -> Result<Option<Removal>> {
+        for listings in 1.. {
+            let names = self.mark.lock().list_checked(&*self.archive)?;
+            match names.iter().filter_map(|name| Removal::parse(name)).find(|it| it.hash == hash) {
+                None => break,
+                Some(it) if it.has_failed() || listings == REMOVAL_LISTINGS_MAX => {
+                    return Ok(Some(it))
+                }
+                Some(_) => self.context.pause(),
+            }
+        }
+        Ok(None)
     }
 
     /// Stores the content of a block that was added.

@@ -476,7 +476,7 @@ fn a_full_archive_is_pruned_although_its_backups_fail() {
 }
 
 #[test]
-fn a_prune_waits_for_a_running_backup_and_keeps_new_ones_from_overlapping_it() {
+fn a_prune_waits_for_a_running_backup_and_reports_one_that_does_not_end() {
     let folder = Folder::new();
     let files = open_archive(&folder.node(9));
     let (archive, prunes) = counting(&files, "prune");
@@ -490,11 +490,6 @@ fn a_prune_waits_for_a_running_backup_and_keeps_new_ones_from_overlapping_it() {
     let (before, old_blocks) = (prunes.load(SeqCst), blocks(&files));
     backed_up(&group, "c");
     eventually("a prune begins", || (prunes.load(SeqCst) > before).then_some(()));
-    let is_refused = || {
-        propose(&group, "more").unwrap();
-        back_up(&group, &files).err().filter(|it| it.code == Code::Busy)
-    };
-    eventually("a new backup is refused", is_refused);
     unhealthy(&node, "the prune of `backup_to` has failed");
     assert!(old_blocks.iter().all(|block| blocks(&files).contains(block)));
     files.remove(&of_another_node).unwrap();
@@ -584,7 +579,6 @@ fn one_prune_serves_all_groups_that_share_an_archive() {
     let gate = Arc::new(Mutex::new(()));
     let (closed, waiting) = (gate.lock().unwrap(), gate.clone());
     let gated = hooked(&open_archive(&folder.node(7)), move |method, name| {
-        // Only at its end does a wait not lengthen the pause that follows.
         if method == "remove" && name.starts_with("backup-marks/prune-") {
             drop(waiting.lock());
         }
@@ -605,6 +599,53 @@ fn one_prune_serves_all_groups_that_share_an_archive() {
     start(101, &other);
     eventually("the last prune", || (other_prunes.load(SeqCst) > 0).then_some(()));
     assert!(prunes.load(SeqCst) >= 1 && prunes.load(SeqCst) <= before + 2, "{prunes:?}");
+}
+
+#[test]
+fn all_groups_of_an_archive_are_backed_up_during_its_prune() {
+    let folder = Folder::new();
+    let files = open_archive(&folder.node(9));
+    let (gate, removals) = (Arc::new(Mutex::new(())), Arc::new(AtomicUsize::new(0)));
+    let (waiting, counted) = (gate.clone(), removals.clone());
+    let archive = hooked(&files, move |method, name| {
+        if method == "put" && name.starts_with("backup-marks/removal-") {
+            counted.fetch_add(1, SeqCst);
+            drop(waiting.lock());
+        }
+        Ok(())
+    });
+    let node = Node::open(node_options(&folder, 1)).unwrap();
+    let closed = gate.lock().unwrap();
+    // This group never prunes, and its object for the archive never hangs.
+    let options =
+        scheduled(&files, OFTEN_MS, group_options(&members_of(std::slice::from_ref(&node))));
+    let options = GroupOptions { retained_backups: 0, ..options };
+    let other = node.start_group(options, recorder(Behaviour::default()).0).unwrap();
+    eventually("its first backup", || (status(&other).backup_index > 0).then_some(()));
+    let pruning = start_beside(&node, 2, &archive);
+    for text in ["a", "b", "c"] {
+        backed_up(&pruning, text);
+    }
+    eventually("the prune is about to remove a block", || {
+        (removals.load(SeqCst) > 0).then_some(())
+    });
+    // That is the block of this state.
+    backed_up(&other, "a");
+    propose(&pruning, "by hand").and_then(|_| back_up(&pruning, &files)).unwrap();
+    drop(closed);
+
+    // This prune waits for a backup of another node, but the group that runs it does not.
+    let now = std::time::UNIX_EPOCH.elapsed().unwrap().as_secs();
+    let of_another_node = format!("backup-marks/backup-0-{CLUSTER}-2-3-{now}");
+    let has_mark = |kind| files.list("backup-marks/").unwrap().concat().contains(kind);
+    eventually("the end of the prune", || (!has_mark("/pin-")).then_some(()));
+    files.put(&of_another_node, b"").unwrap();
+    backed_up(&pruning, "d");
+    eventually("the next prune", || has_mark("/prune-").then_some(()));
+    backed_up(&pruning, "e");
+    files.remove(&of_another_node).unwrap();
+    pruned_to(&files, 4);
+    assert_intact(&files);
 }
 
 struct BackedUp(Arc<dyn Storage>);

@@ -166,6 +166,10 @@ impl BackupContext for Running {
         self.system.unix_seconds()
     }
 
+    fn pause(&self) {
+        self.system.sleep(std::time::Duration::from_millis(20));
+    }
+
     fn has_schedule(&self) -> bool {
         self.group.options.backup_to.is_some()
     }

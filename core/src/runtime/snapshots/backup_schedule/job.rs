@@ -13,18 +13,16 @@ use super::super::back_up::Running;
 use super::known_archives::KnownArchive;
 use super::repairs::Repairs;
 use super::timetable::{GoodBackup, Setback, Task};
-use super::{BackupSchedule, POLL_EVERY, PRUNE_PAUSE_MS_MAX};
+use super::{BackupSchedule, POLL_EVERY};
 use crate::backup::{
-    is_damage, read_with_retry, recheck_blocks, remove_expired, remove_unused, verify_blocks,
-    Archive, BackupContext, BackupManifest, Mark, Owner, Place, Retention, ScheduledBackup,
-    Verdicts, Work,
+    is_damage, read_with_retry, recheck_blocks, remove_expired, verify_blocks, Archive,
+    BackupContext, BackupManifest, Mark, Owner, Place, Retention, ScheduledBackup, Verdicts, Work,
 };
 use crate::os::lock::Mutex;
 use crate::replica::Event;
 use crate::snapshot::block::BlockHash;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::Uuid;
-use crate::types::order::Order;
 use crate::types::storage::Storage;
 
 /// What the jobs of a group have learned about its archive.
@@ -43,12 +41,8 @@ pub(super) struct Findings {
 }
 
 impl Findings {
-    /// Whether the group's last verified backup is among `places`, which are ordered by group.
-    pub(super) fn is_backed_up_in(&self, places: &[Place]) -> bool {
-        self.verified.as_ref().is_some_and(|(own, _)| {
-            let first = places.partition_point(|it| it.group_id < own.group_id);
-            places[first..].iter().take_while(|it| it.group_id == own.group_id).any(|it| it == own)
-        })
+    pub(super) fn verified_place(&self) -> Option<Place> {
+        self.verified.as_ref().map(|(place, _)| place.clone())
     }
 }
 
@@ -58,6 +52,7 @@ pub(super) struct Job {
     pub(super) id: Uuid,
     pub(super) context: Running,
     pub(super) archive: Arc<dyn Storage>,
+    /// Empty for a prune.
     pub(super) findings: Findings,
 }
 
@@ -78,11 +73,11 @@ struct Answer {
 
 impl Job {
     pub(super) fn run(mut self, task: Task) {
-        let mut progress = Progress::default();
+        let (mut progress, key) = (Progress::default(), self.context.group.key);
         let attempt = catch_panic("the schedule", || {
             Ok(match task {
                 Task::BackUp => self.back_up(&mut progress),
-                Task::Prune => self.prune(),
+                Task::Prune => super::pruning::prune(&self).map_err(Setback::from),
                 Task::Look => self.places().map(drop).map_err(Setback::from),
             })
         });
@@ -92,14 +87,14 @@ impl Job {
             let group = group.options.group_id;
             tracing::warn!(group, ?task, %error, "a job of the backup schedule has failed");
         }
-        self.schedule.finish(group.key, self.findings, |timetable, now_ms| match task {
+        self.schedule.finish(key, task, self.findings, |timetable, now_ms| match task {
             Task::BackUp => {
                 timetable.backed_up(progress.good, setback, now_ms);
                 if prunes {
                     timetable.plan_prune(progress.has_garbage, now_ms);
                 }
             }
-            Task::Prune => timetable.pruned(setback, now_ms),
+            Task::Prune => setback.into_iter().for_each(|it| timetable.prune_failed(it, now_ms)),
             Task::Look => timetable.looked(now_ms),
         });
     }
@@ -125,7 +120,7 @@ impl Job {
         let current_at_ms = known.and_then(|(place, manifest)| self.current_at_ms(place, manifest));
         if let Some(at_ms) = current_at_ms {
             // The rest of this job may take long, or never end.
-            self.schedule.update(self.context.group.key, |timetable| timetable.found(at_ms));
+            self.schedule.update(self.context.group.key, |it| it.timetable.found(at_ms));
         }
         if let Some((_, manifest)) = known {
             // The fault may have ended. If not, the next backup writes these blocks again.
@@ -205,9 +200,10 @@ impl Job {
     fn write_marked(&self, scheduled: ScheduledBackup) -> Attempt {
         let (mark, group) = (scheduled.mark.clone(), &self.context.group);
         mark.lock().write(&*self.archive)?;
-        let (now, is_busy) = (self.context.unix_seconds(), |id| self.schedule.is_busy(id));
-        if let Some(rival) = mark.lock().find_rival(&*self.archive, now, &is_busy)? {
-            return Err(Setback::Blocked(rival.error));
+        let (now, is_busy) =
+            (self.context.unix_seconds(), |id, work| self.schedule.is_busy(id, work));
+        if let Some(refusal) = mark.lock().find_rival(&*self.archive, now, &is_busy)? {
+            return Err(Setback::Blocked(refusal));
         }
         let inbox = &self.schedule.backups.inbox;
         // The linearizable read shows that this replica has the current state.
@@ -308,68 +304,12 @@ impl Job {
         verified
     }
 
-    fn prune(&self) -> Attempt {
-        self.check_cluster()?;
-        let mut mark = self.mark(Work::Prune);
-        let asked_ms = self.schedule.now_ms();
-        let awaited = self.await_backups(&mut mark);
-        let begun_ms = self.schedule.now_ms();
-        // The wait has held up new backups too, even if it was in vain.
-        self.schedule.pause_prunes(begun_ms - asked_ms, 2 * self.interval_ms());
-        let pruned = awaited.and_then(|()| {
-            remove_unused(&*self.archive, &mut mark, &self.context, &mut |_, _| ())?;
-            self.schedule.pause_prunes(self.schedule.now_ms() - begun_ms, PRUNE_PAUSE_MS_MAX);
-            Ok(())
-        });
-        mark.remove(&*self.archive);
-        match &pruned {
-            Ok(()) => {
-                // Without the listing, each group prunes for itself.
-                let mut places = Archive::new(&*self.archive).all_places().unwrap_or_default();
-                places.order_by_key(|place| place.group_id);
-                self.schedule.share_prune(&places, begun_ms);
-            }
-            // The mark of each further attempt would hold up backups, and the rival too.
-            Err(Setback::Blocked(_)) => {
-                self.schedule.pause_prunes(POLL_EVERY.as_millis() as i64, self.interval_ms());
-            }
-            Err(Setback::Failed(_)) => {}
-        }
-        pruned
-    }
-
-    /// Writes the mark, and waits for the backups in progress. No new one begins meanwhile, so
-    /// backups that overlap cannot starve the prune.
-    fn await_backups(&self, mark: &mut Mark) -> Attempt {
-        mark.write(&*self.archive)?;
-        let wait_ms = (self.interval_ms() / 2).clamp(5000, 900_000);
-        let end_ms = self.schedule.now_ms() + wait_ms;
-        loop {
-            let (now, is_busy) = (self.context.unix_seconds(), |id| self.schedule.is_busy(id));
-            mark.renew(&*self.archive, now)?;
-            let Some(rival) = mark.find_rival(&*self.archive, now, &is_busy)? else {
-                return Ok(());
-            };
-            if rival.work == Work::Prune {
-                return Err(Setback::Blocked(rival.error));
-            }
-            let now_ms = self.schedule.now_ms();
-            if now_ms >= end_ms {
-                return Err(Setback::Failed(rival.error));
-            }
-            while self.schedule.now_ms() < now_ms + (wait_ms / 100).min(2000) {
-                self.context.check_not_cancelled()?;
-                self.context.system.sleep(POLL_EVERY);
-            }
-        }
-    }
-
     /// Must precede any mark: owners are told apart only by ids, which another cluster has too.
-    fn check_cluster(&self) -> Result<()> {
+    pub(super) fn check_cluster(&self) -> Result<()> {
         Archive::new(&*self.archive).check_cluster(&self.schedule.cluster).map(drop)
     }
 
-    fn mark(&self, work: Work) -> Mark {
+    pub(super) fn mark(&self, work: Work) -> Mark {
         let group_id = self.context.group.options.group_id;
         let owner = Owner::new(&self.schedule.cluster, self.schedule.node_id, group_id);
         Mark::new(work, self.id, Some(owner), self.context.unix_seconds())
@@ -380,7 +320,7 @@ impl Job {
         Retention { backups: options.retained_backups, days: options.retained_backup_days }
     }
 
-    fn interval_ms(&self) -> i64 {
+    pub(super) fn interval_ms(&self) -> i64 {
         self.context.group.options.backup_interval_ms as i64
     }
 }

@@ -18,7 +18,7 @@ use super::super::calls::GroupKey;
 use super::back_up::{Backups, Running};
 use super::program_storage::ProgramStorages;
 use super::watched_storage::{StorageCalls, WatchedStorage};
-use crate::backup::Place;
+use crate::backup::{Place, Work};
 use crate::directory::Identity;
 use crate::os::lock::Mutex;
 use crate::types::ids::{GroupId, NodeId, Uuid};
@@ -29,6 +29,7 @@ use timetable::{Task, Timetable};
 
 mod job;
 mod known_archives;
+mod pruning;
 mod repairs;
 mod timetable;
 
@@ -38,10 +39,8 @@ const POLL_EVERY: Duration = Duration::from_millis(100);
 const BACKUPS_MAX: usize = 4;
 /// An archive hangs while one of its calls has taken this long.
 const HANGS_AFTER: Duration = Duration::from_secs(5);
-/// A prune reads the manifests of all groups, and holds up their backups. So the next one waits
-/// this many times as long as it took, up to the limit below.
-const PRUNE_PAUSE_FACTOR: i64 = 9;
-const PRUNE_PAUSE_MS_MAX: i64 = 600_000;
+/// How many prunes run at a time, of which one may be `Pruning::Alone`.
+const PRUNES_MAX: usize = 4;
 
 /// The schedules of a node's groups.
 pub(in crate::runtime) struct BackupSchedule {
@@ -65,7 +64,6 @@ struct State {
     groups: BTreeMap<GroupKey, ScheduledGroup>,
     has_timer: bool,
     job_count: u64,
-    next_prune_ms: i64,
 }
 
 struct ScheduledGroup {
@@ -74,13 +72,39 @@ struct ScheduledGroup {
     timetable: Timetable,
     /// A running job has them.
     findings: Findings,
-    running: Option<Task>,
+    /// The group's last verified backup.
+    verified: Option<Place>,
+    /// Whether a job other than a prune is running.
+    is_running: bool,
+    pruning: Option<Pruning>,
+}
+
+/// The running prune of a group.
+#[derive(Clone, Copy, PartialEq)]
+enum Pruning {
+    /// The group's next backup waits, so that it cannot make garbage faster than that is removed.
+    Alone,
+    /// It removes the garbage of other groups too, for which this one must not wait.
+    Beside { since_ms: i64 },
 }
 
 impl ScheduledGroup {
     /// The method of the archive that hangs, and for how long.
     fn hang(&self, now: Instant) -> Option<(&'static str, Duration)> {
         self.archive.calls.oldest(now).filter(|(_, age)| *age >= HANGS_AFTER)
+    }
+
+    fn is_free_for(&self, task: Task) -> bool {
+        !self.is_running
+            && self.pruning.is_none_or(|it| it != Pruning::Alone && task != Task::Prune)
+    }
+
+    /// Whether the group's last verified backup is among `places`, which are ordered by group.
+    fn is_backed_up_in(&self, places: &[Place]) -> bool {
+        self.verified.as_ref().is_some_and(|own| {
+            let first = places.partition_point(|it| it.group_id < own.group_id);
+            places[first..].iter().take_while(|it| it.group_id == own.group_id).any(|it| it == own)
+        })
     }
 }
 
@@ -130,8 +154,15 @@ impl BackupSchedule {
             }),
         };
         let (timetable, findings) = (Timetable::new(interval_ms), Findings::default());
-        let scheduled =
-            ScheduledGroup { group: group.clone(), archive, timetable, findings, running: None };
+        let scheduled = ScheduledGroup {
+            group: group.clone(),
+            archive,
+            timetable,
+            findings,
+            verified: None,
+            is_running: false,
+            pruning: None,
+        };
         state.groups.insert(group.key, scheduled);
         let had_timer = std::mem::replace(&mut state.has_timer, true);
         drop(state);
@@ -154,10 +185,14 @@ impl BackupSchedule {
         let ended: Vec<GroupKey> = ended.map(|(key, _)| *key).collect();
         let ended: Vec<_> = ended.iter().filter_map(|key| state.groups.remove(key)).collect();
         for scheduled in state.groups.values_mut() {
-            let (hang, is_running) = (scheduled.hang(now), scheduled.running.is_some());
-            let ScheduledGroup { group, timetable, .. } = scheduled;
+            let (hang, is_running) = (scheduled.hang(now), !scheduled.is_free_for(Task::BackUp));
+            let ScheduledGroup { group, timetable, pruning, .. } = scheduled;
             timetable.set_term(group.leader_term(), now_ms);
-            group.publish_backups(timetable.report(now_ms, is_running, hang));
+            let mut report = timetable.report(now_ms, is_running, hang);
+            if let Some(Pruning::Beside { since_ms }) = *pruning {
+                report.failure = report.failure.or_else(|| timetable.slow_prune(now_ms - since_ms));
+            }
+            group.publish_backups(report);
         }
         let jobs = self.take_due_jobs(&mut state, now, now_ms);
         state.has_timer = !state.groups.is_empty();
@@ -178,37 +213,39 @@ impl BackupSchedule {
         now_ms: i64,
     ) -> Vec<(Task, Job)> {
         let (mut running, mut backups, mut prunes, mut due) = (0, 0, 0, Vec::new());
+        // Prunes begin one by one, since they may be those of the same archive.
+        let mut prunes_alone = false;
         for (key, scheduled) in &state.groups {
-            running += usize::from(scheduled.running.is_some());
-            match scheduled.running {
-                _ if scheduled.hang(now).is_some() => {}
-                Some(Task::Prune) => prunes += 1,
-                Some(_) => backups += 1,
-                None if scheduled.group.check_in_service().is_err() => {}
-                None => {
-                    let tasks = scheduled.timetable.due(now_ms, scheduled.findings.has_seen_backup);
-                    due.extend(tasks.map(|(task, due_ms)| (task, due_ms, *key)));
-                }
+            let ScheduledGroup { is_running, pruning, .. } = *scheduled;
+            running += usize::from(is_running) + usize::from(pruning.is_some());
+            if scheduled.hang(now).is_some() {
+                continue;
+            }
+            backups += usize::from(is_running);
+            prunes += usize::from(pruning.is_some());
+            prunes_alone |= pruning == Some(Pruning::Alone);
+            if !is_running && scheduled.group.check_in_service().is_ok() {
+                let tasks = scheduled.timetable.due(now_ms, scheduled.findings.has_seen_backup);
+                due.extend(tasks.map(|(task, due_ms)| (task, due_ms, *key)));
             }
         }
         due.order();
         let mut jobs = Vec::new();
         for (task, _, key) in due {
-            let (count, has_room) = match task {
-                Task::Prune => {
-                    let has_room = prunes == 0 && now_ms >= state.next_prune_ms;
-                    (&mut prunes, has_room)
-                }
-                Task::BackUp | Task::Look => {
-                    let has_room = backups < BACKUPS_MAX;
-                    (&mut backups, has_room)
-                }
-            };
             let Some(scheduled) = state.groups.get_mut(&key) else { continue };
-            if !has_room || scheduled.running.is_some() || running == SCHEDULED_JOBS_MAX {
-                continue;
-            }
-            (*count, running, scheduled.running) = (*count + 1, running + 1, Some(task));
+            let findings = match task {
+                _ if !scheduled.is_free_for(task) || running == SCHEDULED_JOBS_MAX => continue,
+                Task::Prune if !prunes_alone && prunes < PRUNES_MAX => {
+                    (prunes_alone, scheduled.pruning) = (true, Some(Pruning::Alone));
+                    Findings::default()
+                }
+                Task::BackUp | Task::Look if backups < BACKUPS_MAX => {
+                    (backups, scheduled.is_running) = (backups + 1, true);
+                    std::mem::take(&mut scheduled.findings)
+                }
+                _ => continue,
+            };
+            running += 1;
             state.job_count += 1;
             let (system, group) = (self.backups.system.clone(), scheduled.group.clone());
             let job = Job {
@@ -216,7 +253,7 @@ impl BackupSchedule {
                 id: Uuid((self.first_id ^ u128::from(state.job_count)).to_be_bytes()),
                 context: Running { system, group },
                 archive: scheduled.archive.clone() as Arc<dyn Storage>,
-                findings: std::mem::take(&mut scheduled.findings),
+                findings,
             };
             jobs.push((task, job));
         }
@@ -224,41 +261,44 @@ impl BackupSchedule {
     }
 
     /// Records what a group's running job has learned.
-    fn update(&self, key: GroupKey, record: impl FnOnce(&mut Timetable)) {
-        if let Some(scheduled) = self.state.lock().groups.get_mut(&key) {
-            record(&mut scheduled.timetable);
-        }
+    fn update(&self, key: GroupKey, record: impl FnOnce(&mut ScheduledGroup)) {
+        self.state.lock().groups.get_mut(&key).map(record);
     }
 
     /// Records the end of a group's job.
-    fn finish(&self, key: GroupKey, findings: Findings, record: impl FnOnce(&mut Timetable, i64)) {
-        if let Some(scheduled) = self.state.lock().groups.get_mut(&key) {
-            (scheduled.findings, scheduled.running) = (findings, None);
+    fn finish(
+        &self,
+        key: GroupKey,
+        task: Task,
+        findings: Findings,
+        record: impl FnOnce(&mut Timetable, i64),
+    ) {
+        self.update(key, |scheduled| {
+            if task == Task::Prune {
+                scheduled.pruning = None;
+            } else {
+                scheduled.verified = findings.verified_place();
+                (scheduled.findings, scheduled.is_running) = (findings, false);
+            }
             record(&mut scheduled.timetable, self.now_ms());
+        });
+    }
+
+    /// Records something for a group, and for the others that use the archive with these `places`.
+    /// They are recognised by their backups, because each may have its own object for the archive.
+    fn update_users(&self, key: GroupKey, places: &[Place], record: &dyn Fn(&mut Timetable)) {
+        for scheduled in self.state.lock().groups.values_mut() {
+            if scheduled.group.key == key || scheduled.is_backed_up_in(places) {
+                record(&mut scheduled.timetable);
+            }
         }
     }
 
-    /// A prune frees the garbage of all groups in its archive. Those are recognised by their
-    /// backups, because each may have its own object for the same archive.
-    fn share_prune(&self, places: &[Place], begun_ms: i64) {
-        let mut state = self.state.lock();
-        let served = state.groups.values_mut().filter(|it| it.findings.is_backed_up_in(places));
-        served.for_each(|scheduled| scheduled.timetable.pruned_by_another(begun_ms));
-    }
-
-    fn pause_prunes(&self, took_ms: i64, pause_ms_max: i64) {
-        let until_ms = self.now_ms() + (took_ms * PRUNE_PAUSE_FACTOR).min(pause_ms_max);
-        let mut state = self.state.lock();
-        state.next_prune_ms = state.next_prune_ms.max(until_ms);
-    }
-
-    /// Whether a job of this group is running.
-    fn is_busy(&self, group_id: GroupId) -> bool {
+    /// Whether such a job of this group is running.
+    fn is_busy(&self, group_id: GroupId, work: Work) -> bool {
         let state = self.state.lock();
-        state
-            .groups
-            .values()
-            .any(|it| it.running.is_some() && it.group.options.group_id == group_id)
+        let mut own = state.groups.values().filter(|it| it.group.options.group_id == group_id);
+        own.any(|it| if work == Work::Prune { it.pruning.is_some() } else { it.is_running })
     }
 
     fn now_ms(&self) -> i64 {

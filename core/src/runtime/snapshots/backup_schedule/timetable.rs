@@ -176,18 +176,39 @@ impl Timetable {
         }
     }
 
-    /// Another group has completed a prune of the same archive, which began at `begun_ms`.
-    pub(super) fn pruned_by_another(&mut self, begun_ms: i64) {
-        let has_garbage = self.prune.is_some() && self.garbage_at_ms >= begun_ms;
+    /// A prune that began at `begun_ms` is complete. It may have been that of another group.
+    pub(super) fn pruned(&mut self, begun_ms: i64, is_shared: bool) {
+        let has_garbage = is_shared && self.prune.is_some() && self.garbage_at_ms >= begun_ms;
         self.prune = has_garbage.then(|| Attempts::due_at(self.garbage_at_ms));
-        self.shares_prune_until_ms = begun_ms + self.interval_ms / 2;
+        self.shares_prune_until_ms = if is_shared { begun_ms + self.interval_ms / 2 } else { 0 };
     }
 
-    pub(super) fn pruned(&mut self, setback: Option<Setback>, now_ms: i64) {
-        match (setback, &mut self.prune) {
-            (Some(setback), Some(prune)) => prune.set_back(setback, now_ms, self.interval_ms),
-            _ => self.prune = None,
-        }
+    /// What a prune has left is pinned or being removed, so another one would not succeed at once.
+    pub(super) fn pruned_partly(&mut self, now_ms: i64) {
+        self.shares_prune_until_ms = now_ms + self.interval_ms / 2;
+        self.prune.iter_mut().for_each(|prune| *prune = Attempts::due_at(now_ms));
+        self.defer_prune(now_ms);
+    }
+
+    /// Another prune of the archive is in progress. That is no failure, however long it takes.
+    pub(super) fn defer_prune(&mut self, now_ms: i64) {
+        let due_ms = now_ms + blocked_delay_ms(now_ms, self.interval_ms);
+        self.shares_prune_until_ms = self.shares_prune_until_ms.max(due_ms);
+        self.prune.iter_mut().for_each(|prune| prune.due_ms = prune.due_ms.max(due_ms));
+    }
+
+    pub(super) fn prune_failed(&mut self, setback: Setback, now_ms: i64) {
+        self.prune.get_or_insert_default().set_back(setback, now_ms, self.interval_ms);
+    }
+
+    /// A warning about a prune that holds up no backup, and has run for `length_ms`.
+    pub(super) fn slow_prune(&self, length_ms: i64) -> Option<Error> {
+        (self.term.is_some() && length_ms > (2 * self.interval_ms).max(30_000)).then(|| {
+            let message = "the prune of `backup_to` has run for more than two intervals, so garbage \
+                           accumulates: it waits for a backup (see `backup-marks/`), or the archive \
+                           is too slow for its groups";
+            Error::rejected(Code::Timeout, message)
+        })
     }
 
     /// `hang` is the method of the archive that hangs, and for how long.
@@ -224,6 +245,12 @@ impl Timetable {
     }
 }
 
+/// The jitter separates two prunes that have blocked each other.
+fn blocked_delay_ms(now_ms: i64, interval_ms: i64) -> i64 {
+    let delay_ms = interval_ms.min(BLOCKED_RETRY_MS);
+    delay_ms + now_ms * 37 % delay_ms.max(300)
+}
+
 impl Attempts {
     fn due_at(due_ms: i64) -> Attempts {
         Attempts { due_ms, ..Attempts::default() }
@@ -233,9 +260,7 @@ impl Attempts {
         let (error, delay_ms) = match setback {
             Setback::Blocked(error) => {
                 self.blocked_since_ms.get_or_insert(now_ms);
-                // The jitter separates two prunes that have blocked each other.
-                let delay_ms = interval_ms.min(BLOCKED_RETRY_MS);
-                (error, delay_ms + now_ms * 37 % delay_ms.max(300))
+                (error, blocked_delay_ms(now_ms, interval_ms))
             }
             Setback::Failed(error) => {
                 let delay_ms = interval_ms.min(FIRST_RETRY_MS) << self.failures.min(32);
@@ -303,9 +328,11 @@ mod tests {
         assert!(timetable.report(1000, false, None).failure.is_none());
         assert!(timetable.report(HOUR_MS, false, None).is_lasting, "it has not even begun");
         timetable.plan_prune(true, 0);
-        timetable.pruned(Some(Setback::Blocked(Error::rejected(Code::Busy, "in use"))), 0);
+        timetable.defer_prune(0);
+        assert!(timetable.report(HOUR_MS, true, None).failure.is_none(), "another node prunes");
+        timetable.backed_up(None, Some(Setback::Blocked(Error::rejected(Code::Busy, "in use"))), 0);
         assert!(timetable.report(1000, true, None).failure.is_none());
         let report = timetable.report(HOUR_MS, true, None);
-        assert!(report.is_lasting && report.failure.unwrap().message.contains("the prune of"));
+        assert!(report.is_lasting && report.failure.unwrap().message.contains("in use"));
     }
 }
