@@ -20,7 +20,19 @@ impl Quorum<'_> {
 
     fn cannot_dial(&self, from: RaftId, to: RaftId) -> bool {
         let peer = self.roster.peers().get(from).filter(|_| to != self.roster.own_id && to != from);
-        peer.is_some_and(|peer| peer.reported.unreachable.contains(to))
+        peer.is_some_and(|peer| peer.reported.unreachable.contains(to)) && !self.is_mistaken(to)
+    }
+
+    /// Whether a voter shares its bit of a [`MemberSet`] with one that is down, and which the
+    /// reports therefore mean.
+    fn is_mistaken(&self, voter: RaftId) -> bool {
+        let is_down = |other: &&Member| {
+            let id = other.raft_id();
+            let is_refused = self.roster.peers().dial_failure(other.node_id).is_some();
+            id != voter && id != self.roster.own_id && (is_refused || !self.roster.answers(id))
+        };
+        let down = self.roster.membership().voters().filter(is_down);
+        MemberSet::of(down.map(Member::raft_id)).contains(voter)
     }
 
     fn has_dial_reports(&self) -> bool {
@@ -76,7 +88,7 @@ impl Quorum<'_> {
 /// Whether a voter could win an election, as far as the reports to this leader tell.
 pub fn reaches_majority(roster: &Roster<'_>, voter: RaftId) -> bool {
     let (quorum, voters) = (of_followers(roster), || roster.membership().voters());
-    let linked = voters().filter(|other| !is_surely_cut(&quorum, voter, other.raft_id()));
+    let linked = voters().filter(|other| quorum.are_linked(voter, other.raft_id()));
     linked.count() > voters().count() / 2
 }
 
@@ -90,16 +102,7 @@ pub fn reaches_all(roster: &Roster<'_>, voter: RaftId) -> bool {
             || is_new && peers.dial_failure(other.node_id).is_none()
     };
     let mut others = roster.membership().voters().filter(may_work);
-    !others.any(|other| is_surely_cut(&quorum, voter, other.raft_id()))
-}
-
-/// Ignores the reports about voters that share a bit of a [`MemberSet`], because a false positive
-/// must not veto a transfer.
-fn is_surely_cut(quorum: &Quorum<'_>, one: RaftId, other: RaftId) -> bool {
-    let ids = || quorum.roster.membership().voters().map(Member::raft_id);
-    let is_ambiguous = |to| MemberSet::of(ids().filter(|id| *id != to)).contains(to);
-    let is_cut = |from, to| quorum.cannot_dial(from, to) && !is_ambiguous(to);
-    is_cut(one, other) || is_cut(other, one)
+    others.all(|other| quorum.are_linked(voter, other.raft_id()))
 }
 
 /// The leader's own log has no bearing on links.

@@ -382,6 +382,18 @@ fn a_voter_that_lacks_one_link_is_a_better_successor_than_a_drained_one() {
 }
 
 #[test]
+fn a_new_leader_counts_the_link_to_a_voter_that_has_not_answered_it_yet() {
+    let mut world = World::formed(5);
+    cannot_dial(&mut world, 3, &[5]);
+    world.step(1, Event::Balance { to: 2 });
+    for _ in 0..8 {
+        live_losing(&mut world, 1, &[], &[], &mut |packet| packet.to == 5);
+        world.step(2, Event::Balance { to: 3 });
+    }
+    assert_eq!(leader(&world), Some(2));
+}
+
+#[test]
 fn leaders_are_not_spread_to_a_voter_that_cannot_reach_another() {
     let mut world = World::formed(3);
     for (unreachable, expected) in [(&[3][..], 1), (&[], 2)] {

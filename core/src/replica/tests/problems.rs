@@ -600,8 +600,8 @@ fn a_node_that_has_forgotten_its_group_says_that_no_backup_brings_it_back() {
     assert_says(&world, 1, "`initial_members` and `restore_from` are ignored");
 }
 
-#[test]
-fn a_learner_that_is_down_breaks_no_link_between_voters() {
+/// Three voters and the learner 55, which shares its bit in the reports of links with node 2.
+fn with_colliding_ids() -> World {
     let mut world = running(3);
     for node_id in 4..=55 {
         world.add(options(node_id, &[])).unwrap();
@@ -615,6 +615,26 @@ fn a_learner_that_is_down_breaks_no_link_between_voters() {
         }
     }
     assert_eq!(world.status(55).raft_id, 55);
+    world
+}
+
+#[test]
+fn a_voter_that_is_down_is_not_mistaken_for_another() {
+    let mut world = with_colliding_ids();
+    let promoted = world.change(1, vec![Change::promote(55)]);
+    world.run(&[&[1, 2, 3, 55]], 12);
+    assert!(world.has_succeeded(promoted));
+    (1..=3).for_each(|node_id| cannot_dial(&mut world, node_id, &[55]));
+    world.run(&[&[1, 2, 3]], 60);
+    assert_eq!(problems(&world, 2) + &problems(&world, 3), "");
+    world.step(1, Event::Drain { is_drained: true });
+    world.run(&[&[1, 2, 3]], 12);
+    assert!(world.status(1).leader.is_some_and(|leader| leader.node_id != 1));
+}
+
+#[test]
+fn a_learner_that_is_down_breaks_no_link_between_voters() {
+    let mut world = with_colliding_ids();
     (1..=3).for_each(|node_id| cannot_dial(&mut world, node_id, &[55]));
     world.run(&[&[1, 2, 3]], 200);
     let said = problems(&world, 2) + &problems(&world, 3);
