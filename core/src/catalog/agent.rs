@@ -9,14 +9,13 @@ use std::time::{Duration, Instant};
 
 use super::machine::{entry_of, outcome_of, Applied};
 use super::state::{Command, State};
-use crate::log::Admission;
 use crate::os::lock::Mutex;
 use crate::runtime::NodeHandle;
 use crate::store::waiting::{detach, unless, Deadline, Latch};
 use crate::types::charter::{Generation, Lineage, Site};
 use crate::{
-    Change, ChangeKind, Code, Error, Group, GroupId, GroupStatus, Metric, NodeId, Result,
-    Scheduler, Uuid,
+    Change, ChangeKind, Code, Error, Group, GroupId, GroupStatus, MemberRole, Metric, NodeId,
+    Result, Scheduler, Uuid,
 };
 
 /// The first pause before something is tried again. Each further one is twice as long.
@@ -155,13 +154,34 @@ impl Agent {
 
     /// Returns `None` if the command has had no effect: see [`outcome_of`].
     pub async fn propose(&self, command: Command) -> Result<Option<Generation>> {
-        // The spare space of a full log is for the commands that lead to free space.
-        if matches!(command, Command::Create { .. } | Command::Report { .. }) && self.node.is_full()
-        {
-            Admission::Full.cause().map_or(Ok(()), Err)?;
+        if matches!(command, Command::Create { .. } | Command::Report { .. }) {
+            self.check_space()?;
         }
         let entry = entry_of(&command);
         Ok(outcome_of(&self.group.propose(&entry).await?.result))
+    }
+
+    /// **Errors**: `NoSpace` if a commit would need the spare space of a full log, which is for the
+    /// commands that lead to free space.
+    fn check_space(&self) -> Result<()> {
+        let mut voters = self.group.members()?;
+        voters.retain(|member| member.role == MemberRole::Voter);
+        self.check_majority_has_space(voters.iter().map(|it| it.node_id).collect(), "the catalog")
+    }
+
+    /// **Errors**: `NoSpace` if every majority of the `nodes` that can be reached has a full log.
+    pub fn check_majority_has_space(&self, mut nodes: Vec<NodeId>, group: &str) -> Result<()> {
+        let with_space = nodes.iter().filter(|id| self.node.has_space(**id) == Some(true)).count();
+        let is_majority = 2 * with_space > nodes.len();
+        nodes.retain(|id| self.node.has_space(*id) == Some(false));
+        if is_majority || nodes.is_empty() {
+            return Ok(());
+        }
+        let message = format!(
+            "the logs of the nodes {nodes:?} have no space left, and {group} has no majority \
+             without them: free space there, or delete a group"
+        );
+        Err(Error::rejected(Code::NoSpace, message))
     }
 
     /// Brings the state up to date.

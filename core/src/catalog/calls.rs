@@ -97,7 +97,8 @@ impl Agent {
             self.wait_created(group_id).await?;
             return Err(exists("exists already"));
         }
-        let founders = self.founders(checked(members)?).await?;
+        let founders = self.founders(checked(members.clone())?).await?;
+        self.check_majority_has_space(members, "the group")?;
         // From the clock, so that a catalog that was restored or formed anew reuses none.
         let generation = self.scheduler.unix_time().as_millis().try_into().unwrap_or(0);
         let charter = Charter { generation, founders, machine_version };
@@ -106,7 +107,19 @@ impl Agent {
             self.wait_created(group_id).await?;
             return Err(exists("exists already"));
         };
-        self.wait_settled(group_id, generation, "was created").await
+        let group = self.wait_settled(group_id, generation, "was created").await?;
+        // It may have settled without this node's replica.
+        let Some(replica) = self.replica(group_id, |it| it == generation) else { return Ok(group) };
+        match replica.wait_ready(self.timeout).await {
+            Err(Error { code: code @ (Code::OpenFailed | Code::Timeout), message, .. }) => {
+                let message = format!(
+                    "group {group_id} was created, but does not serve on this node: {message}"
+                );
+                Err(Error::unknown(code, message))
+            }
+            // Another call may have moved or deleted it since.
+            _ => Ok(group),
+        }
     }
 
     /// Waits for another call's creation. This call may be its repetition, whose caller then relies

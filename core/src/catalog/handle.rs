@@ -107,8 +107,9 @@ impl Catalog {
     ///
     /// **Errors**: `GroupExists`; `UnknownMember` for a node that is not in the catalog;
     /// `InvalidArgument`, `TooLarge`; `Unreachable` if no majority of the members runs;
-    /// `Timeout` with an unknown outcome if no majority has started
-    /// it in time.
+    /// `NoSpace` if no majority of them, or of the catalog's voters, has space. With an unknown
+    /// outcome: `Timeout` if no majority has started it in time; `OpenFailed` if its state machine
+    /// has failed to open on this node.
     pub fn create_group(&self, spec: GroupSpec) -> Pending<'static, CatalogGroup> {
         self.call(move |agent| async move { agent.create(spec).await })
     }

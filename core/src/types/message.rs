@@ -145,6 +145,8 @@ pub struct NodeHeartbeat {
     pub boot_counter: u64,
     /// Its log has failed, or its disk hangs.
     pub is_sick: bool,
+    /// Its log has no space for entries.
+    pub is_full: bool,
     /// For each bucket, the XOR of the fingerprints of the groups that sleep with their leader on
     /// one of the two nodes and a follower on the other.
     pub digest: [u32; DIGEST_BUCKETS],

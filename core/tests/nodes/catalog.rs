@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use libraft::catalog::{CatalogGroup, GroupFactory, GroupSpec};
-use libraft::machine::{MachineError, MachineResult};
+use libraft::machine::{MachineError, MachineKind, MachineResult};
 use libraft::{
     Catalog, Change, Code, Group, GroupId, GroupOptions, InitialMember, Machine, Member,
     MemberRole, Node, NodeId, NodeOptions, NodeStatus, Outcome, Role,
@@ -30,6 +30,9 @@ struct Program {
     /// How many starts have begun. They hang while `starting` is locked.
     starts: AtomicUsize,
     starting: Mutex<()>,
+    /// If so, `open` of the state machines fails once `opening` is unlocked.
+    refuses_opening: AtomicBool,
+    opening: Mutex<()>,
     refuses_deletion: AtomicBool,
     /// Deletions hang while this is locked.
     deleting: Mutex<()>,
@@ -54,6 +57,14 @@ impl GroupFactory for Factory {
         }));
         if self.0.restores_only_the_room.load(Ordering::SeqCst) && group.group_id != ROOM {
             behaviour.before_restore = Some(Box::new(|| Err(MachineError::new("a bad format"))));
+        }
+        if self.0.refuses_opening.load(Ordering::SeqCst) {
+            let program = self.0.clone();
+            behaviour.kind = MachineKind::OnDisk;
+            behaviour.before_open = Some(Box::new(move || {
+                drop(program.opening.lock());
+                Err(MachineError::new("the database is locked"))
+            }));
         }
         let (machine, probe) = recorder(behaviour);
         self.0.probes.lock().unwrap().insert(group.group_id, probe);
@@ -541,6 +552,20 @@ fn a_repeated_deletion_ends_only_when_the_state_is_deleted() {
     catalog.list_groups().wait().unwrap();
     slow.program.refuses_deletion.store(false, Ordering::SeqCst);
     assert_eq!(ended.recv().unwrap(), (Code::GroupNotFound, 1));
+}
+
+#[test]
+fn a_creation_reports_a_state_machine_that_fails_to_open_only_on_its_own_node() {
+    let folder = Folder::new();
+    let hosts = hosts(&folder, 3);
+    let opening = hosts[0].program.opening.lock().unwrap();
+    hosts[0].program.refuses_opening.store(true, Ordering::SeqCst);
+    let creation = hosts[0].catalog.create_group(GroupSpec::new(ROOM, 1..=3)).submit().unwrap();
+    let listed = || hosts[0].catalog.list_groups().wait().ok()?.pop();
+    eventually("the others form it", || listed().filter(|it| it.settled));
+    drop(opening);
+    let error = creation.wait().unwrap_err();
+    assert_eq!((error.code, error.outcome), (Code::OpenFailed, Outcome::Unknown), "{error}");
 }
 
 #[test]

@@ -118,6 +118,8 @@ pub struct Behaviour {
     /// machine is concurrent.
     pub before_save: Option<Arc<Mutex<Hook>>>,
     pub before_restore: Option<Hook>,
+    /// Only for one on disk.
+    pub before_open: Option<Hook>,
 }
 
 /// A state machine that keeps all applied entries in memory. The result of an entry is
@@ -257,7 +259,7 @@ impl OnDiskStateMachine for Recorder {
     }
 
     fn open(&mut self) -> MachineResult<u64> {
-        Ok(0)
+        self.behaviour.before_open.as_mut().map_or(Ok(()), |hook| hook()).map(|()| 0)
     }
 
     fn sync(&mut self) -> MachineResult<()> {

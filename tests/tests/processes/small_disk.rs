@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use libraft::catalog::{Catalog, CatalogGroup, GroupFactory, GroupSpec};
 use libraft::machine::MachineResult;
-use libraft::{Code, GroupOptions, Machine, Node};
+use libraft::{Code, GroupOptions, Machine, Node, NodeOptions};
 
 use libraft_tests::counter::{alone, count, node_options, Counter, TIMEOUT};
 use libraft_tests::fresh_directory;
@@ -191,10 +191,20 @@ fn a_catalog_deletes_a_group_although_the_disk_is_full() {
     in_own_namespace("small_disk::a_catalog_deletes_a_group_although_the_disk_is_full", || {
         let directory = fresh_directory(env!("CARGO_TARGET_TMPDIR"), "relieved").join("member");
         let disk = Tmpfs::mount(&directory, 128 * MIB);
-        let node = Node::open(node_options(&directory)).unwrap();
-        let catalog = Catalog::start(&node, alone(), Counters).unwrap();
+        let listening = |node_id, directory: &Path| {
+            let listen_address = "127.0.0.1:0".to_string();
+            Node::open(NodeOptions { node_id, listen_address, ..node_options(directory) }).unwrap()
+        };
+        let address = |node: &Node| node.status().unwrap().address;
+        let node = listening(1, &directory);
+        let roomy = listening(2, &directory.with_file_name("roomy"));
+        let options =
+            GroupOptions::new(1).with_initial_members([(1, address(&node)), (2, address(&roomy))]);
+        let [catalog, other] =
+            [&node, &roomy].map(|it| Catalog::start(it, options.clone(), Counters).unwrap());
         catalog.wait_ready(TIMEOUT).wait().unwrap();
         catalog.create_group(GroupSpec::new(9, [1])).wait().unwrap();
+        other.wait_ready(TIMEOUT).wait().unwrap();
         let group = node.group(9).unwrap();
         disk.fill();
         for bytes in [64 << 10, 1] {
@@ -206,8 +216,13 @@ fn a_catalog_deletes_a_group_although_the_disk_is_full() {
         }
         let refused = catalog.create_group(GroupSpec::new(10, [1])).wait().unwrap_err();
         assert_eq!(refused.code, Code::NoSpace, "{refused}");
+        // Nor may a node that has space use up what the deletion needs, after a heartbeat.
+        let create = |group_id| other.create_group(GroupSpec::new(group_id, [2])).wait().err();
+        let refused = (11..).find_map(create).unwrap();
+        assert!(refused.message.contains("the logs of the nodes [1]"), "{refused}");
         catalog.delete_group(9).wait().unwrap();
         assert!(node.group(9).is_none());
+        roomy.close().wait().unwrap();
         disk.clear();
         node.close().wait().unwrap();
     });

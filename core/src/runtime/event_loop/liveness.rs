@@ -53,6 +53,7 @@ struct Heard {
     peer: PeerIdentity,
     boot_counter: u64,
     is_sick: bool,
+    is_full: bool,
     at: u64,
 }
 
@@ -95,6 +96,11 @@ impl Nodes {
             _ => NodeState::Uncertain,
         };
         Liveness { state, silent_ticks }
+    }
+
+    /// Whether the log of a node was full at its last heartbeat.
+    pub(super) fn is_full(&self, node_id: NodeId) -> bool {
+        self.nodes.get(&node_id).and_then(|node| node.last).is_some_and(|last| last.is_full)
     }
 
     /// Counts a tick. Returns the nodes that have just been silent for an election timeout.
@@ -140,9 +146,9 @@ impl Nodes {
         peer: PeerIdentity,
         heartbeat: &NodeHeartbeat,
     ) -> Buckets {
-        let NodeHeartbeat { boot_counter, is_sick, digest, .. } = *heartbeat;
+        let NodeHeartbeat { boot_counter, is_sick, is_full, digest, .. } = *heartbeat;
         let (node, mut wrong) = (self.nodes.entry(peer.node_id).or_default(), 0);
-        node.last = Some(Heard { peer, boot_counter, is_sick, at: self.now });
+        node.last = Some(Heard { peer, boot_counter, is_sick, is_full, at: self.now });
         for (bucket, known) in node.mismatches.iter_mut().enumerate() {
             let difference = node.digest[bucket] ^ digest[bucket];
             let same = if difference == known.difference { known.same + 1 } else { 1 };
@@ -159,7 +165,7 @@ impl Nodes {
 
     pub(super) fn heartbeat_for(&self, node_id: NodeId, boot_counter: u64) -> NodeHeartbeat {
         let digest = self.nodes.get(&node_id).map(|node| node.digest).unwrap_or_default();
-        NodeHeartbeat { boot_counter, is_sick: self.is_sick, digest, led_groups: None }
+        NodeHeartbeat { boot_counter, is_sick: self.is_sick, digest, ..NodeHeartbeat::default() }
     }
 
     pub(super) fn add_sleeper(&mut self, sleep: &Sleep) {

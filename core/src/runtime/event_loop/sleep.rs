@@ -294,7 +294,8 @@ impl EventLoop {
                 let heartbeat = self.sleepers.nodes.heartbeat_for(peer.node_id, boot_counter);
                 // Transfers would only delay the groups that are yet to start.
                 let led_groups = self.shares.offered().filter(|_| !self.starts.has_queue());
-                let heartbeat = NodeHeartbeat { led_groups, ..heartbeat };
+                let heartbeat =
+                    NodeHeartbeat { led_groups, is_full: self.log.status().full, ..heartbeat };
                 self.network.send(peer.node_id, &Envelope::to_node(*peer, heartbeat));
             }
         }
@@ -302,7 +303,8 @@ impl EventLoop {
         let is_heard = |PeerIdentity { node_id, .. }: &PeerIdentity| {
             self.sleepers.nodes.liveness(*node_id).silent_ticks < self.node.options.election_ticks
         };
-        *self.node.reachable_nodes.lock() = nodes.filter(is_heard).collect();
+        let with_space = |peer: PeerIdentity| (peer, !self.sleepers.nodes.is_full(peer.node_id));
+        *self.node.reachable_nodes.lock() = nodes.filter(is_heard).map(with_space).collect();
         self.finish_refreshes();
     }
 

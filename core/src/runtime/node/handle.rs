@@ -93,8 +93,9 @@ pub(crate) struct NodeHandle {
     awaited_groups: Mutex<BTreeSet<GroupId>>,
     /// Groups that are not running here, each with the leader that considers this node a member.
     pub(in crate::runtime) missed_groups: Mutex<Vec<(GroupId, NodeId)>>,
-    /// The nodes that are connected and were heard recently, as of the last tick.
-    pub(in crate::runtime) reachable_nodes: Mutex<Vec<PeerIdentity>>,
+    /// The nodes that are connected and were heard recently, and whether their logs have space, as
+    /// of the last tick.
+    pub(in crate::runtime) reachable_nodes: Mutex<Vec<(PeerIdentity, bool)>>,
     /// Work that has failed temporarily and is being retried, as of the last tick.
     pub(in crate::runtime) shortages: Mutex<Vec<String>>,
     next_key: AtomicU64,
@@ -425,11 +426,16 @@ impl NodeHandle {
             return Some(self.identity.incarnation);
         }
         let nodes = self.reachable_nodes.lock();
-        nodes.iter().find(|peer| peer.node_id == node_id).map(|peer| peer.incarnation)
+        nodes.iter().find(|(peer, _)| peer.node_id == node_id).map(|(peer, _)| peer.incarnation)
     }
 
-    pub(crate) fn is_full(&self) -> bool {
-        self.status.lock().full
+    /// Whether the log of a node has space for entries, if it can be reached.
+    pub(crate) fn has_space(&self, node_id: NodeId) -> Option<bool> {
+        if node_id == self.identity.node_id {
+            return Some(!self.status.lock().full);
+        }
+        let nodes = self.reachable_nodes.lock();
+        nodes.iter().find(|(peer, _)| peer.node_id == node_id).map(|(_, has_space)| *has_space)
     }
 
     pub(crate) fn status(&self) -> NodeStatus {

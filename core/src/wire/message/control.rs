@@ -128,6 +128,8 @@ struct WireNodeHeartbeat {
     digest: Vec<u32>,
     #[prost(uint64, optional, tag = "4")]
     led_groups: Option<u64>,
+    #[prost(bool, tag = "5")]
+    is_full: bool,
 }
 
 /// The byte that identifies the type of a small message.
@@ -182,9 +184,15 @@ pub fn encode(body: &PeerMessage, piece: Piece, out: &mut Vec<u8>) -> Result<(),
         }
         PeerMessage::NoState => {}
         PeerMessage::NodeHeartbeat(heartbeat) => {
-            let NodeHeartbeat { boot_counter, is_sick, digest, led_groups } = **heartbeat;
+            let NodeHeartbeat { boot_counter, is_sick, is_full, digest, led_groups } = **heartbeat;
             put(
-                &WireNodeHeartbeat { boot_counter, is_sick, digest: digest.to_vec(), led_groups },
+                &WireNodeHeartbeat {
+                    boot_counter,
+                    is_sick,
+                    is_full,
+                    digest: digest.to_vec(),
+                    led_groups,
+                },
                 out,
             );
         }
@@ -283,12 +291,14 @@ pub fn decode(kind: u8, bytes: Bytes, items_left: &mut usize) -> Result<PeerMess
             Ok(PeerMessage::StateHash { index, hash, answer_wanted })
         }
         BODY_NODE_HEARTBEAT => {
-            let WireNodeHeartbeat { boot_counter, is_sick, digest, led_groups } = parse(bytes)?;
+            let WireNodeHeartbeat { boot_counter, is_sick, is_full, digest, led_groups } =
+                parse(bytes)?;
             let digest =
                 digest.try_into().map_err(|_| WireError::new("a digest of the wrong length"))?;
             Ok(PeerMessage::NodeHeartbeat(Box::new(NodeHeartbeat {
                 boot_counter,
                 is_sick,
+                is_full,
                 digest,
                 led_groups,
             })))

@@ -109,6 +109,7 @@ fn random_envelope(random: &mut Random) -> Envelope {
         13 => PeerMessage::NodeHeartbeat(Box::new(NodeHeartbeat {
             boot_counter: boot,
             is_sick: random.below(2) == 0,
+            is_full: random.below(2) == 0,
             led_groups: random.below(9).checked_sub(1),
             digest: std::array::from_fn(|_| random.next() as u32),
         })),
