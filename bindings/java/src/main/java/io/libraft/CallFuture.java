@@ -50,6 +50,41 @@ class CallFuture<T> extends CompletableFuture<T> {
         return super.get(timeout, unit);
     }
 
+    @Override
+    public final boolean complete(T value) {
+        DeliveryThreads.beginCompleting(this);
+        try {
+            return super.complete(value);
+        } finally {
+            DeliveryThreads.endCompleting();
+        }
+    }
+
+    @Override
+    public final boolean completeExceptionally(Throwable error) {
+        DeliveryThreads.beginCompleting(this);
+        try {
+            return super.completeExceptionally(error);
+        } finally {
+            DeliveryThreads.endCompleting();
+        }
+    }
+
+    @Override
+    public final boolean cancel(boolean mayInterruptIfRunning) {
+        DeliveryThreads.beginCompleting(this);
+        try {
+            return super.cancel(mayInterruptIfRunning);
+        } finally {
+            DeliveryThreads.endCompleting();
+        }
+    }
+
+    /** This future must be done. */
+    final void completeAgain() {
+        super.complete(null);
+    }
+
     private <E extends Exception> void refuseDeadlock(Function<Throwable, E> wrap) throws E {
         if (!isDone() && Pending.wouldDeadlock()) {
             throw wrap.apply(Pending.deadlock(isRead() ? Outcome.REJECTED : Outcome.UNKNOWN));

@@ -237,8 +237,8 @@ final class DeliveryThreads {
             boolean isDone = futures[i] != null && futures[i].isDone();
             if (isDone && futures[i] instanceof Pending<?> pending) {
                 pending.completeAgain();
-            } else if (isDone) {
-                futures[i].complete(null);
+            } else if (isDone && futures[i] instanceof CallFuture<?> call) {
+                call.completeAgain();
             }
             endCompleting();
         }

@@ -64,6 +64,9 @@ public final class Pending<T> extends CompletableFuture<T> {
     /** Of a {@code GRANT} call: the error that has ended the wait for it. */
     private volatile Error abandonedBy;
 
+    /** Ends the native half of a call that can be cancelled, or is null. */
+    private volatile Runnable withdrawal;
+
     Pending(Effect effect) {
         this(effect, null);
     }
@@ -181,7 +184,7 @@ public final class Pending<T> extends CompletableFuture<T> {
     @Override
     public boolean complete(T value) {
         if (effect == Effect.GRANT) {
-            return decide() && endEarly(() -> super.complete(value));
+            return endEarly(() -> decide() && super.complete(value));
         }
         return endEarly(() -> super.complete(value));
     }
@@ -219,9 +222,9 @@ public final class Pending<T> extends CompletableFuture<T> {
 
     /**
      * Runs {@code end}, and cancels the grant that this future still waits for. The grant is
-     * decided first, so that no lock arrives in between. It is cancelled last, so that this future
-     * keeps its own error. Stages complete their futures without the public methods, so only the
-     * program and its timeouts end a dependent here.
+     * decided first, so that no lock arrives in between. It is cancelled once this future has its
+     * own error. Stages complete their futures without the public methods, so only the program
+     * and its timeouts end a dependent here.
      */
     private boolean endEarly(BooleanSupplier end) {
         if (effect == Effect.SIGNAL) {
@@ -230,6 +233,13 @@ public final class Pending<T> extends CompletableFuture<T> {
         boolean isAbandoned = grant != null && !isDone() && grant.decide();
         DeliveryThreads.beginCompleting(this);
         try {
+            // The newest dependent runs first, and those of the program may block.
+            Runnable action = withdrawal;
+            if (isAbandoned) {
+                whenComplete((result, error) -> cancelGrant());
+            } else if (action != null) {
+                withdrawBy(action);
+            }
             return end.getAsBoolean();
         } finally {
             DeliveryThreads.endCompleting();
@@ -237,6 +247,17 @@ public final class Pending<T> extends CompletableFuture<T> {
                 grant.cancel(false);
             }
         }
+    }
+
+    /** Runs {@code action} at least once when this future is done. */
+    void withdrawBy(Runnable action) {
+        withdrawal = action;
+        whenComplete(
+                (result, error) -> {
+                    // A future that the program keeps must not keep the store open.
+                    withdrawal = null;
+                    action.run();
+                });
     }
 
     private boolean decide() {
@@ -335,7 +356,7 @@ public final class Pending<T> extends CompletableFuture<T> {
      * returns whether the program gets it.
      */
     boolean succeed(T result) {
-        if (effect == Effect.GRANT && !decide()) {
+        if (effect == Effect.GRANT && (isDone() || !decide())) {
             if (abandonedBy != null) {
                 fail(abandonedBy);
             }

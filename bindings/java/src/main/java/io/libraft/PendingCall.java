@@ -105,14 +105,11 @@ class PendingCall<T> extends CallFuture<T> implements DeliveryThreads.Delivery {
     public final void finish() {
         leave();
         while (true) {
-            DeliveryThreads.beginCompleting(this);
             try {
                 report(received, Shortage.caused(failure) ? tooLarge() : failure);
                 return;
             } catch (Error e) {
                 Shortage.pauseAfter(e);
-            } finally {
-                DeliveryThreads.endCompleting();
             }
         }
     }

@@ -113,7 +113,7 @@ final class StoreCalls {
         IntFunction<byte[]> make = token -> request(token, kind, wait, arguments);
         Pending<T> pending = new Pending<>(kind.effect);
         // Nothing may fail once the call is made, or nobody would receive its lock.
-        pending.whenComplete((result, error) -> handle.cancel(wait));
+        pending.withdrawBy(() -> handle.cancel(wait));
         return begin(pending, limit, make, decode, holder);
     }
 

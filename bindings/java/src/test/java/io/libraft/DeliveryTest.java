@@ -221,6 +221,49 @@ class DeliveryTest {
     }
 
     @Test
+    void aBlockedContinuationDoesNotKeepTheOthersOfACancelledFuture() throws Exception {
+        OneNode node = new OneNode(new Ledger()).ready();
+        CompletableFuture<Void> first = new CompletableFuture<>();
+        CompletableFuture<Void> second = new CompletableFuture<>();
+        Supplier<Boolean> code =
+                () -> {
+                    var never = new CompletableFuture<Void>();
+                    var call = node.group.propose(OneNode.bytes("b")).runAfterBoth(never, () -> {});
+                    call.handle((done, error) -> first.complete(null) && second.join() == null);
+                    call.handle((done, error) -> second.complete(null) && first.join() == null);
+                    return call.cancel(false);
+                };
+        OneNode.await(deliver(node, code));
+        OneNode.await(CompletableFuture.allOf(first, second));
+        node.close();
+    }
+
+    @Test
+    void aCallForALockIsWithdrawnBeforeTheContinuationsOfItsCancellationRun() throws Exception {
+        try (Store store = OneStore.open(OneNode.folder())) {
+            for (boolean isDependent : List.of(false, true)) {
+                Lock held = store.lock("x").await();
+                Pending<Lock> call = store.lock("x");
+                CompletableFuture<Lock> cancelled = isDependent ? call.thenApply(it -> it) : call;
+                CompletableFuture<Void> blocks = new CompletableFuture<>();
+                CompletableFuture<Void> release = new CompletableFuture<>();
+                for (int i = 0; i < 2; i++) {
+                    cancelled.handle((it, error) -> blocks.complete(null) | release.join() == null);
+                }
+                new Thread(() -> cancelled.cancel(false)).start();
+                try {
+                    OneNode.await(blocks);
+                    assertTrue(call.isCancelled());
+                    held.unlock();
+                    OneNode.await(store.lock("x")).unlock();
+                } finally {
+                    release.complete(null);
+                }
+            }
+        }
+    }
+
+    @Test
     void tooManyBlockedContinuationsFailTheHealthAndDoNotKeepTheNodeOpen() throws Exception {
         OneNode one = new OneNode(new Ledger()).ready();
         CompletableFuture<Void> release = new CompletableFuture<>();
