@@ -9,7 +9,7 @@
 
 use std::collections::BTreeSet;
 
-use super::mark::MARKS;
+use super::mark::{list_twice, MARKS};
 use crate::snapshot::block::BlockHash;
 use crate::types::error::Result;
 use crate::types::storage::{Storage, OBJECT_BYTES_MAX};
@@ -50,6 +50,10 @@ impl Candidates {
         (BlockHash::of(listed).0 == *checksum).then_some(Candidates { prune_id, hashes, is_pinned })
     }
 
+    pub(super) fn contains(&self, hash: &BlockHash) -> bool {
+        self.hashes.contains(hash)
+    }
+
     /// Pins the block if it is a candidate, and returns whether it was one. If so, its removal may
     /// be complete or under way, but no longer begins.
     pub(super) fn pin(&mut self, archive: &dyn Storage, hash: &BlockHash) -> Result<bool> {
@@ -72,10 +76,10 @@ pub(super) fn remove_obsolete_pins(archive: &dyn Storage) -> Result<()> {
         return Ok(());
     }
     // A listing is not atomic: it may have a pin, and lack a mark that was written before that.
-    let later = archive.list(MARKS)?;
+    let later = list_twice(archive)?;
     for name in &names {
         let Some(mark) = prune_of(name).map(|id| format!("{MARKS}prune-{id}-")) else { continue };
-        if !names.iter().chain(&later).any(|other| other.starts_with(&mark)) {
+        if !later.iter().any(|other| other.starts_with(&mark)) {
             archive.remove(name)?;
         }
     }

@@ -26,10 +26,12 @@ use crate::types::storage::Storage;
 
 pub(super) const MARKS: &str = "backup-marks/";
 const RENEWED_AFTER_SECONDS: u64 = 60;
+/// For a prune that has failed to write its candidates, and so holds up backups.
+const REPAIRED_AFTER_SECONDS: u64 = 5;
 const DEAD_AFTER_SECONDS: u64 = 3600;
 const OWNED_DEAD_AFTER_SECONDS: u64 = 600;
 /// How often the marks are listed, while each listing has one that is dead or has vanished.
-const LISTINGS_MAX: usize = 4;
+const LISTINGS_MAX: usize = 8;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Work {
@@ -83,6 +85,7 @@ pub(crate) struct Mark {
     put_at: u64,
     /// Empty, or the candidates of a scheduled prune.
     content: Vec<u8>,
+    renewed_after_seconds: u64,
     has_displaced_another: bool,
     /// Those of the prunes beside which a backup runs.
     candidates: Vec<Candidates>,
@@ -98,6 +101,16 @@ pub(super) fn hex(id: Uuid) -> String {
 pub(super) fn is_older(name: &str, now: u64, seconds: u64) -> bool {
     let put_at = name.rsplit('-').next().and_then(|seconds| seconds.parse::<u64>().ok());
     now > 0 && put_at.is_some_and(|put_at| put_at.abs_diff(now) > seconds)
+}
+
+/// The names of all marks and records, and some that have just been removed. One listing may miss
+/// both names of an object that is being replaced.
+pub(super) fn list_twice(archive: &dyn Storage) -> Result<BTreeSet<String>> {
+    let mut names = BTreeSet::new();
+    for _ in 0..2 {
+        names.extend(archive.list(MARKS)?);
+    }
+    Ok(names)
 }
 
 fn parse(name: &str) -> Option<(Work, Option<Owner>)> {
@@ -130,7 +143,17 @@ impl Mark {
         let is_scheduled_prune = work == Work::Prune && owner.is_some();
         let content = if is_scheduled_prune { encode(&BTreeSet::new()) } else { Vec::new() };
         let (has_displaced_another, candidates, removals) = Default::default();
-        Mark { work, id, owner, put_at: now, content, has_displaced_another, candidates, removals }
+        Mark {
+            work,
+            id,
+            owner,
+            put_at: now,
+            content,
+            renewed_after_seconds: RENEWED_AFTER_SECONDS,
+            has_displaced_another,
+            candidates,
+            removals,
+        }
     }
 
     pub(crate) fn write(&mut self, archive: &dyn Storage) -> Result<()> {
@@ -141,7 +164,7 @@ impl Mark {
         // An empty file needs no block, so a prune can run on a disk that is full, though not
         // beside backups. It takes another name: a put that arrives late must not revive the mark.
         self.remove(archive);
-        self.put_at += 1;
+        (self.put_at, self.renewed_after_seconds) = (self.put_at + 1, REPAIRED_AFTER_SECONDS);
         archive.put(&self.name(), &[])
     }
 
@@ -207,7 +230,7 @@ impl Mark {
             rivals.clear();
             self.removals.clear();
             self.candidates.clear();
-            for name in archive.list(MARKS)?.into_iter().filter(|name| *name != own_name) {
+            for name in list_twice(archive)?.into_iter().filter(|name| *name != own_name) {
                 match Removal::parse(&name) {
                     Some(removal) if removal.has_expired(now) => archive.remove(&name)?,
                     // It is no obstacle, so a failure is none either.
@@ -271,7 +294,7 @@ impl Mark {
 
     /// Renews the mark if renewal is due. Call it frequently.
     pub(crate) fn renew(&mut self, archive: &dyn Storage, now: u64) -> Result<()> {
-        if now.abs_diff(self.put_at) < RENEWED_AFTER_SECONDS {
+        if now.abs_diff(self.put_at) < self.renewed_after_seconds {
             return Ok(());
         }
         self.replace(archive, now)
@@ -287,7 +310,7 @@ impl Mark {
             self.check(archive).inspect_err(|_| new.remove(archive))?;
         }
         let old_name = self.name();
-        self.put_at = new.put_at;
+        (self.put_at, self.renewed_after_seconds) = (new.put_at, new.renewed_after_seconds);
         archive.remove(&old_name)
     }
 

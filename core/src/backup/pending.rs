@@ -62,7 +62,8 @@ pub(super) fn drafted_blocks(archive: &dyn Storage, now: u64) -> Result<Vec<Bloc
 }
 
 /// The record of a block's removal. While both exist, no backup may rely on the block, even by
-/// writing it again, and no other prune removes it. So once the block is gone, the call is over.
+/// writing it again, and no other prune removes it. So once the block and the mark of its prune are
+/// gone, the call is over.
 ///
 /// A call that has failed may take effect too, as when the client of a bucket gives up. Its record
 /// is replaced by that of a *failed* removal, which expires sooner and lets prunes try again. So it

@@ -23,6 +23,8 @@ use crate::types::storage::Storage;
 
 /// How often the manifests are listed, while some of each listing vanish before they are read.
 const LISTINGS_MAX: usize = 4;
+/// This many failures in a row end a prune. It makes too many calls to start again after each one.
+const FAILURES_MAX: usize = 3;
 
 /// Removes unreferenced blocks, left over from removed or failed backups, and returns their number.
 /// Calls `progress` with the blocks removed and the total to remove. It is safe to interrupt.
@@ -33,9 +35,10 @@ const LISTINGS_MAX: usize = 4;
 pub fn prune(archive: &dyn Storage, progress: &mut dyn FnMut(u64, u64)) -> Result<u64> {
     let mark = Mark::put(archive, Work::Prune, random_id()?, ByHand.unix_seconds())?;
     let mut prune = Prune::new(archive, &ByHand, mark);
-    prune.candidates = Archive::new(archive).blocks()?;
+    prune.list_blocks()?;
     prune.spare_needed()?;
-    prune.remove_candidates(progress)
+    let (removed, failure) = prune.remove_candidates(progress)?;
+    failure.map_or(Ok(removed), Err)
 }
 
 /// What a scheduled prune needs from the schedule.
@@ -72,15 +75,15 @@ pub(crate) fn prune_beside_backups(
         return Ok(Pruned::Deferred);
     }
     schedule.on_begun();
-    prune.candidates = Archive::new(archive).blocks()?;
+    let mut has_more = !prune.list_blocks()?;
     // This wait is not for safety. Without it, the blocks of the backups in progress would become
     // candidates, and their successors would pin them and write them again.
     prune.await_backups(schedule)?;
     prune.spare_needed()?;
     if prune.candidates.is_empty() {
-        return Ok(Pruned::All);
+        return Ok(if has_more { Pruned::Partly } else { Pruned::All });
     }
-    let has_more = prune.candidates.len() > CANDIDATES_MAX;
+    has_more |= prune.candidates.len() > CANDIDATES_MAX;
     while prune.candidates.len() > CANDIDATES_MAX {
         prune.candidates.pop_last();
     }
@@ -88,7 +91,12 @@ pub(crate) fn prune_beside_backups(
     prune.await_backups(schedule)?;
     prune.spare_needed()?;
     let all = prune.candidates.len() as u64;
-    let removed = prune.remove_candidates(&mut |_, _| ())?;
+    let (removed, failure) = prune.remove_candidates(&mut |_, _| ())?;
+    match failure {
+        Some(error) if removed == 0 => return Err(error),
+        Some(error) => tracing::warn!(%error, "the prune has left a block for the next one"),
+        None => {}
+    }
     Ok(if has_more || removed < all { Pruned::Partly } else { Pruned::All })
 }
 
@@ -117,6 +125,17 @@ impl<'a> Prune<'a> {
         self.proceed()?;
         let is_busy = |group_id, work| schedule.is_busy(group_id, work);
         self.mark.find_rivals(self.storage, self.context.unix_seconds(), &is_busy)
+    }
+
+    /// Makes the blocks candidates, and returns whether that is all of them. It leaves out those
+    /// that an earlier prune is removing: their absence would not show that a second call is over.
+    fn list_blocks(&mut self) -> Result<bool> {
+        self.candidates = Archive::new(self.storage).blocks()?;
+        let all = self.candidates.len();
+        for removal in self.mark.take_removals().iter().filter(|it| !it.has_failed()) {
+            self.candidates.remove(&removal.hash);
+        }
+        Ok(self.candidates.len() == all)
     }
 
     /// Waits for the backups that are in progress now.
@@ -177,7 +196,17 @@ impl<'a> Prune<'a> {
             if self.read.contains(&place.name()) {
                 continue;
             }
-            match archive.read_manifest(&place) {
+            let mut read = archive.read_manifest(&place);
+            for _ in 1..FAILURES_MAX {
+                if read
+                    .as_ref()
+                    .is_err_and(|it| !matches!(it.code, Code::Corrupted | Code::Timeout))
+                {
+                    self.context.pause();
+                    read = archive.read_manifest(&place);
+                }
+            }
+            match read {
                 Ok(manifest) => {
                     for block in manifest.snapshot.blocks.iter() {
                         self.candidates.remove(&block.hash);
@@ -205,18 +234,29 @@ impl<'a> Prune<'a> {
         Error { message, ..error }
     }
 
-    fn remove_candidates(&mut self, progress: &mut dyn FnMut(u64, u64)) -> Result<u64> {
+    /// Returns how many it has removed, and the last failure that it has passed over.
+    fn remove_candidates(
+        &mut self,
+        progress: &mut dyn FnMut(u64, u64),
+    ) -> Result<(u64, Option<Error>)> {
         // A power cut must not bring back a manifest whose blocks are gone.
         self.storage.sync()?;
         let (all, mut removed) = (self.candidates.len() as u64, 0);
+        let (mut failure, mut failures) = (None, 0);
         for (hash, done) in std::mem::take(&mut self.candidates).into_iter().zip(1..) {
             self.proceed()?;
             let removal = Removal::new(hash, self.mark.id(), self.context.unix_seconds());
-            removed += u64::from(removal.run(self.storage, self.context, &self.mark)?);
+            match removal.run(self.storage, self.context, &self.mark) {
+                Ok(is_removed) => (removed, failures) = (removed + u64::from(is_removed), 0),
+                Err(error) if error.code == Code::Timeout || failures + 1 == FAILURES_MAX => {
+                    return Err(error)
+                }
+                Err(error) => (failure, failures) = (Some(error), failures + 1),
+            }
             progress(done, all);
         }
         self.storage.sync()?;
-        Ok(removed)
+        Ok((removed, failure))
     }
 }
 

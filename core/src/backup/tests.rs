@@ -14,6 +14,7 @@ use super::*;
 use crate::disk::MemoryDisk;
 use crate::machine::MachineKind;
 use crate::replica::{ConfiguredRole, Member, Membership};
+use crate::snapshot::block::BlockHash;
 use crate::snapshot::{Block, DirectoryStorage, SnapshotPoint};
 use crate::types::error::{Code, Error};
 use crate::types::ids::{RaftId, Uuid};
@@ -559,6 +560,9 @@ impl Faulty {
 
 impl Storage for Faulty {
     fn put(&self, name: &str, content: &[u8]) -> Result<()> {
+        if self.strikes("put", name) {
+            return Err(Error::rejected(Code::Io, "503"));
+        }
         self.storage.put(name, content)
     }
 
@@ -620,11 +624,8 @@ fn a_removal_that_has_failed_may_arrive_for_twenty_minutes_even_if_it_was_repeat
     let (storage, ..) = two_backups();
     remove(&*storage, GROUP, 10).unwrap();
     let faulty = Faulty::new(&storage, "remove", "backup-blocks/", 0);
-    let prune = |id| {
-        let mark =
-            Mark::new(Work::Prune, Uuid([id; 16]), Some(Owner::new("tests", 1, GROUP)), 5000);
-        prune_beside_backups(&faulty, &At(5000), mark, &prune_tests::Schedule)
-    };
+    let prune =
+        |id| prune_beside_backups(&faulty, &At(5000), scheduled_mark(id), &prune_tests::Schedule);
     assert_eq!(prune(1).unwrap_err().code, Code::Io);
     assert_eq!(back_up(&storage, 11, 5000).unwrap_err().code, Code::Busy);
     assert_eq!(prune(2).unwrap(), Pruned::All);
@@ -632,6 +633,80 @@ fn a_removal_that_has_failed_may_arrive_for_twenty_minutes_even_if_it_was_repeat
     assert_eq!(back_up(&storage, 11, 6200).unwrap_err().code, Code::Busy);
     back_up(&storage, 30, 6200).expect("it does not need the block");
     back_up(&storage, 11, 6201).unwrap();
+}
+
+#[test]
+fn one_listing_that_misses_the_mark_of_a_prune_does_not_admit_a_backup() {
+    let (storage, ..) = two_backups();
+    storage.put("backup-marks/prune-0-5000", b"").unwrap();
+    let faulty: Arc<dyn Storage> = Arc::new(Faulty::new(&storage, "list", "backup-marks/", 0));
+    assert_eq!(back_up(&faulty, 30, 5000).unwrap_err().code, Code::Busy);
+}
+
+/// An archive with one block of garbage, which a backup at index 11 needs, and the name of a record
+/// of its removal by the prune 9.
+fn with_garbage() -> (Arc<dyn Storage>, BlockHash, String) {
+    let ((storage, ..), hash) = (two_backups(), Block::of(&[1; 1000]).hash);
+    remove(&*storage, GROUP, 10).unwrap();
+    let record = pending::Removal::new(hash, Uuid([9; 16]), 5000).name;
+    storage.put(&record, b"").unwrap();
+    (storage, hash, record)
+}
+
+fn scheduled_mark(id: u8) -> Mark {
+    Mark::new(Work::Prune, Uuid([id; 16]), Some(Owner::new("tests", 1, GROUP)), 5000)
+}
+
+#[test]
+fn the_removal_of_a_live_prune_is_not_over_because_its_block_is_gone() {
+    let ((storage, hash, record), mut mark) = (with_garbage(), scheduled_mark(9));
+    mark.write(&*storage).and_then(|()| mark.announce(&*storage, &[hash].into(), 5000)).unwrap();
+    storage.remove(&block_name(&hash)).unwrap();
+    assert_eq!(back_up(&storage, 11, 5000).unwrap_err().code, Code::Busy);
+    storage.remove(&record).unwrap();
+    back_up(&storage, 11, 5000).unwrap();
+}
+
+#[test]
+fn a_prune_does_not_repeat_a_removal_that_its_predecessor_completes_meanwhile() {
+    for before_call in 0..40 {
+        let (storage, hash, record) = with_garbage();
+        let faulty = Arc::new(Faulty::new(&storage, "remove", "backup-blocks/", 0));
+        let meanwhile = Box::new(move || {
+            storage.remove(&block_name(&hash)).and_then(|()| storage.remove(&record)).unwrap();
+        });
+        let archive = Interleaved { storage: faulty, before_call, calls: 0.into(), meanwhile };
+        prune_beside_backups(&archive, &At(5000), scheduled_mark(1), &prune_tests::Schedule)
+            .expect("it removes no block");
+    }
+}
+
+#[test]
+fn a_prune_that_has_failed_to_write_its_candidates_soon_admits_backups_again() {
+    let ((storage, ..), mut mark) = (two_backups(), scheduled_mark(9));
+    mark.write(&Faulty::new(&storage, "put", "backup-marks/", 0)).unwrap();
+    assert_eq!(back_up(&storage, 30, 5000).unwrap_err().code, Code::Busy);
+    mark.renew(&*storage, 5010).unwrap();
+    back_up(&storage, 30, 5010).unwrap();
+}
+
+#[test]
+fn one_call_that_fails_does_not_end_a_prune() {
+    let faults = [
+        ("failed get", "backups/", Pruned::All, 3),
+        ("remove", "backup-blocks/", Pruned::Partly, 4),
+    ];
+    for (method, prefix, outcome, blocks) in faults {
+        let storage = made_on(&[100; 4]);
+        [10, 20, 30].into_iter().for_each(|index| remove(&*storage, GROUP, index).unwrap());
+        let faulty = Faulty::new(&storage, method, prefix, 0);
+        let pruned =
+            prune_beside_backups(&faulty, &At(5000), scheduled_mark(1), &prune_tests::Schedule);
+        assert_eq!(
+            (pruned.unwrap(), Archive::new(&*storage).blocks().unwrap().len()),
+            (outcome, blocks)
+        );
+    }
 }
 
 #[test]

@@ -8,7 +8,7 @@ use super::archive::{block_name, Archive, Place};
 use super::candidates::Candidates;
 use super::claim::Claim;
 use super::manifest::{BackupManifest, Origin};
-use super::mark::{Mark, Work};
+use super::mark::{list_twice, Mark, Work};
 use super::pending::{put_with_draft, Removal};
 use super::Backup;
 use crate::deliberate::{is_on, Bug};
@@ -114,7 +114,9 @@ impl BackupWriter {
         writer.present = Archive::new(&*writer.archive).blocks()?;
         let removals = writer.mark.lock().take_removals();
         for removal in removals {
-            if removal.has_failed() || writer.present.contains(&removal.hash) {
+            // The client of a live prune may be repeating a request that has taken effect.
+            let is_live = writer.candidates.iter().any(|it| it.contains(&removal.hash));
+            if is_live || removal.has_failed() || writer.present.contains(&removal.hash) {
                 writer.removals.push(removal);
             } else {
                 writer.archive.remove(&removal.name)?;
@@ -160,7 +162,7 @@ impl BackupWriter {
     /// The removal of a pinned block, if one is under way and does not end soon.
     fn lasting_removal(&self, hash: BlockHash) -> Result<Option<Removal>> {
         for listings in 1.. {
-            let names = self.mark.lock().list_checked(&*self.archive)?;
+            let names = list_twice(&*self.archive)?;
             match names.iter().filter_map(|name| Removal::parse(name)).find(|it| it.hash == hash) {
                 None => break,
                 Some(it) if it.has_failed() || listings == REMOVAL_LISTINGS_MAX => {

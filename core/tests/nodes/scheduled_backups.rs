@@ -644,7 +644,8 @@ fn all_groups_of_an_archive_are_backed_up_during_its_prune() {
     eventually("the next prune", || has_mark("/prune-").then_some(()));
     backed_up(&pruning, "e");
     files.remove(&of_another_node).unwrap();
-    pruned_to(&files, 4);
+    // Those of "a", "d" and "e".
+    eventually("a prune", || (blocks(&files).len() == 3).then_some(()));
     assert_intact(&files);
 }
 

@@ -68,6 +68,8 @@ pub(super) struct Timetable {
     garbage_at_ms: i64,
     /// Until then garbage waits, so that the groups of an archive share the next prune too.
     shares_prune_until_ms: i64,
+    /// When the last prune that has failed was to be repeated.
+    prune_retry_ms: i64,
     look_at_ms: i64,
 }
 
@@ -93,6 +95,7 @@ impl Timetable {
             has_planned_prune: false,
             garbage_at_ms: 0,
             shares_prune_until_ms: 0,
+            prune_retry_ms: 0,
             look_at_ms: 0,
         }
     }
@@ -198,7 +201,9 @@ impl Timetable {
     }
 
     pub(super) fn prune_failed(&mut self, setback: Setback, now_ms: i64) {
-        self.prune.get_or_insert_default().set_back(setback, now_ms, self.interval_ms);
+        let prune = self.prune.get_or_insert_default();
+        prune.set_back(setback, now_ms, self.interval_ms);
+        self.prune_retry_ms = prune.due_ms;
     }
 
     /// A warning about a prune that holds up no backup, and has run for `length_ms`.
@@ -235,8 +240,9 @@ impl Timetable {
             (true, Error::rejected(Code::Timeout, message))
         });
         let backup = self.backup.failure("the backup to", now_ms, patience_ms);
-        let prune =
-            self.prune.as_ref().and_then(|it| it.failure("the prune of", now_ms, patience_ms));
+        // A failure is out of date once its retry, or another prune, has long run without one.
+        let prune = self.prune.as_ref().filter(|_| now_ms - self.prune_retry_ms <= patience_ms);
+        let prune = prune.and_then(|it| it.failure("the prune of", now_ms, patience_ms));
         // Of equals, this takes the last.
         let worst = [prune, backup, stall].into_iter().flatten().max_by_key(|(lasts, _)| *lasts);
         let is_lasting = worst.as_ref().is_some_and(|(lasts, _)| *lasts);
@@ -320,6 +326,16 @@ mod tests {
         timetable.set_term(Some(4), HOUR_MS);
         timetable.found(HOUR_MS - 5);
         assert_eq!(age_ms(&timetable), 5, "another leader has made it");
+    }
+
+    #[test]
+    fn the_failures_of_a_prune_expire_while_a_later_one_runs_on_any_node() {
+        let mut timetable = leading();
+        (0..3).for_each(|_| timetable.prune_failed(Error::rejected(Code::Io, "403").into(), 0));
+        timetable.defer_prune(60_000);
+        assert!(timetable.report(60_000, true, None).is_lasting);
+        timetable.defer_prune(HOUR_MS);
+        assert!(timetable.report(HOUR_MS, true, None).failure.is_none());
     }
 
     #[test]
