@@ -163,7 +163,7 @@ impl Agent {
 
     /// **Errors**: `NoSpace` if a commit would need the spare space of a full log, which is for the
     /// commands that lead to free space.
-    fn check_space(&self) -> Result<()> {
+    pub fn check_space(&self) -> Result<()> {
         let mut voters = self.group.members()?;
         voters.retain(|member| member.role == MemberRole::Voter);
         self.check_majority_has_space(voters.iter().map(|it| it.node_id).collect(), "the catalog")

@@ -7,9 +7,10 @@ use super::adoption::Adoption;
 use super::agent::Agent;
 use super::group::{CatalogGroup, GroupSpec, DATA_BYTES_MAX, MEMBERS_MAX};
 use super::state::{Command, Progress, Record, State};
+use crate::replica::FORMATION_INDEX;
 use crate::store::command::{decode, encode};
 use crate::types::charter::{Charter, Generation, Site};
-use crate::{Bytes, Code, Error, GroupId, GroupOptions, NodeId, Outcome, Result, Uuid};
+use crate::{Bytes, Code, Error, Group, GroupId, GroupOptions, NodeId, Outcome, Result, Uuid};
 
 /// The name of the catalog's control handler.
 pub const HANDLER_NAME: &str = "libraft-catalog";
@@ -107,18 +108,32 @@ impl Agent {
             self.wait_created(group_id).await?;
             return Err(exists("exists already"));
         };
-        let group = self.wait_settled(group_id, generation, "was created").await?;
-        // It may have settled without this node's replica.
-        let Some(replica) = self.replica(group_id, |it| it == generation) else { return Ok(group) };
-        match replica.wait_ready(self.timeout).await {
-            Err(Error { code: code @ (Code::OpenFailed | Code::Timeout), message, .. }) => {
+        self.wait_serving(group_id, generation, "was created").await
+    }
+
+    /// Waits until a new group has settled, and then for this node's replica, which that does not
+    /// need.
+    async fn wait_serving(
+        &self,
+        group_id: GroupId,
+        generation: Generation,
+        decided: &str,
+    ) -> Result<CatalogGroup> {
+        let settled = self.wait_settled(group_id, generation, decided).await;
+        let Some(replica) = self.replica(group_id, |it| it == generation) else { return settled };
+        let failure = match settled {
+            Ok(_) => replica.wait_ready(self.timeout).await.err(),
+            Err(_) => replica.status().ok().and_then(|status| status.failure),
+        };
+        match failure {
+            Some(Error { code: code @ (Code::OpenFailed | Code::Timeout), message, .. }) => {
                 let message = format!(
-                    "group {group_id} was created, but does not serve on this node: {message}"
+                    "group {group_id} {decided}, but does not serve on this node: {message}"
                 );
                 Err(Error::unknown(code, message))
             }
             // Another call may have moved or deleted it since.
-            _ => Ok(group),
+            _ => settled,
         }
     }
 
@@ -126,11 +141,14 @@ impl Agent {
     /// on the group.
     async fn wait_created(&self, group_id: GroupId) -> Result<()> {
         let record = self.applied.state().record(group_id).cloned();
-        let is_starting =
-            self.applied.is_due(group_id) || self.work.lock().busy.contains_key(&group_id);
+        let is_unopened =
+            |it: Group| it.status().is_ok_and(|it| it.applied_index <= FORMATION_INDEX);
+        let is_starting = self.applied.is_due(group_id)
+            || self.work.lock().busy.contains_key(&group_id)
+            || self.replica(group_id, |_| true).is_some_and(is_unopened);
         if let Some(record) = record.filter(|it| it.is_forming() || it.is_settled() && is_starting)
         {
-            self.wait_settled(group_id, record.charter.generation, "exists already").await?;
+            self.wait_serving(group_id, record.charter.generation, "exists already").await?;
         }
         Ok(())
     }
@@ -370,6 +388,9 @@ impl Agent {
         let failure = self.replica(group_id, |_| true).and_then(|it| it.status().ok()?.failure);
         if let Some(failure) = failure.filter(|it| it.code != Code::Removed) {
             return format!("on this node, {}", failure.message);
+        }
+        if let Err(error) = self.check_space() {
+            return format!("its progress is not recorded, because {}", error.message);
         }
         let state = self.applied.state();
         if let Some(record) = state.record(group_id).filter(|it| !it.problem().is_empty()) {

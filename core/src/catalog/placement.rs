@@ -12,6 +12,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::agent::{Agent, Duty, Standing};
 use super::state::{Command, Record, State};
@@ -86,6 +87,8 @@ struct Failures {
     count: usize,
     /// The last two problems.
     reported: [String; 2],
+    /// How long the last one took to fail.
+    length: Duration,
 }
 
 impl Wanted {
@@ -267,7 +270,10 @@ impl Attempt<'_> {
                 is_joint && added_by(&wanted.joint_steps(purpose, &members)) != added
             })
         };
-        let Err(error) = self.change(steps, turn, is_outdated).await else { return Ok(true) };
+        let begun = agent.scheduler.now();
+        let Err(error) = self.change(steps, turn, failures.length, is_outdated).await else {
+            return Ok(true);
+        };
         use Code::{MembershipBusy, NoLeader, NotLeader, Overwritten, Removed, Stopped};
         let is_transient = matches!(
             error.code,
@@ -279,6 +285,7 @@ impl Attempt<'_> {
             return Ok(false);
         }
         failures.count += 1;
+        failures.length = agent.scheduler.now().saturating_duration_since(begun);
         let problem = format!("adding the nodes {added:?} has failed: {}", error.message);
         let problem = if added.is_empty() { error.message } else { problem };
         let problem: String = problem.chars().take(PROBLEM_CHARS_MAX).collect();
@@ -315,13 +322,14 @@ impl Attempt<'_> {
         &self,
         steps: Vec<Change>,
         turn: Turn<'_>,
+        failed_after: Duration,
         is_outdated: impl Fn() -> bool,
     ) -> Result<()> {
         let (group, cancellation) = (self.group, Cancellation::default());
         let change =
             group.change_membership_for(steps, Asker::Catalog(self.term), cancellation.clone());
         let mut change = change.submit()?;
-        match unless(&mut change, self.report_until(is_outdated, turn)).await {
+        match unless(&mut change, self.report_until(is_outdated, turn, failed_after)).await {
             Err(result) => result.map(drop),
             Ok(()) => {
                 group.cancel_change(&cancellation);
@@ -330,16 +338,21 @@ impl Attempt<'_> {
         }
     }
 
-    async fn report_until(&self, is_outdated: impl Fn() -> bool, turn: Turn<'_>) {
+    async fn report_until(
+        &self,
+        is_outdated: impl Fn() -> bool,
+        turn: Turn<'_>,
+        failed_after: Duration,
+    ) {
         let Attempt { agent, revision, .. } = *self;
         let group_id = self.group.group_id();
         let period = agent.node.options.election_timeout().min(agent.timeout / 3);
-        let mut reported_at = agent.scheduler.now();
+        let (mut reported_at, mut has_reported) = (agent.scheduler.now(), false);
         let (added, mut turn) = (turn.added.clone(), Some(turn));
         let progress = || progress_of(&added, &self.group.members().unwrap_or_default());
         let has_problem =
             || agent.applied.state().record(group_id).is_some_and(|it| !it.problem().is_empty());
-        let at_first = progress();
+        let (at_first, outlasted_at) = (progress(), reported_at + failed_after * 5 / 4);
         let uncommitted_after = || {
             let status = self.group.status().ok()?;
             (status.commit_index < status.last_index).then_some(status.commit_index)
@@ -356,10 +369,16 @@ impl Attempt<'_> {
             drop(turn.take_if(|turn| turn.is_stalled(&self.group.members().unwrap_or_default())));
             let now = agent.scheduler.now();
             // A move that is stuck must fall silent: each report takes space on disks that may be
-            // full. So a recorded problem stays until the new members advance.
+            // full. So a recorded problem stays until the new members advance, or this change has
+            // outlasted the one that failed, as it does during a long save or restore.
             let commits = before.is_none() || before != uncommitted_after();
-            let is_at_work = commits && (!has_problem() || progress() != at_first);
-            if is_at_work && now + period > reported_at + agent.timeout / 3 {
+            let is_due = now + period > reported_at + agent.timeout / 3;
+            let is_due = match has_problem() {
+                true => (is_due || !has_reported) && (progress() != at_first || now > outlasted_at),
+                false => is_due,
+            };
+            if commits && is_due {
+                has_reported = true;
                 reported_at = now;
                 // The change goes on without the catalog.
                 let report = Command::Report { group_id, revision, problem: String::new() };

@@ -131,7 +131,7 @@ pub(crate) use self::data::meta::restored_snapshot_id;
 pub(crate) use self::data::meta::Meta;
 pub use self::data::options::ReplicaOptions;
 pub use self::data::sleep::{Liveness, NodeState, Sleep};
-pub use self::data::snapshot::{InitialState, SnapshotMeta, SnapshotTaken};
+pub use self::data::snapshot::{InitialState, SnapshotMeta, SnapshotTaken, FORMATION_INDEX};
 pub use self::health::{Condition, ConditionKey};
 pub use self::machine::released_log::has_released_log;
 pub use self::machine::skipping::Trust;

@@ -39,6 +39,7 @@ struct Program {
     restores_only_the_room: AtomicBool,
     /// Applies hang while this is locked.
     applying: Mutex<()>,
+    saving: Mutex<()>,
 }
 
 struct Factory(Arc<Program>);
@@ -55,6 +56,11 @@ impl GroupFactory for Factory {
             drop(program.applying.lock());
             Ok(())
         }));
+        let program = self.0.clone();
+        behaviour.before_save = Some(Arc::new(Mutex::new(Box::new(move || {
+            drop(program.saving.lock());
+            Ok(())
+        }))));
         if self.0.restores_only_the_room.load(Ordering::SeqCst) && group.group_id != ROOM {
             behaviour.before_restore = Some(Box::new(|| Err(MachineError::new("a bad format"))));
         }
@@ -279,6 +285,20 @@ fn a_move_to_a_node_that_is_down_goes_on_without_its_caller() {
     assert_eq!(hosts[0].deletions(), 0);
 
     assert_eq!(Host::open(&folder, 4).wait_for_texts(&hosts[0]), ["moved"]);
+}
+
+#[test]
+fn a_move_no_longer_blames_a_node_that_was_down_once_it_waits_for_something_else() {
+    let folder = Folder::new();
+    let mut hosts = hosts(&folder, 4);
+    create(&hosts[0], &[1]);
+    hosts.remove(3).close();
+    let _saving = hosts[0].program.saving.lock().unwrap();
+    hosts[0].catalog.move_replica(ROOM, 1, 4).wait().unwrap_err();
+    let listed = || hosts[0].catalog.list_groups().wait().ok()?.pop();
+    assert_ne!(eventually("the list", listed).problem, "");
+    let _returned = Host::open(&folder, 4);
+    assert!(!eventually("a report", || listed().filter(|it| it.problem.is_empty())).settled);
 }
 
 #[test]
@@ -566,6 +586,8 @@ fn a_creation_reports_a_state_machine_that_fails_to_open_only_on_its_own_node() 
     drop(opening);
     let error = creation.wait().unwrap_err();
     assert_eq!((error.code, error.outcome), (Code::OpenFailed, Outcome::Unknown), "{error}");
+    let repeated = hosts[0].catalog.create_group(GroupSpec::new(ROOM, 1..=3)).wait();
+    assert_eq!(repeated.unwrap_err().code, Code::OpenFailed);
 }
 
 #[test]
