@@ -32,8 +32,8 @@ final class DeliveryThreads {
 
     private static final int REPLACED_MAX = 256;
 
-    /** How many nested completions are noted. */
-    private static final int DEPTH_MAX = 16;
+    /** How many nested completions are noted without an allocation. */
+    private static final int USUAL_DEPTH = 16;
 
     /** The part of a delivery that runs code of the program. It reads no native memory. */
     interface Delivery {
@@ -203,7 +203,7 @@ final class DeliveryThreads {
         }
         Runnable remainder = rest;
         try {
-            int depth = Math.min(active.depth, DEPTH_MAX);
+            int depth = active.depth;
             CompletableFuture<?>[] completing = Arrays.copyOf(active.completing, depth);
             Delivery dependents = () -> runDependents(completing);
             Worker successor = new Worker(() -> succeed(dependents, remainder));
@@ -253,7 +253,7 @@ final class DeliveryThreads {
 
     private final class Worker extends Thread {
         /** Outermost first. Only this thread writes these two. */
-        final CompletableFuture<?>[] completing = new CompletableFuture<?>[DEPTH_MAX];
+        volatile CompletableFuture<?>[] completing = new CompletableFuture<?>[USUAL_DEPTH];
 
         volatile int depth;
 
@@ -263,8 +263,13 @@ final class DeliveryThreads {
         }
 
         void note(CompletableFuture<?> future) {
-            if (depth < DEPTH_MAX) {
+            try {
+                if (depth >= completing.length) {
+                    completing = Arrays.copyOf(completing, 2 * depth);
+                }
                 completing[depth] = future;
+            } catch (OutOfMemoryError e) {
+                // Only a successor would miss the note.
             }
         }
     }

@@ -67,6 +67,9 @@ public final class Pending<T> extends CompletableFuture<T> {
     /** Ends the native half of a call that can be cancelled, or is null. */
     private volatile Runnable withdrawal;
 
+    /** This dependent has decided its grant, which is to be cancelled. */
+    private volatile boolean hasAbandonedGrant;
+
     Pending(Effect effect) {
         this(effect, null);
     }
@@ -222,22 +225,23 @@ public final class Pending<T> extends CompletableFuture<T> {
 
     /**
      * Runs {@code end}, and cancels the grant that this future still waits for. The grant is
-     * decided first, so that no lock arrives in between. It is cancelled once this future has its
-     * own error. Stages complete their futures without the public methods, so only the program
-     * and its timeouts end a dependent here.
+     * decided first, so that no lock arrives in between. It is cancelled last, so that this future
+     * keeps its own error. Stages complete their futures without the public methods, so only the
+     * program and its timeouts end a dependent here.
      */
     private boolean endEarly(BooleanSupplier end) {
         if (effect == Effect.SIGNAL) {
             return false;
         }
         boolean isAbandoned = grant != null && !isDone() && grant.decide();
+        if (isAbandoned) {
+            hasAbandonedGrant = true;
+        }
         DeliveryThreads.beginCompleting(this);
         try {
             // The newest dependent runs first, and those of the program may block.
             Runnable action = withdrawal;
-            if (isAbandoned) {
-                whenComplete((result, error) -> cancelGrant());
-            } else if (action != null) {
+            if (action != null) {
                 withdrawBy(action);
             }
             return end.getAsBoolean();
@@ -356,7 +360,7 @@ public final class Pending<T> extends CompletableFuture<T> {
      * returns whether the program gets it.
      */
     boolean succeed(T result) {
-        if (effect == Effect.GRANT && (isDone() || !decide())) {
+        if (isDone() || effect == Effect.GRANT && !decide()) {
             if (abandonedBy != null) {
                 fail(abandonedBy);
             }
@@ -378,6 +382,10 @@ public final class Pending<T> extends CompletableFuture<T> {
 
     /** Completes with the call's error, and waits for memory if need be. */
     void fail(Throwable error) {
+        if (isDone()) {
+            // The answer to a withdrawal leaves the continuations to the thread that has cancelled.
+            return;
+        }
         while (true) {
             DeliveryThreads.beginCompleting(this);
             try {
@@ -395,6 +403,9 @@ public final class Pending<T> extends CompletableFuture<T> {
     /** This future must be done. */
     void completeAgain() {
         super.complete(null);
+        if (hasAbandonedGrant) {
+            cancelGrant();
+        }
     }
 
     static LibraftException deadlock(Outcome outcome) {

@@ -158,7 +158,7 @@ public final class Watch implements Iterable<Event>, AutoCloseable {
                 if (fed != null && !fed.isDone()) {
                     throw anotherReader();
                 }
-                end.whenComplete((done, error) -> feed.onEnd());
+                end.withdrawBy(feed::onEnd);
                 fed = end;
             }
             feed.schedule();

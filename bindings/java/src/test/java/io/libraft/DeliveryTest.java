@@ -239,7 +239,7 @@ class DeliveryTest {
     }
 
     @Test
-    void aCallForALockIsWithdrawnBeforeTheContinuationsOfItsCancellationRun() throws Exception {
+    void aCancelledCallKeepsNoLockWhileItsContinuationsBlock() throws Exception {
         try (Store store = OneStore.open(OneNode.folder())) {
             for (boolean isDependent : List.of(false, true)) {
                 Lock held = store.lock("x").await();
@@ -247,15 +247,21 @@ class DeliveryTest {
                 CompletableFuture<Lock> cancelled = isDependent ? call.thenApply(it -> it) : call;
                 CompletableFuture<Void> blocks = new CompletableFuture<>();
                 CompletableFuture<Void> release = new CompletableFuture<>();
+                AtomicInteger begun = new AtomicInteger();
                 for (int i = 0; i < 2; i++) {
-                    cancelled.handle((it, error) -> blocks.complete(null) | release.join() == null);
+                    cancelled.whenComplete(
+                            (it, error) -> {
+                                begun.incrementAndGet();
+                                blocks.complete(null);
+                                release.join();
+                            });
                 }
                 new Thread(() -> cancelled.cancel(false)).start();
                 try {
                     OneNode.await(blocks);
-                    assertTrue(call.isCancelled());
                     held.unlock();
                     OneNode.await(store.lock("x")).unlock();
+                    assertEquals(1, begun.get(), "the other one is left to the cancelling thread");
                 } finally {
                     release.complete(null);
                 }
