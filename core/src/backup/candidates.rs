@@ -50,10 +50,6 @@ impl Candidates {
         (BlockHash::of(listed).0 == *checksum).then_some(Candidates { prune_id, hashes, is_pinned })
     }
 
-    pub(super) fn contains(&self, hash: &BlockHash) -> bool {
-        self.hashes.contains(hash)
-    }
-
     /// Pins the block if it is a candidate, and returns whether it was one. If so, its removal may
     /// be complete or under way, but no longer begins.
     pub(super) fn pin(&mut self, archive: &dyn Storage, hash: &BlockHash) -> Result<bool> {

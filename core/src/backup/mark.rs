@@ -2,7 +2,8 @@
 //!
 //! Each operation writes its own mark first and then checks for marks of the other kind. So if a
 //! backup and a prune start concurrently, at least one of them sees the other and aborts. A mark is
-//! renewed every minute. One whose time is off by more than an hour, in either direction, is
+//! renewed every minute, by a separate object: a listing is sure to have only those names that
+//! exist throughout. A mark whose last time is off by more than an hour, in either direction, is
 //! *stale*, and the operation that finds it removes it. A process that was only suspended, or whose
 //! clock is wrong, notices that its mark is gone, and aborts too.
 //!
@@ -25,9 +26,10 @@ use crate::types::ids::{GroupId, NodeId, Uuid};
 use crate::types::storage::Storage;
 
 pub(super) const MARKS: &str = "backup-marks/";
+const RENEWALS: &str = "backup-marks/renewal-";
+/// How often a prune tries to write its candidates.
+const PUTS_MAX: usize = 3;
 const RENEWED_AFTER_SECONDS: u64 = 60;
-/// For a prune that has failed to write its candidates, and so holds up backups.
-const REPAIRED_AFTER_SECONDS: u64 = 5;
 const DEAD_AFTER_SECONDS: u64 = 3600;
 const OWNED_DEAD_AFTER_SECONDS: u64 = 600;
 /// How often the marks are listed, while each listing has one that is dead or has vanished.
@@ -70,7 +72,6 @@ pub(super) struct Rival {
 }
 
 impl Rival {
-    /// Unlike the name of its mark, this survives a renewal.
     pub(super) fn id(&self) -> &str {
         self.name[MARKS.len()..].split('-').nth(1).unwrap_or_default()
     }
@@ -85,7 +86,7 @@ pub(crate) struct Mark {
     put_at: u64,
     /// Empty, or the candidates of a scheduled prune.
     content: Vec<u8>,
-    renewed_after_seconds: u64,
+    renewed_at: Option<u64>,
     has_displaced_another: bool,
     /// Those of the prunes beside which a backup runs.
     candidates: Vec<Candidates>,
@@ -104,13 +105,17 @@ pub(super) fn is_older(name: &str, now: u64, seconds: u64) -> bool {
 }
 
 /// The names of all marks and records, and some that have just been removed. One listing may miss
-/// both names of an object that is being replaced.
+/// both names of an object that is being replaced, which happens to each at most once.
 pub(super) fn list_twice(archive: &dyn Storage) -> Result<BTreeSet<String>> {
     let mut names = BTreeSet::new();
     for _ in 0..2 {
         names.extend(archive.list(MARKS)?);
     }
     Ok(names)
+}
+
+fn is_stale_renewal(name: &str, now: u64) -> bool {
+    name.starts_with(RENEWALS) && is_older(name, now, DEAD_AFTER_SECONDS)
 }
 
 fn parse(name: &str) -> Option<(Work, Option<Owner>)> {
@@ -149,7 +154,7 @@ impl Mark {
             owner,
             put_at: now,
             content,
-            renewed_after_seconds: RENEWED_AFTER_SECONDS,
+            renewed_at: None,
             has_displaced_another,
             candidates,
             removals,
@@ -157,14 +162,16 @@ impl Mark {
     }
 
     pub(crate) fn write(&mut self, archive: &dyn Storage) -> Result<()> {
-        let written = archive.put(&self.name(), &self.content);
-        if written.is_ok() || self.content.is_empty() {
-            return written;
+        for _ in 0..if self.content.is_empty() { 0 } else { PUTS_MAX } {
+            if archive.put(&self.name(), &self.content).is_ok() {
+                return Ok(());
+            }
+            // Each attempt has its own name: a put that arrives late must not revive the mark.
+            self.remove(archive);
+            self.put_at += 1;
         }
         // An empty file needs no block, so a prune can run on a disk that is full, though not
-        // beside backups. It takes another name: a put that arrives late must not revive the mark.
-        self.remove(archive);
-        (self.put_at, self.renewed_after_seconds) = (self.put_at + 1, REPAIRED_AFTER_SECONDS);
+        // beside backups.
         archive.put(&self.name(), &[])
     }
 
@@ -175,8 +182,18 @@ impl Mark {
         candidates: &BTreeSet<BlockHash>,
         now: u64,
     ) -> Result<()> {
-        self.content = encode(candidates);
-        self.replace(archive, now.max(self.put_at + 1))
+        let put_at = now.max(self.put_at + 1);
+        let mut new = Mark {
+            content: encode(candidates),
+            ..Mark::new(self.work, self.id, self.owner, put_at)
+        };
+        // Even a fresh mark may be removed at any moment, and must then stay so.
+        new.write(archive)
+            .and_then(|()| self.check(archive))
+            .inspect_err(|_| new.remove(archive))?;
+        let old_name = self.name();
+        self.put_at = new.put_at;
+        archive.remove(&old_name)
     }
 
     pub(super) fn id(&self) -> Uuid {
@@ -225,16 +242,19 @@ impl Mark {
     ) -> Result<Vec<Rival>> {
         let (own_name, mut rivals) = (self.name(), Vec::new());
         for _ in 0..LISTINGS_MAX {
-            // Before its mark was removed, an operation may have renewed it or begun a removal.
+            // Before its mark was removed, an operation may have replaced it or begun a removal.
             let mut is_outdated = false;
             rivals.clear();
             self.removals.clear();
             self.candidates.clear();
-            for name in list_twice(archive)?.into_iter().filter(|name| *name != own_name) {
+            let names = list_twice(archive)?;
+            for name in names.iter().filter(|name| **name != own_name).cloned() {
                 match Removal::parse(&name) {
                     Some(removal) if removal.has_expired(now) => archive.remove(&name)?,
                     // It is no obstacle, so a failure is none either.
-                    None if is_stale_claim(&name, now) => drop(archive.remove(&name)),
+                    None if is_stale_claim(&name, now) || is_stale_renewal(&name, now) => {
+                        drop(archive.remove(&name))
+                    }
                     removal => self.removals.extend(removal),
                 }
                 let Some((work, owner)) = parse(&name) else { continue };
@@ -250,7 +270,10 @@ impl Mark {
                     continue;
                 }
                 let (rival, mut content) = (Rival { work, name }, Vec::new());
-                if is_abandoned || self.outlives(&rival.name, owner, now) {
+                let renewal = format!("{RENEWALS}{}-", rival.id());
+                let mut renewals = names.iter().filter(|name| name.starts_with(&renewal));
+                let is_stale = |name: &String| self.outlives(name, owner, now);
+                if is_abandoned || is_stale(&rival.name) && renewals.all(is_stale) {
                     archive.remove(&rival.name)?;
                     (is_outdated, self.has_displaced_another) = (true, true);
                 } else if self.work == Work::Backup && owner.is_some() {
@@ -273,8 +296,7 @@ impl Mark {
         let (other, own) = (rival.work.name(), self.work.name());
         let message = format!(
             "a {other} is under way in the archive, as {} says: try the {own} again when it has \
-             ended. If its process died, delete that file, or wait until an hour after the Unix \
-             time at the end of its name",
+             ended. If its process died, delete that file, or wait for an hour",
             archive.display(&printable(&rival.name, NAME_BYTES_MAX))
         );
         Error::rejected(Code::Busy, message)
@@ -294,24 +316,23 @@ impl Mark {
 
     /// Renews the mark if renewal is due. Call it frequently.
     pub(crate) fn renew(&mut self, archive: &dyn Storage, now: u64) -> Result<()> {
-        if now.abs_diff(self.put_at) < self.renewed_after_seconds {
+        if now.abs_diff(self.renewed_at.unwrap_or(self.put_at)) < RENEWED_AFTER_SECONDS {
             return Ok(());
         }
-        self.replace(archive, now)
+        self.check(archive)?;
+        archive.put(&self.renewal_name(now), &[])?;
+        self.remove_renewal(archive);
+        self.renewed_at = Some(now);
+        Ok(())
     }
 
-    fn replace(&mut self, archive: &dyn Storage, put_at: u64) -> Result<()> {
-        self.check(archive)?;
-        let content = self.content.clone();
-        let mut new = Mark { content, ..Mark::new(self.work, self.id, self.owner, put_at) };
-        new.write(archive)?;
-        if self.owner.is_some() {
-            // Even a fresh mark may be removed at any moment, and must then stay so.
-            self.check(archive).inspect_err(|_| new.remove(archive))?;
-        }
-        let old_name = self.name();
-        (self.put_at, self.renewed_after_seconds) = (new.put_at, new.renewed_after_seconds);
-        archive.remove(&old_name)
+    fn renewal_name(&self, at: u64) -> String {
+        format!("{RENEWALS}{}-{at}", hex(self.id))
+    }
+
+    /// One that cannot be removed expires.
+    fn remove_renewal(&self, archive: &dyn Storage) {
+        let _ = self.renewed_at.map(|at| archive.remove(&self.renewal_name(at)));
     }
 
     /// Fails if another operation has removed the mark as stale.
@@ -352,6 +373,7 @@ impl Mark {
             // Other nodes would wait for it.
             let _ = archive.remove(&self.name());
         }
+        self.remove_renewal(archive);
     }
 }
 

@@ -61,13 +61,12 @@ pub(super) fn drafted_blocks(archive: &dyn Storage, now: u64) -> Result<Vec<Bloc
     Ok(blocks)
 }
 
-/// The record of a block's removal. While both exist, no backup may rely on the block, even by
-/// writing it again, and no other prune removes it. So once the block and the mark of its prune are
-/// gone, the call is over.
+/// The record of a block's removal. While it exists, no backup may rely on the block, even by
+/// writing it again, and no other prune removes it. It holds even when the block is gone, because
+/// the client of a bucket may repeat a request whose answer was lost.
 ///
-/// A call that has failed may take effect too, as when the client of a bucket gives up. Its record
-/// is replaced by that of a *failed* removal, which expires sooner and lets prunes try again. So it
-/// holds even when the block is gone.
+/// A call that has failed may take effect too, as when that client gives up. Its record is replaced
+/// by that of a *failed* removal, which expires sooner and lets prunes try again.
 pub(super) struct Removal {
     pub(super) hash: BlockHash,
     pub(super) name: String,
@@ -113,11 +112,15 @@ impl Removal {
         };
         let mut may_arrive = false;
         let recorded = archive.put(&self.name, &[]);
-        // A process whose clock differs by an hour takes even a new mark for stale.
-        let removed = recorded.and_then(|()| mark.list_checked(archive)).and_then(|marks| {
-            if marks.contains(&pin_name(&hex(mark.id()), &self.hash))
-                || marks.iter().filter_map(|name| Removal::parse(name)).any(is_rival)
-            {
+        let removed = recorded.and_then(|()| {
+            // In this order: pins are removed once the mark is gone. Even a new mark may be, if the
+            // clock of another process differs by an hour.
+            let pin = pin_name(&hex(mark.id()), &self.hash);
+            let was_pinned = archive.get(&pin, &mut Vec::new())?;
+            let marks = mark.list_checked(archive)?;
+            // A storage may cache that an object is absent.
+            let is_pinned = was_pinned || marks.contains(&pin);
+            if is_pinned || marks.iter().filter_map(|name| Removal::parse(name)).any(is_rival) {
                 return Ok(false);
             }
             let removed = archive.remove(&block_name(&self.hash));
@@ -139,7 +142,7 @@ impl Removal {
     pub(super) fn refusal(&self, archive: &dyn Storage) -> Error {
         let (outcome, remedy) = match self.has_failed() {
             true => ("has failed", "in 20 minutes"),
-            false => ("was not answered", "when the block is gone, or in an hour"),
+            false => ("was not answered", "in an hour"),
         };
         let message = format!(
             "the backup needs a block whose removal {outcome}, and may still take effect, as {} \

@@ -35,7 +35,7 @@ const FAILURES_MAX: usize = 3;
 pub fn prune(archive: &dyn Storage, progress: &mut dyn FnMut(u64, u64)) -> Result<u64> {
     let mark = Mark::put(archive, Work::Prune, random_id()?, ByHand.unix_seconds())?;
     let mut prune = Prune::new(archive, &ByHand, mark);
-    prune.list_blocks()?;
+    prune.candidates = Archive::new(archive).blocks()?;
     prune.spare_needed()?;
     let (removed, failure) = prune.remove_candidates(progress)?;
     failure.map_or(Ok(removed), Err)
@@ -47,6 +47,8 @@ pub(crate) trait PruneSchedule {
     fn is_busy(&self, group_id: GroupId, work: Work) -> bool;
     /// No other prune is in progress, so this one proceeds.
     fn on_begun(&self);
+    /// It has dealt with another candidate, without a failure.
+    fn on_progress(&self);
     /// Waits a moment for a backup. Returns false to give up. `count` pauses for the same backups
     /// have preceded this one.
     fn pause(&self, count: u32) -> Result<bool>;
@@ -75,15 +77,15 @@ pub(crate) fn prune_beside_backups(
         return Ok(Pruned::Deferred);
     }
     schedule.on_begun();
-    let mut has_more = !prune.list_blocks()?;
+    prune.candidates = Archive::new(archive).blocks()?;
     // This wait is not for safety. Without it, the blocks of the backups in progress would become
     // candidates, and their successors would pin them and write them again.
     prune.await_backups(schedule)?;
     prune.spare_needed()?;
     if prune.candidates.is_empty() {
-        return Ok(if has_more { Pruned::Partly } else { Pruned::All });
+        return Ok(Pruned::All);
     }
-    has_more |= prune.candidates.len() > CANDIDATES_MAX;
+    let has_more = prune.candidates.len() > CANDIDATES_MAX;
     while prune.candidates.len() > CANDIDATES_MAX {
         prune.candidates.pop_last();
     }
@@ -91,7 +93,7 @@ pub(crate) fn prune_beside_backups(
     prune.await_backups(schedule)?;
     prune.spare_needed()?;
     let all = prune.candidates.len() as u64;
-    let (removed, failure) = prune.remove_candidates(&mut |_, _| ())?;
+    let (removed, failure) = prune.remove_candidates(&mut |_, _| schedule.on_progress())?;
     match failure {
         Some(error) if removed == 0 => return Err(error),
         Some(error) => tracing::warn!(%error, "the prune has left a block for the next one"),
@@ -125,17 +127,6 @@ impl<'a> Prune<'a> {
         self.proceed()?;
         let is_busy = |group_id, work| schedule.is_busy(group_id, work);
         self.mark.find_rivals(self.storage, self.context.unix_seconds(), &is_busy)
-    }
-
-    /// Makes the blocks candidates, and returns whether that is all of them. It leaves out those
-    /// that an earlier prune is removing: their absence would not show that a second call is over.
-    fn list_blocks(&mut self) -> Result<bool> {
-        self.candidates = Archive::new(self.storage).blocks()?;
-        let all = self.candidates.len();
-        for removal in self.mark.take_removals().iter().filter(|it| !it.has_failed()) {
-            self.candidates.remove(&removal.hash);
-        }
-        Ok(self.candidates.len() == all)
     }
 
     /// Waits for the backups that are in progress now.
@@ -253,7 +244,9 @@ impl<'a> Prune<'a> {
                 }
                 Err(error) => (failure, failures) = (Some(error), failures + 1),
             }
-            progress(done, all);
+            if failures == 0 {
+                progress(done, all);
+            }
         }
         self.storage.sync()?;
         Ok((removed, failure))

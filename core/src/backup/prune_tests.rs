@@ -2,6 +2,7 @@
 
 #![allow(clippy::disallowed_methods, clippy::disallowed_types)]
 
+use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Condvar, Mutex, MutexGuard};
 
@@ -93,8 +94,15 @@ impl Storage for Client {
         Ok(())
     }
 
+    /// Like `readdir`, it is sure to have only the names that exist throughout the call.
     fn list(&self, prefix: &str) -> Result<Vec<String>> {
-        Ok(self.turn().objects.keys().filter(|name| name.starts_with(prefix)).cloned().collect())
+        let mut names = Vec::from_iter(self.turn().objects.keys().cloned());
+        let state = &mut *self.turn();
+        names.retain(|name| {
+            name.starts_with(prefix)
+                && (state.objects.contains_key(name) || state.random.below(2) == 0)
+        });
+        Ok(names)
     }
 }
 
@@ -106,7 +114,9 @@ impl BackupContext for Schedule {
     }
 
     fn unix_seconds(&self) -> u64 {
-        NOW
+        // A clock that jumps to and fro makes many calls renew their marks.
+        thread_local!(static READINGS: Cell<u64> = const { Cell::new(0) });
+        NOW + 60 * (READINGS.replace(READINGS.get() + 1) % 7)
     }
 
     fn has_schedule(&self) -> bool {
@@ -120,6 +130,8 @@ impl PruneSchedule for Schedule {
     }
 
     fn on_begun(&self) {}
+
+    fn on_progress(&self) {}
 
     fn pause(&self, _: u32) -> Result<bool> {
         Ok(true)

@@ -14,7 +14,6 @@ use super::*;
 use crate::disk::MemoryDisk;
 use crate::machine::MachineKind;
 use crate::replica::{ConfiguredRole, Member, Membership};
-use crate::snapshot::block::BlockHash;
 use crate::snapshot::{Block, DirectoryStorage, SnapshotPoint};
 use crate::types::error::{Code, Error};
 use crate::types::ids::{RaftId, Uuid};
@@ -643,51 +642,25 @@ fn one_listing_that_misses_the_mark_of_a_prune_does_not_admit_a_backup() {
     assert_eq!(back_up(&faulty, 30, 5000).unwrap_err().code, Code::Busy);
 }
 
-/// An archive with one block of garbage, which a backup at index 11 needs, and the name of a record
-/// of its removal by the prune 9.
-fn with_garbage() -> (Arc<dyn Storage>, BlockHash, String) {
-    let ((storage, ..), hash) = (two_backups(), Block::of(&[1; 1000]).hash);
-    remove(&*storage, GROUP, 10).unwrap();
-    let record = pending::Removal::new(hash, Uuid([9; 16]), 5000).name;
-    storage.put(&record, b"").unwrap();
-    (storage, hash, record)
-}
-
 fn scheduled_mark(id: u8) -> Mark {
     Mark::new(Work::Prune, Uuid([id; 16]), Some(Owner::new("tests", 1, GROUP)), 5000)
 }
 
 #[test]
-fn the_removal_of_a_live_prune_is_not_over_because_its_block_is_gone() {
-    let ((storage, hash, record), mut mark) = (with_garbage(), scheduled_mark(9));
-    mark.write(&*storage).and_then(|()| mark.announce(&*storage, &[hash].into(), 5000)).unwrap();
-    storage.remove(&block_name(&hash)).unwrap();
-    assert_eq!(back_up(&storage, 11, 5000).unwrap_err().code, Code::Busy);
-    storage.remove(&record).unwrap();
-    back_up(&storage, 11, 5000).unwrap();
+fn a_removal_is_not_over_because_its_block_is_gone() {
+    let ((storage, ..), hash) = (two_backups(), Block::of(&[1; 1000]).hash);
+    remove(&*storage, GROUP, 10).unwrap();
+    let record = pending::Removal::new(hash, Uuid([9; 16]), 5000).name;
+    storage.put(&record, b"").and_then(|()| storage.remove(&block_name(&hash))).unwrap();
+    assert_eq!(back_up(&storage, 11, 8600).unwrap_err().code, Code::Busy);
+    back_up(&storage, 11, 8601).unwrap();
 }
 
 #[test]
-fn a_prune_does_not_repeat_a_removal_that_its_predecessor_completes_meanwhile() {
-    for before_call in 0..40 {
-        let (storage, hash, record) = with_garbage();
-        let faulty = Arc::new(Faulty::new(&storage, "remove", "backup-blocks/", 0));
-        let meanwhile = Box::new(move || {
-            storage.remove(&block_name(&hash)).and_then(|()| storage.remove(&record)).unwrap();
-        });
-        let archive = Interleaved { storage: faulty, before_call, calls: 0.into(), meanwhile };
-        prune_beside_backups(&archive, &At(5000), scheduled_mark(1), &prune_tests::Schedule)
-            .expect("it removes no block");
-    }
-}
-
-#[test]
-fn a_prune_that_has_failed_to_write_its_candidates_soon_admits_backups_again() {
-    let ((storage, ..), mut mark) = (two_backups(), scheduled_mark(9));
-    mark.write(&Faulty::new(&storage, "put", "backup-marks/", 0)).unwrap();
-    assert_eq!(back_up(&storage, 30, 5000).unwrap_err().code, Code::Busy);
-    mark.renew(&*storage, 5010).unwrap();
-    back_up(&storage, 30, 5010).unwrap();
+fn one_failed_put_of_its_mark_does_not_make_a_prune_exclude_backups() {
+    let (storage, ..) = two_backups();
+    scheduled_mark(9).write(&Faulty::new(&storage, "put", "backup-marks/", 0)).unwrap();
+    back_up(&storage, 30, 5000).unwrap();
 }
 
 #[test]

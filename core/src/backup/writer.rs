@@ -23,7 +23,7 @@ use crate::types::ids::Uuid;
 use crate::types::storage::Storage;
 
 /// How often a backup lists the marks while a prune is removing a block that it needs. The prune
-/// makes three more calls for that.
+/// makes four more calls for that.
 const REMOVAL_LISTINGS_MAX: usize = 32;
 
 /// What a backup or a prune needs from the runtime.
@@ -94,6 +94,7 @@ impl BackupWriter {
             }
         };
         let (present, blocks, stream_bytes, written_bytes) = Default::default();
+        let removals = mark.lock().take_removals();
         let candidates = mark.lock().take_candidates();
         let mut writer = BackupWriter {
             archive,
@@ -103,7 +104,7 @@ impl BackupWriter {
             context,
             mark,
             scheduled,
-            removals: Vec::new(),
+            removals,
             candidates,
             present,
             blocks,
@@ -112,16 +113,6 @@ impl BackupWriter {
         };
         // From here on, the mark keeps a prune from removing other blocks than its candidates.
         writer.present = Archive::new(&*writer.archive).blocks()?;
-        let removals = writer.mark.lock().take_removals();
-        for removal in removals {
-            // The client of a live prune may be repeating a request that has taken effect.
-            let is_live = writer.candidates.iter().any(|it| it.contains(&removal.hash));
-            if is_live || removal.has_failed() || writer.present.contains(&removal.hash) {
-                writer.removals.push(removal);
-            } else {
-                writer.archive.remove(&removal.name)?;
-            }
-        }
         if let Some(scheduled) = &writer.scheduled {
             writer.present.retain(|hash| !scheduled.damaged.contains(hash));
         }

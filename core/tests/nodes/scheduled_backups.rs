@@ -427,6 +427,7 @@ fn no_backup_relies_on_a_block_whose_removal_may_still_arrive() {
     let index = propose(&second, "a").unwrap().index;
     unhealthy(&node, "whose removal was not answered");
     files.remove(&block).unwrap();
+    files.remove(&format!("backup-marks/removal-{}", removal.unwrap())).unwrap();
     eventually("its backup", || (status(&second).backup_index >= index).then_some(()));
     node.close().wait().unwrap();
     assert_intact(&files);

@@ -55,6 +55,11 @@ impl PruneSchedule for ScheduledPrune<'_> {
         }
     }
 
+    fn on_progress(&self) {
+        let Job { schedule, context, .. } = self.job;
+        schedule.update(context.group.key, |it| it.timetable.prune_continues(schedule.now_ms()));
+    }
+
     fn pause(&self, count: u32) -> Result<bool> {
         let Job { schedule, context, .. } = self.job;
         if count == 0 {

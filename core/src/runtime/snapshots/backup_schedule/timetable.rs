@@ -195,9 +195,21 @@ impl Timetable {
 
     /// Another prune of the archive is in progress. That is no failure, however long it takes.
     pub(super) fn defer_prune(&mut self, now_ms: i64) {
+        self.prune_continues(now_ms);
         let due_ms = now_ms + blocked_delay_ms(now_ms, self.interval_ms);
         self.shares_prune_until_ms = self.shares_prune_until_ms.max(due_ms);
         self.prune.iter_mut().for_each(|prune| prune.due_ms = prune.due_ms.max(due_ms));
+    }
+
+    /// Some prune is at work. If none has failed here for long, the earlier failures are over.
+    pub(super) fn prune_continues(&mut self, now_ms: i64) {
+        if now_ms - self.prune_retry_ms > self.patience_ms() {
+            self.prune.iter_mut().for_each(|prune| *prune = Attempts::due_at(prune.due_ms));
+        }
+    }
+
+    fn patience_ms(&self) -> i64 {
+        (2 * self.interval_ms).clamp(30_000, 1_800_000)
     }
 
     pub(super) fn prune_failed(&mut self, setback: Setback, now_ms: i64) {
@@ -225,7 +237,7 @@ impl Timetable {
     ) -> BackupReport {
         let Some(term) = self.term else { return BackupReport::default() };
         let age_ms = (now_ms - self.current_at_ms).max(0);
-        let patience_ms = (2 * self.interval_ms).clamp(30_000, 1_800_000);
+        let patience_ms = self.patience_ms();
         let stall = match hang {
             Some((method, age)) if age_ms > 2 * self.interval_ms => {
                 Some(format!("`{method}` has not returned for {} s", age.as_secs()))
@@ -240,9 +252,8 @@ impl Timetable {
             (true, Error::rejected(Code::Timeout, message))
         });
         let backup = self.backup.failure("the backup to", now_ms, patience_ms);
-        // A failure is out of date once its retry, or another prune, has long run without one.
-        let prune = self.prune.as_ref().filter(|_| now_ms - self.prune_retry_ms <= patience_ms);
-        let prune = prune.and_then(|it| it.failure("the prune of", now_ms, patience_ms));
+        let prune =
+            self.prune.as_ref().and_then(|it| it.failure("the prune of", now_ms, patience_ms));
         // Of equals, this takes the last.
         let worst = [prune, backup, stall].into_iter().flatten().max_by_key(|(lasts, _)| *lasts);
         let is_lasting = worst.as_ref().is_some_and(|(lasts, _)| *lasts);
@@ -333,7 +344,7 @@ mod tests {
         let mut timetable = leading();
         (0..3).for_each(|_| timetable.prune_failed(Error::rejected(Code::Io, "403").into(), 0));
         timetable.defer_prune(60_000);
-        assert!(timetable.report(60_000, true, None).is_lasting);
+        assert!(timetable.report(HOUR_MS, true, None).is_lasting, "time alone repairs nothing");
         timetable.defer_prune(HOUR_MS);
         assert!(timetable.report(HOUR_MS, true, None).failure.is_none());
     }
