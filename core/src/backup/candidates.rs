@@ -9,7 +9,7 @@
 
 use std::collections::BTreeSet;
 
-use super::mark::{list_twice, MARKS};
+use super::mark::{list_marks, MARKS};
 use crate::snapshot::block::BlockHash;
 use crate::types::error::Result;
 use crate::types::storage::{Storage, OBJECT_BYTES_MAX};
@@ -72,7 +72,7 @@ pub(super) fn remove_obsolete_pins(archive: &dyn Storage) -> Result<()> {
         return Ok(());
     }
     // A listing is not atomic: it may have a pin, and lack a mark that was written before that.
-    let later = list_twice(archive)?;
+    let later = list_marks(archive)?;
     for name in &names {
         let Some(mark) = prune_of(name).map(|id| format!("{MARKS}prune-{id}-")) else { continue };
         if !later.iter().any(|other| other.starts_with(&mark)) {

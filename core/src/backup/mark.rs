@@ -105,10 +105,11 @@ pub(super) fn is_older(name: &str, now: u64, seconds: u64) -> bool {
 }
 
 /// The names of all marks and records, and some that have just been removed. One listing may miss
-/// both names of an object that is being replaced, which happens to each at most once.
-pub(super) fn list_twice(archive: &dyn Storage) -> Result<BTreeSet<String>> {
+/// both names of an object that is being replaced. A block's protection is replaced at most twice:
+/// the mark by the record of its removal, and that by the record of a failure.
+pub(super) fn list_marks(archive: &dyn Storage) -> Result<BTreeSet<String>> {
     let mut names = BTreeSet::new();
-    for _ in 0..2 {
+    for _ in 0..3 {
         names.extend(archive.list(MARKS)?);
     }
     Ok(names)
@@ -172,7 +173,13 @@ impl Mark {
         }
         // An empty file needs no block, so a prune can run on a disk that is full, though not
         // beside backups.
+        self.content.clear();
         archive.put(&self.name(), &[])
+    }
+
+    /// Whether this is the mark of a scheduled prune that has failed to write its candidates.
+    pub(super) fn lacks_candidates(&self) -> bool {
+        self.owner.is_some() && self.content.is_empty()
     }
 
     /// Replaces the mark of a scheduled prune by one that lists these candidates.
@@ -192,7 +199,7 @@ impl Mark {
             .and_then(|()| self.check(archive))
             .inspect_err(|_| new.remove(archive))?;
         let old_name = self.name();
-        self.put_at = new.put_at;
+        (self.put_at, self.content) = (new.put_at, new.content);
         archive.remove(&old_name)
     }
 
@@ -247,7 +254,7 @@ impl Mark {
             rivals.clear();
             self.removals.clear();
             self.candidates.clear();
-            let names = list_twice(archive)?;
+            let names = list_marks(archive)?;
             for name in names.iter().filter(|name| **name != own_name).cloned() {
                 match Removal::parse(&name) {
                     Some(removal) if removal.has_expired(now) => archive.remove(&name)?,

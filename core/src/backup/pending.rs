@@ -26,12 +26,13 @@ pub(super) fn put_with_draft(
     archive: &dyn Storage,
     (id, now): (Uuid, u64),
     (name, content): (&str, &[u8]),
+    put: &dyn Fn(&str, &[u8]) -> Result<()>,
     check: impl FnOnce() -> Result<()>,
 ) -> Result<()> {
     let draft = format!("{DRAFTS}{}-{now}", hex(id));
     let mut may_arrive = false;
-    let stored = archive.put(&draft, content).and_then(|()| check()).and_then(|()| {
-        archive.put(name, content).inspect_err(|error| may_arrive = error.code != Code::NoSpace)
+    let stored = put(&draft, content).and_then(|()| check()).and_then(|()| {
+        put(name, content).inspect_err(|error| may_arrive = error.code != Code::NoSpace)
     });
     if !may_arrive {
         // A draft that cannot be removed expires.
@@ -118,7 +119,7 @@ impl Removal {
             let pin = pin_name(&hex(mark.id()), &self.hash);
             let was_pinned = archive.get(&pin, &mut Vec::new())?;
             let marks = mark.list_checked(archive)?;
-            // A storage may cache that an object is absent.
+            // A program's `get` may mistake an empty object for none.
             let is_pinned = was_pinned || marks.contains(&pin);
             if is_pinned || marks.iter().filter_map(|name| Removal::parse(name)).any(is_rival) {
                 return Ok(false);

@@ -664,6 +664,15 @@ fn one_failed_put_of_its_mark_does_not_make_a_prune_exclude_backups() {
 }
 
 #[test]
+fn a_prune_keeps_the_blocks_of_a_backup_by_hand_whose_manifest_may_still_arrive() {
+    let (storage, ..) = two_backups();
+    let faulty: Arc<dyn Storage> = Arc::new(Faulty::new(&storage, "put", "backups/", 0));
+    back_up(&faulty, 30, 5000).unwrap_err();
+    prune_beside_backups(&*storage, &At(5000), scheduled_mark(1), &prune_tests::Schedule).unwrap();
+    assert_eq!(back_up(&storage, 30, 5000).unwrap().written_bytes, 0);
+}
+
+#[test]
 fn one_call_that_fails_does_not_end_a_prune() {
     let faults = [
         ("failed get", "backups/", Pruned::All, 3),

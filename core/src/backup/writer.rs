@@ -8,7 +8,7 @@ use super::archive::{block_name, Archive, Place};
 use super::candidates::Candidates;
 use super::claim::Claim;
 use super::manifest::{BackupManifest, Origin};
-use super::mark::{list_twice, Mark, Work};
+use super::mark::{list_marks, Mark, Work};
 use super::pending::{put_with_draft, Removal};
 use super::Backup;
 use crate::deliberate::{is_on, Bug};
@@ -34,7 +34,7 @@ pub(crate) trait BackupContext: Send {
     fn unix_seconds(&self) -> u64;
     /// Waits for some milliseconds.
     fn pause(&self) {}
-    /// Whether the group has `backup_to`, so that a prune may follow a failed backup at once.
+    /// Whether the group has `backup_to`.
     fn has_schedule(&self) -> bool {
         false
     }
@@ -153,7 +153,7 @@ impl BackupWriter {
     /// The removal of a pinned block, if one is under way and does not end soon.
     fn lasting_removal(&self, hash: BlockHash) -> Result<Option<Removal>> {
         for listings in 1.. {
-            let names = list_twice(&*self.archive)?;
+            let names = list_marks(&*self.archive)?;
             match names.iter().filter_map(|name| Removal::parse(name)).find(|it| it.hash == hash) {
                 None => break,
                 Some(it) if it.has_failed() || listings == REMOVAL_LISTINGS_MAX => {
@@ -231,15 +231,17 @@ impl BackupWriter {
     fn put_manifest(&self, name: &str, content: &[u8]) -> Result<()> {
         let (archive, mut claim) = (&*self.archive, None);
         let stamp = (self.mark.lock().id(), self.context.unix_seconds());
-        let mut check = || {
+        let check = || {
             self.mark.lock().check(archive)?;
             Claim::take(archive, &self.origin.cluster, stamp).map(|taken| claim = taken)
         };
-        let stored = match self.context.has_schedule() {
-            true => put_with_draft(archive, stamp, (name, content), check)
-                .map_err(|error| not_written("", error)),
-            false => check().and_then(|()| self.put_object(name, content)),
-        };
+        let stored = put_with_draft(
+            archive,
+            stamp,
+            (name, content),
+            &|name, content| self.put_object(name, content),
+            check,
+        );
         let may_arrive = stored.as_ref().is_err_and(|error| error.code != Code::NoSpace);
         claim.filter(|_| !may_arrive).inspect(|claim| claim.release(archive));
         stored

@@ -201,10 +201,11 @@ impl Timetable {
         self.prune.iter_mut().for_each(|prune| prune.due_ms = prune.due_ms.max(due_ms));
     }
 
-    /// Some prune is at work. If none has failed here for long, the earlier failures are over.
+    /// Some prune is at work. If none has failed here for long, the last failure is out of date.
+    /// The count stays, since that prune may fail too.
     pub(super) fn prune_continues(&mut self, now_ms: i64) {
         if now_ms - self.prune_retry_ms > self.patience_ms() {
-            self.prune.iter_mut().for_each(|prune| *prune = Attempts::due_at(prune.due_ms));
+            self.prune.iter_mut().for_each(|prune| prune.failure = None);
         }
     }
 
@@ -347,6 +348,8 @@ mod tests {
         assert!(timetable.report(HOUR_MS, true, None).is_lasting, "time alone repairs nothing");
         timetable.defer_prune(HOUR_MS);
         assert!(timetable.report(HOUR_MS, true, None).failure.is_none());
+        timetable.prune_failed(Error::rejected(Code::Io, "403").into(), HOUR_MS);
+        assert!(timetable.report(HOUR_MS, true, None).is_lasting);
     }
 
     #[test]
