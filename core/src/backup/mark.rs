@@ -19,6 +19,7 @@ use super::archive::cluster_number;
 use super::candidates::{encode, Candidates};
 use super::claim::is_stale_claim;
 use super::pending::Removal;
+use super::BackupContext;
 use crate::diagnostics::printable::{printable, NAME_BYTES_MAX};
 use crate::snapshot::block::BlockHash;
 use crate::types::error::{Code, Error, Result};
@@ -27,8 +28,8 @@ use crate::types::storage::Storage;
 
 pub(super) const MARKS: &str = "backup-marks/";
 const RENEWALS: &str = "backup-marks/renewal-";
-/// How often a prune tries to write its candidates.
-const PUTS_MAX: usize = 3;
+/// The attempts of a prune to write its candidates span a short outage.
+const PAUSES_BEFORE_PUTS: [usize; 4] = [0, 5, 25, 100];
 const RENEWED_AFTER_SECONDS: u64 = 60;
 const DEAD_AFTER_SECONDS: u64 = 3600;
 const OWNED_DEAD_AFTER_SECONDS: u64 = 600;
@@ -84,8 +85,6 @@ pub(crate) struct Mark {
     owner: Option<Owner>,
     /// When it was written, in seconds since the Unix epoch; 0 if unknown.
     put_at: u64,
-    /// Empty, or the candidates of a scheduled prune.
-    content: Vec<u8>,
     renewed_at: Option<u64>,
     has_displaced_another: bool,
     /// Those of the prunes beside which a backup runs.
@@ -146,15 +145,12 @@ impl Mark {
 
     /// The operation may begin once the mark is written, and `find_rival` has then found none.
     pub(crate) fn new(work: Work, id: Uuid, owner: Option<Owner>, now: u64) -> Mark {
-        let is_scheduled_prune = work == Work::Prune && owner.is_some();
-        let content = if is_scheduled_prune { encode(&BTreeSet::new()) } else { Vec::new() };
         let (has_displaced_another, candidates, removals) = Default::default();
         Mark {
             work,
             id,
             owner,
             put_at: now,
-            content,
             renewed_at: None,
             has_displaced_another,
             candidates,
@@ -162,24 +158,31 @@ impl Mark {
         }
     }
 
-    pub(crate) fn write(&mut self, archive: &dyn Storage) -> Result<()> {
-        for _ in 0..if self.content.is_empty() { 0 } else { PUTS_MAX } {
-            if archive.put(&self.name(), &self.content).is_ok() {
+    pub(crate) fn write(&self, archive: &dyn Storage) -> Result<()> {
+        // An empty file needs no block, so a prune can begin on a disk that is full.
+        archive.put(&self.name(), &[])
+    }
+
+    /// Writes the mark of a scheduled prune. If the archive keeps refusing the candidates, the mark
+    /// is empty, and so excludes backups.
+    pub(super) fn write_with(
+        &mut self,
+        archive: &dyn Storage,
+        candidates: &BTreeSet<BlockHash>,
+        context: &dyn BackupContext,
+    ) -> Result<()> {
+        let content = encode(candidates);
+        for pauses in PAUSES_BEFORE_PUTS {
+            (0..pauses)
+                .try_for_each(|_| context.check_not_cancelled().map(|()| context.pause()))?;
+            if archive.put(&self.name(), &content).is_ok() {
                 return Ok(());
             }
             // Each attempt has its own name: a put that arrives late must not revive the mark.
             self.remove(archive);
             self.put_at += 1;
         }
-        // An empty file needs no block, so a prune can run on a disk that is full, though not
-        // beside backups.
-        self.content.clear();
-        archive.put(&self.name(), &[])
-    }
-
-    /// Whether this is the mark of a scheduled prune that has failed to write its candidates.
-    pub(super) fn lacks_candidates(&self) -> bool {
-        self.owner.is_some() && self.content.is_empty()
+        self.write(archive)
     }
 
     /// Replaces the mark of a scheduled prune by one that lists these candidates.
@@ -187,19 +190,16 @@ impl Mark {
         &mut self,
         archive: &dyn Storage,
         candidates: &BTreeSet<BlockHash>,
-        now: u64,
+        context: &dyn BackupContext,
     ) -> Result<()> {
-        let put_at = now.max(self.put_at + 1);
-        let mut new = Mark {
-            content: encode(candidates),
-            ..Mark::new(self.work, self.id, self.owner, put_at)
-        };
+        let put_at = context.unix_seconds().max(self.put_at + 1);
+        let mut new = Mark::new(self.work, self.id, self.owner, put_at);
         // Even a fresh mark may be removed at any moment, and must then stay so.
-        new.write(archive)
+        new.write_with(archive, candidates, context)
             .and_then(|()| self.check(archive))
             .inspect_err(|_| new.remove(archive))?;
         let old_name = self.name();
-        (self.put_at, self.content) = (new.put_at, new.content);
+        self.put_at = new.put_at;
         archive.remove(&old_name)
     }
 

@@ -25,9 +25,6 @@ use crate::types::storage::Storage;
 const LISTINGS_MAX: usize = 4;
 /// This many failures in a row end a prune. It makes too many calls to start again after each one.
 const FAILURES_MAX: usize = 3;
-/// For how long a scheduled prune that holds up backups removes blocks. The next may find room for
-/// its candidates.
-const EXCLUSIVE_SECONDS_MAX: u64 = 5;
 
 /// Removes unreferenced blocks, left over from removed or failed backups, and returns their number.
 /// Calls `progress` with the blocks removed and the total to remove. It is safe to interrupt.
@@ -75,7 +72,7 @@ pub(crate) fn prune_beside_backups(
     schedule: &dyn PruneSchedule,
 ) -> Result<Pruned> {
     let mut prune = Prune::new(archive, context, mark);
-    prune.mark.write(archive)?;
+    prune.mark.write_with(archive, &prune.candidates, context)?;
     if prune.rivals(schedule)?.iter().any(|rival| rival.work == Work::Prune) {
         return Ok(Pruned::Deferred);
     }
@@ -92,7 +89,7 @@ pub(crate) fn prune_beside_backups(
     while prune.candidates.len() > CANDIDATES_MAX {
         prune.candidates.pop_last();
     }
-    prune.mark.announce(archive, &prune.candidates, context.unix_seconds())?;
+    prune.mark.announce(archive, &prune.candidates, context)?;
     prune.await_backups(schedule)?;
     prune.spare_needed()?;
     let all = prune.candidates.len() as u64;
@@ -237,7 +234,6 @@ impl<'a> Prune<'a> {
         self.storage.sync()?;
         let (all, mut removed) = (self.candidates.len() as u64, 0);
         let (mut failure, mut failures) = (None, 0);
-        let begun = self.context.unix_seconds();
         for (hash, done) in std::mem::take(&mut self.candidates).into_iter().zip(1..) {
             self.proceed()?;
             let removal = Removal::new(hash, self.mark.id(), self.context.unix_seconds());
@@ -250,10 +246,6 @@ impl<'a> Prune<'a> {
             }
             if failures == 0 {
                 progress(done, all);
-            }
-            let seconds = self.context.unix_seconds().abs_diff(begun);
-            if self.mark.lacks_candidates() && removed > 0 && seconds > EXCLUSIVE_SECONDS_MAX {
-                break;
             }
         }
         self.storage.sync()?;

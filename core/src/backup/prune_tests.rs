@@ -195,7 +195,6 @@ fn run(seed: u64, pruning: [GroupId; 2], refuses_lists_of_candidates: bool) {
     });
     let damage = verify(&*archive, &mut |_, _| ()).unwrap();
     assert!(damage.is_empty(), "seed {seed}: {damage:?}");
-    turns.state.lock().unwrap().refuses_lists_of_candidates = false;
     assert_eq!(prune_as(&*archive, 5, 9, 0).unwrap(), Pruned::All, "seed {seed}");
     assert_eq!(archive.list("backup-marks/").unwrap(), [""; 0], "seed {seed}");
     let (archive, mut needed) = (Archive::new(&*archive), BTreeSet::new());

@@ -659,7 +659,9 @@ fn a_removal_is_not_over_because_its_block_is_gone() {
 #[test]
 fn one_failed_put_of_its_mark_does_not_make_a_prune_exclude_backups() {
     let (storage, ..) = two_backups();
-    scheduled_mark(9).write(&Faulty::new(&storage, "put", "backup-marks/", 0)).unwrap();
+    scheduled_mark(9)
+        .write_with(&Faulty::new(&storage, "put", "backup-marks/", 0), &BTreeSet::new(), &At(5000))
+        .unwrap();
     back_up(&storage, 30, 5000).unwrap();
 }
 
