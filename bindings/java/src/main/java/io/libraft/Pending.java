@@ -67,6 +67,12 @@ public final class Pending<T> extends CompletableFuture<T> {
     /** Ends the native half of a call that can be cancelled, or is null. */
     private volatile Runnable withdrawal;
 
+    /**
+     * Where threads wait for a call that can be cancelled, or null. It opens before the
+     * continuations of a cancellation run, because no watchdog replaces a thread that they block.
+     */
+    private volatile CompletableFuture<Void> gate;
+
     /** This dependent has decided its grant, which is to be cancelled. */
     private volatile boolean hasAbandonedGrant;
 
@@ -116,6 +122,9 @@ public final class Pending<T> extends CompletableFuture<T> {
         while (true) {
             try {
                 refuseDeadlock(CompletionException::new);
+                if (isGateClosed()) {
+                    gate.join();
+                }
                 return super.join();
             } catch (Error e) {
                 abandon(e);
@@ -137,6 +146,9 @@ public final class Pending<T> extends CompletableFuture<T> {
             try {
                 refuseDeadlock(ExecutionException::new);
                 try {
+                    if (isGateClosed()) {
+                        gate.get();
+                    }
                     return super.get();
                 } catch (InterruptedException e) {
                     return giveUp(e);
@@ -166,6 +178,9 @@ public final class Pending<T> extends CompletableFuture<T> {
                 refuseDeadlock(ExecutionException::new);
             }
             try {
+                if (isGateClosed()) {
+                    gate.get(timeout, unit);
+                }
                 return super.get(timeout, unit);
             } catch (InterruptedException e) {
                 return giveUp(e);
@@ -242,7 +257,7 @@ public final class Pending<T> extends CompletableFuture<T> {
             // The newest dependent runs first, and those of the program may block.
             Runnable action = withdrawal;
             if (action != null) {
-                withdrawBy(action);
+                withdrawWhenDone(action);
             }
             return end.getAsBoolean();
         } finally {
@@ -253,14 +268,33 @@ public final class Pending<T> extends CompletableFuture<T> {
         }
     }
 
-    /** Runs {@code action} at least once when this future is done. */
+    /** Runs {@code action} at least once when this future is done. Call it before any wait. */
     void withdrawBy(Runnable action) {
+        gate = new CompletableFuture<>();
         withdrawal = action;
+        withdrawWhenDone(action);
+    }
+
+    private boolean isGateClosed() {
+        return gate != null && !isDone();
+    }
+
+    private void openGate() {
+        if (gate != null) {
+            gate.complete(null);
+        }
+    }
+
+    private void withdrawWhenDone(Runnable action) {
         whenComplete(
                 (result, error) -> {
                     // A future that the program keeps must not keep the store open.
                     withdrawal = null;
-                    action.run();
+                    try {
+                        action.run();
+                    } finally {
+                        openGate();
+                    }
                 });
     }
 
@@ -369,6 +403,7 @@ public final class Pending<T> extends CompletableFuture<T> {
         while (true) {
             DeliveryThreads.beginCompleting(this);
             try {
+                openGate();
                 // A repetition runs the continuations that are left.
                 super.complete(result);
                 return !isCompletedExceptionally() && getNow(null) == result;
@@ -389,6 +424,7 @@ public final class Pending<T> extends CompletableFuture<T> {
         while (true) {
             DeliveryThreads.beginCompleting(this);
             try {
+                openGate();
                 boolean isWrapped = error instanceof CompletionException && error.getCause() != null;
                 super.completeExceptionally(isWrapped ? error.getCause() : error);
                 return;

@@ -239,6 +239,29 @@ class DeliveryTest {
     }
 
     @Test
+    void aCancellationWakesTheWaitersOfACallWhileItsContinuationsBlock() throws Exception {
+        try (Store store = OneStore.open(OneNode.folder())) {
+            Lock held = store.lock("x").await();
+            Pending<Lock> call = store.lock("x");
+            CompletableFuture<Lock> woken = new CompletableFuture<>();
+            Thread waiter = new Thread(() -> woken.completeAsync(call::join, Runnable::run));
+            waiter.start();
+            while (waiter.getState() != Thread.State.WAITING) {
+                Thread.yield();
+            }
+            call.whenComplete((it, error) -> woken.join());
+            new Thread(() -> call.cancel(false)).start();
+            try {
+                OneNode.await(woken.exceptionally(error -> null));
+                assertTrue(woken.isCompletedExceptionally());
+            } finally {
+                woken.complete(null);
+            }
+            held.unlock();
+        }
+    }
+
+    @Test
     void aCancelledCallKeepsNoLockWhileItsContinuationsBlock() throws Exception {
         try (Store store = OneStore.open(OneNode.folder())) {
             for (boolean isDependent : List.of(false, true)) {
