@@ -36,6 +36,9 @@ const OWNED_DEAD_AFTER_SECONDS: u64 = 600;
 /// How often the marks are listed, while each listing has one that is dead or has vanished.
 const LISTINGS_MAX: usize = 8;
 
+/// Returns the seconds since the Unix epoch; 0 if unknown.
+pub(crate) type Clock<'a> = &'a dyn Fn() -> u64;
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Work {
     Backup,
@@ -86,6 +89,8 @@ pub(crate) struct Mark {
     /// When it was written, in seconds since the Unix epoch; 0 if unknown.
     put_at: u64,
     renewed_at: Option<u64>,
+    /// Of a scheduled prune: the archive has refused the list, so the mark excludes backups.
+    lacks_candidates: bool,
     has_displaced_another: bool,
     /// Those of the prunes beside which a backup runs.
     candidates: Vec<Candidates>,
@@ -132,10 +137,10 @@ fn parse(name: &str) -> Option<(Work, Option<Owner>)> {
 impl Mark {
     /// **Errors**: `Busy` if an operation of the other kind is in progress; any error
     /// from the archive.
-    pub(super) fn put(archive: &dyn Storage, work: Work, id: Uuid, now: u64) -> Result<Mark> {
-        let mut mark = Mark::new(work, id, None, now);
+    pub(super) fn put(archive: &dyn Storage, work: Work, id: Uuid, clock: Clock) -> Result<Mark> {
+        let mut mark = Mark::new(work, id, None, clock());
         mark.write(archive)?;
-        let refusal = mark.find_rival(archive, now, &|_, _| true);
+        let refusal = mark.find_rival(archive, clock, &|_, _| true);
         let begun = refusal.and_then(|refusal| refusal.map_or(Ok(()), Err));
         if begun.is_err() {
             mark.remove(archive);
@@ -152,6 +157,7 @@ impl Mark {
             owner,
             put_at: now,
             renewed_at: None,
+            lacks_candidates: false,
             has_displaced_another,
             candidates,
             removals,
@@ -182,7 +188,13 @@ impl Mark {
             self.remove(archive);
             self.put_at += 1;
         }
+        self.lacks_candidates = true;
         self.write(archive)
+    }
+
+    /// Whether the archive has refused the candidates, and it is time for another attempt.
+    pub(super) fn is_announcement_due(&self, now: u64) -> bool {
+        self.lacks_candidates && now >= self.put_at + RENEWED_AFTER_SECONDS
     }
 
     /// Replaces the mark of a scheduled prune by one that lists these candidates.
@@ -199,7 +211,7 @@ impl Mark {
             .and_then(|()| self.check(archive))
             .inspect_err(|_| new.remove(archive))?;
         let old_name = self.name();
-        self.put_at = new.put_at;
+        (self.put_at, self.lacks_candidates) = (new.put_at, new.lacks_candidates);
         archive.remove(&old_name)
     }
 
@@ -231,10 +243,10 @@ impl Mark {
     pub(crate) fn find_rival(
         &mut self,
         archive: &dyn Storage,
-        now: u64,
+        clock: Clock,
         is_busy: &dyn Fn(GroupId, Work) -> bool,
     ) -> Result<Option<Error>> {
-        let rivals = self.find_rivals(archive, now, is_busy)?;
+        let rivals = self.find_rivals(archive, clock, is_busy)?;
         let rival = rivals.iter().max_by_key(|rival| rival.work == Work::Prune);
         Ok(rival.map(|rival| self.refusal(archive, rival)))
     }
@@ -244,7 +256,7 @@ impl Mark {
     pub(super) fn find_rivals(
         &mut self,
         archive: &dyn Storage,
-        now: u64,
+        clock: Clock,
         is_busy: &dyn Fn(GroupId, Work) -> bool,
     ) -> Result<Vec<Rival>> {
         let (own_name, mut rivals) = (self.name(), Vec::new());
@@ -254,7 +266,8 @@ impl Mark {
             rivals.clear();
             self.removals.clear();
             self.candidates.clear();
-            let names = list_marks(archive)?;
+            // In this order: after a stall, a new record would seem to be dated far in the future.
+            let (names, now) = (list_marks(archive)?, clock());
             for name in names.iter().filter(|name| **name != own_name).cloned() {
                 match Removal::parse(&name) {
                     Some(removal) if removal.has_expired(now) => archive.remove(&name)?,
@@ -395,7 +408,7 @@ mod tests {
     #[test]
     fn the_mark_of_a_process_that_died_counts_for_an_hour_and_one_that_only_slept_is_notified() {
         let archive = DirectoryStorage::open(Arc::new(MemoryDisk::new()), 0).unwrap();
-        let put = |work, id, now| Mark::put(&archive, work, Uuid([id; 16]), now);
+        let put = |work, id, now| Mark::put(&archive, work, Uuid([id; 16]), &|| now);
         let mut slept = put(Work::Backup, 1, 10_000).unwrap();
         slept.renew(&archive, 10_100).unwrap();
         put(Work::Backup, 2, 10_100).expect("two backups do not exclude each other");

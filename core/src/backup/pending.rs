@@ -5,7 +5,7 @@
 use super::archive::block_name;
 use super::candidates::pin_name;
 use super::manifest::BackupManifest;
-use super::mark::{hex, is_older, Mark, MARKS};
+use super::mark::{hex, is_older, Clock, Mark, MARKS};
 use super::BackupContext;
 use crate::snapshot::block::BlockHash;
 use crate::types::error::{Code, Error, Result};
@@ -49,10 +49,10 @@ fn is_draft(name: &str) -> bool {
 
 /// The blocks of the manifests that may still arrive. Call this before listing the manifests: a
 /// draft is removed after its manifest was stored.
-pub(super) fn drafted_blocks(archive: &dyn Storage, now: u64) -> Result<Vec<BlockHash>> {
+pub(super) fn drafted_blocks(archive: &dyn Storage, clock: Clock) -> Result<Vec<BlockHash>> {
     let (mut blocks, mut content) = (Vec::new(), Vec::new());
     for name in archive.list(DRAFTS)?.into_iter().filter(|name| is_draft(name)) {
-        if is_older(&name, now, DRAFT_SECONDS) {
+        if is_older(&name, clock(), DRAFT_SECONDS) {
             archive.remove(&name)?;
         } else if archive.get(&name, &mut content)? {
             let manifest = BackupManifest::decode(&content, &archive.display(&name))?;

@@ -33,7 +33,7 @@ const FAILURES_MAX: usize = 3;
 /// or `NewerFormat` if a manifest cannot be read, because its blocks are then unknown; any error
 /// from the archive.
 pub fn prune(archive: &dyn Storage, progress: &mut dyn FnMut(u64, u64)) -> Result<u64> {
-    let mark = Mark::put(archive, Work::Prune, random_id()?, ByHand.unix_seconds())?;
+    let mark = Mark::put(archive, Work::Prune, random_id()?, &|| ByHand.unix_seconds())?;
     let mut prune = Prune::new(archive, &ByHand, mark);
     prune.candidates = Archive::new(archive).blocks()?;
     prune.spare_needed()?;
@@ -77,10 +77,11 @@ pub(crate) fn prune_beside_backups(
         return Ok(Pruned::Deferred);
     }
     schedule.on_begun();
-    prune.candidates = Archive::new(archive).blocks()?;
+    let blocks = Archive::new(archive).blocks()?;
     // This wait is not for safety. Without it, the blocks of the backups in progress would become
     // candidates, and their successors would pin them and write them again.
     prune.await_backups(schedule)?;
+    prune.candidates = blocks;
     prune.spare_needed()?;
     if prune.candidates.is_empty() {
         return Ok(Pruned::All);
@@ -126,22 +127,31 @@ impl<'a> Prune<'a> {
     fn rivals(&mut self, schedule: &dyn PruneSchedule) -> Result<Vec<Rival>> {
         self.proceed()?;
         let is_busy = |group_id, work| schedule.is_busy(group_id, work);
-        self.mark.find_rivals(self.storage, self.context.unix_seconds(), &is_busy)
+        self.mark.find_rivals(self.storage, &|| self.context.unix_seconds(), &is_busy)
     }
 
-    /// Waits for the backups that are in progress now.
+    fn backups(&mut self, schedule: &dyn PruneSchedule) -> Result<Vec<Rival>> {
+        Ok(self.rivals(schedule)?.into_iter().filter(|it| it.work == Work::Backup).collect())
+    }
+
+    /// Waits for the backups that are in progress now. That may take hours, so a mark that excludes
+    /// the other backups is replaced once the archive accepts the candidates.
     fn await_backups(&mut self, schedule: &dyn PruneSchedule) -> Result<()> {
-        let mut awaited = self.rivals(schedule)?;
-        awaited.retain(|rival| rival.work == Work::Backup);
+        let mut awaited = self.backups(schedule)?;
         let mut pauses = 0;
         while let Some(backup) = awaited.first() {
             if !schedule.pause(pauses)? {
                 return Err(self.mark.refusal(self.storage, backup));
             }
             pauses += 1;
-            let mut rivals = self.rivals(schedule)?;
-            rivals.retain(|rival| awaited.iter().any(|it| it.id() == rival.id()));
-            awaited = rivals;
+            let is_replaced = self.mark.is_announcement_due(self.context.unix_seconds());
+            if is_replaced {
+                self.mark.announce(self.storage, &self.candidates, self.context)?;
+            }
+            // A backup that began during the replacement may have missed both marks.
+            let mut backups = self.backups(schedule)?;
+            backups.retain(|backup| is_replaced || awaited.iter().any(|it| it.id() == backup.id()));
+            awaited = backups;
         }
         Ok(())
     }
@@ -154,7 +164,7 @@ impl<'a> Prune<'a> {
             let message = format!("{}. Nothing was pruned", error.message);
             return Err(Error { message, ..error });
         }
-        for hash in drafted_blocks(self.storage, self.context.unix_seconds())? {
+        for hash in drafted_blocks(self.storage, &|| self.context.unix_seconds())? {
             self.candidates.remove(&hash);
         }
         let (mut places, mut is_empty) = (archive.all_places()?, true);

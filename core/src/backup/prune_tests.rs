@@ -32,6 +32,16 @@ struct Turns {
     changed: Condvar,
 }
 
+impl Turns {
+    fn new(seed: u64, refuses_lists_of_candidates: bool) -> Arc<Turns> {
+        let (objects, clients, current) = Default::default();
+        let (random, turn_calls) = (Random::new(seed), 2 + seed % 12);
+        let state =
+            State { objects, clients, current, random, turn_calls, refuses_lists_of_candidates };
+        Arc::new(Turns { state: Mutex::new(state), changed: Condvar::new() })
+    }
+}
+
 struct State {
     objects: BTreeMap<String, Vec<u8>>,
     clients: Vec<u64>,
@@ -106,7 +116,7 @@ impl Storage for Client {
     }
 }
 
-pub(super) struct Schedule;
+struct Schedule;
 
 impl BackupContext for Schedule {
     fn check_not_cancelled(&self) -> Result<()> {
@@ -124,25 +134,11 @@ impl BackupContext for Schedule {
     }
 }
 
-impl PruneSchedule for Schedule {
-    fn is_busy(&self, _: GroupId, _: Work) -> bool {
-        true
-    }
-
-    fn on_begun(&self) {}
-
-    fn on_progress(&self) {}
-
-    fn pause(&self, _: u32) -> Result<bool> {
-        Ok(true)
-    }
-}
-
 fn prune_as(archive: &dyn Storage, node_id: u64, group_id: GroupId, round: u64) -> Result<Pruned> {
     let (id, owner) =
         (Uuid([(16 * node_id + round) as u8; 16]), Owner::new("tests", node_id, group_id));
     let mark = Mark::new(Work::Prune, id, Some(owner), NOW);
-    prune_beside_backups(archive, &Schedule, mark, &Schedule)
+    prune_beside_backups(archive, &Schedule, mark, &PATIENT)
 }
 
 /// Retains one backup of a state whose blocks keep returning. Checks each before its removal.
@@ -167,11 +163,7 @@ fn back_up_in_turn(archive: &Arc<dyn Storage>, group_id: GroupId, seed: u64, is_
 
 /// Two nodes back up, and two prune for these groups.
 fn run(seed: u64, pruning: [GroupId; 2], refuses_lists_of_candidates: bool) {
-    let (objects, clients, current) = Default::default();
-    let (random, turn_calls) = (Random::new(seed), 2 + seed % 12);
-    let state =
-        State { objects, clients, current, random, turn_calls, refuses_lists_of_candidates };
-    let turns = Arc::new(Turns { state: Mutex::new(state), changed: Condvar::new() });
+    let turns = Turns::new(seed, refuses_lists_of_candidates);
     let client = |id| Arc::new(Client(turns.clone(), id)) as Arc<dyn Storage>;
     let archive = client(0);
     for (index, parts) in [(1, &[0, 1, 2, 3, 4, 5, 6, 7][..]), (2, &[99])] {
@@ -219,4 +211,40 @@ fn backups_stay_intact_while_two_leaders_end_each_others_prunes() {
 #[test]
 fn a_prune_that_cannot_list_its_candidates_excludes_backups() {
     (300..400).for_each(|seed| run(seed, [1, 2], true));
+}
+
+/// Calls a function at each pause.
+pub(super) struct Pausing<F>(F);
+
+pub(super) const PATIENT: Pausing<fn(u32) -> bool> = Pausing(|_| true);
+
+impl<F: Fn(u32) -> bool> PruneSchedule for Pausing<F> {
+    fn is_busy(&self, _: GroupId, _: Work) -> bool {
+        true
+    }
+
+    fn on_begun(&self) {}
+
+    fn on_progress(&self) {}
+
+    fn pause(&self, count: u32) -> Result<bool> {
+        Ok(self.0(count))
+    }
+}
+
+#[test]
+fn a_prune_that_waits_admits_backups_once_the_archive_has_space() {
+    let turns = Turns::new(0, true);
+    let archive: Arc<dyn Storage> = Arc::new(Client(turns.clone(), 0));
+    let slow_backup = Mark::put(&*archive, Work::Backup, Uuid([7; 16]), &|| NOW).unwrap();
+    let schedule = Pausing(|count| {
+        turns.state.lock().unwrap().refuses_lists_of_candidates = false;
+        if back_up_parts("tests", &archive, (1, 1), &[1], Box::new(Schedule)).is_ok() {
+            assert!(count > 0, "the first mark is empty");
+            slow_backup.remove(&*archive);
+        }
+        count < 10
+    });
+    let mark = Mark::new(Work::Prune, Uuid([8; 16]), Some(Owner::new("tests", 1, 9)), NOW);
+    prune_beside_backups(&*archive, &Schedule, mark, &schedule).unwrap();
 }

@@ -624,7 +624,7 @@ fn a_removal_that_has_failed_may_arrive_for_twenty_minutes_even_if_it_was_repeat
     remove(&*storage, GROUP, 10).unwrap();
     let faulty = Faulty::new(&storage, "remove", "backup-blocks/", 0);
     let prune =
-        |id| prune_beside_backups(&faulty, &At(5000), scheduled_mark(id), &prune_tests::Schedule);
+        |id| prune_beside_backups(&faulty, &At(5000), scheduled_mark(id), &prune_tests::PATIENT);
     assert_eq!(prune(1).unwrap_err().code, Code::Io);
     assert_eq!(back_up(&storage, 11, 5000).unwrap_err().code, Code::Busy);
     assert_eq!(prune(2).unwrap(), Pruned::All);
@@ -640,6 +640,17 @@ fn one_listing_that_misses_the_mark_of_a_prune_does_not_admit_a_backup() {
     storage.put("backup-marks/prune-0-5000", b"").unwrap();
     let faulty: Arc<dyn Storage> = Arc::new(Faulty::new(&storage, "list", "backup-marks/", 0));
     assert_eq!(back_up(&faulty, 30, 5000).unwrap_err().code, Code::Busy);
+}
+
+#[test]
+fn a_listing_that_stalls_does_not_make_a_new_record_expire() {
+    let ((storage, ..), hash) = (two_backups(), Block::of(&[1; 1000]).hash);
+    let record = pending::Removal::new(hash, Uuid([9; 16]), 9000).name;
+    storage.put(&record, b"").unwrap();
+    let stalling = Faulty::new(&storage, "list", "backup-marks/", usize::MAX);
+    let clock = || if stalling.calls.load(SeqCst) == 0 { 5000 } else { 9000 };
+    Mark::put(&stalling, Work::Backup, Uuid([1; 16]), &clock).unwrap();
+    assert!(storage.list("backup-marks/").unwrap().contains(&record));
 }
 
 fn scheduled_mark(id: u8) -> Mark {
@@ -670,7 +681,7 @@ fn a_prune_keeps_the_blocks_of_a_backup_by_hand_whose_manifest_may_still_arrive(
     let (storage, ..) = two_backups();
     let faulty: Arc<dyn Storage> = Arc::new(Faulty::new(&storage, "put", "backups/", 0));
     back_up(&faulty, 30, 5000).unwrap_err();
-    prune_beside_backups(&*storage, &At(5000), scheduled_mark(1), &prune_tests::Schedule).unwrap();
+    prune_beside_backups(&*storage, &At(5000), scheduled_mark(1), &prune_tests::PATIENT).unwrap();
     assert_eq!(back_up(&storage, 30, 5000).unwrap().written_bytes, 0);
 }
 
@@ -685,7 +696,7 @@ fn one_call_that_fails_does_not_end_a_prune() {
         [10, 20, 30].into_iter().for_each(|index| remove(&*storage, GROUP, index).unwrap());
         let faulty = Faulty::new(&storage, method, prefix, 0);
         let pruned =
-            prune_beside_backups(&faulty, &At(5000), scheduled_mark(1), &prune_tests::Schedule);
+            prune_beside_backups(&faulty, &At(5000), scheduled_mark(1), &prune_tests::PATIENT);
         assert_eq!(
             (pruned.unwrap(), Archive::new(&*storage).blocks().unwrap().len()),
             (outcome, blocks)

@@ -85,11 +85,10 @@ impl BackupWriter {
         scheduled: Option<ScheduledBackup>,
     ) -> Result<BackupWriter> {
         Archive::new(&*archive).check_cluster(&origin.cluster)?;
-        let now = context.unix_seconds();
         let mark = match &scheduled {
             Some(scheduled) => scheduled.mark.clone(),
             None => {
-                let mark = Mark::put(&*archive, Work::Backup, id, now);
+                let mark = Mark::put(&*archive, Work::Backup, id, &|| context.unix_seconds());
                 Arc::new(Mutex::new(mark.map_err(|error| not_written("", error))?))
             }
         };

@@ -200,9 +200,9 @@ impl Job {
     fn write_marked(&self, scheduled: ScheduledBackup) -> Attempt {
         let (mark, group) = (scheduled.mark.clone(), &self.context.group);
         mark.lock().write(&*self.archive)?;
-        let (now, is_busy) =
-            (self.context.unix_seconds(), |id, work| self.schedule.is_busy(id, work));
-        if let Some(refusal) = mark.lock().find_rival(&*self.archive, now, &is_busy)? {
+        let (clock, is_busy) =
+            (|| self.context.unix_seconds(), |id, work| self.schedule.is_busy(id, work));
+        if let Some(refusal) = mark.lock().find_rival(&*self.archive, &clock, &is_busy)? {
             return Err(Setback::Blocked(refusal));
         }
         let inbox = &self.schedule.backups.inbox;
