@@ -5001,8 +5001,11 @@ int32_t libraft_replica_set(libraft_replica *replica,
  * **Threads**: any thread; never blocks.
  * **Ownership**: the specification is copied.
  * **Errors**: LIBRAFT_ERR_GROUP_EXISTS; LIBRAFT_ERR_UNKNOWN_MEMBER for a node that is not in the
- * catalog; LIBRAFT_ERR_INVALID_ARGUMENT, LIBRAFT_ERR_TOO_LARGE; LIBRAFT_ERR_TIMEOUT with an
- * unknown outcome if no majority has started the group in time; those of every call of a catalog.
+ * catalog; LIBRAFT_ERR_INVALID_ARGUMENT, LIBRAFT_ERR_TOO_LARGE; LIBRAFT_ERR_UNREACHABLE if no
+ * majority of the members runs; LIBRAFT_ERR_NO_SPACE if no majority of them, or of the catalog's
+ * voters, has space; those of every call of a catalog. With an unknown outcome:
+ * LIBRAFT_ERR_TIMEOUT if no majority has started the group in time; LIBRAFT_ERR_OPEN_FAILED if its
+ * state machine has failed to open on this node.
  */
 int32_t libraft_catalog_create_group(libraft_catalog *catalog,
                                      const libraft_group_spec *spec,

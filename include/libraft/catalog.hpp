@@ -91,8 +91,10 @@ class Catalog {
   /// that is a member. Members that are down start it when they return. Result<CatalogGroup>.
   ///
   /// Errors: Code::group_exists; Code::unknown_member for a node that is not in the catalog;
-  /// Code::invalid_argument, Code::too_large; Code::timeout with an unknown outcome if no majority
-  /// has started it in time.
+  /// Code::invalid_argument, Code::too_large; Code::unreachable if no majority of the members runs;
+  /// Code::no_space if no majority of them, or of the catalog's voters, has space. With an unknown
+  /// outcome: Code::timeout if no majority has started it in time; Code::open_failed if its state
+  /// machine has failed to open on this node.
   template <typename Callback = use_future>
   auto create_group(const GroupSpec &spec, Callback &&callback = {}) {
     libraft_group_spec raw;

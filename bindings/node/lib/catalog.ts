@@ -130,7 +130,10 @@ export class Catalog {
    * that is a member. Members that are down start it when they return.
    *
    * Rejects with `GROUP_EXISTS`, with `UNKNOWN_MEMBER` for a node that is not in the catalog, with
-   * `INVALID_ARGUMENT` or `TOO_LARGE`, and with `TIMEOUT` if no majority has started it in time.
+   * `INVALID_ARGUMENT` or `TOO_LARGE`, with `UNREACHABLE` if no majority of the members runs, and
+   * with `NO_SPACE` if no majority of them, or of the catalog's voters, has space. The outcome is
+   * unknown after `TIMEOUT`, if no majority has started it in time, and after `OPEN_FAILED`, if its
+   * state machine has failed to open on this node.
    */
   async createGroup(spec: GroupSpec, options?: CallOptions): Promise<CatalogGroup> {
     const signal = signalOf('createGroup', options);

@@ -937,7 +937,10 @@ class Catalog:
         Raises:
             UsageError: The group exists (Code.GROUP_EXISTS), a node is not in the catalog
                 (Code.UNKNOWN_MEMBER), or an argument is wrong.
-            OutcomeUnknownError: No majority has started the group in time.
+            Error: No majority of the members runs (Code.UNREACHABLE), or no majority of them or of
+                the catalog's voters has space (Code.NO_SPACE).
+            OutcomeUnknownError: No majority has started the group in time, or its state machine has
+                failed to open on this node (Code.OPEN_FAILED).
         """
 
     def move_replica(self, group_id: int, from_node: int, to_node: int) -> Future[CatalogGroup]:

@@ -79,8 +79,11 @@ public final class Catalog {
      * @param spec its id and members
      * @return completes when the group has a leader, and runs on this node if that is a member;
      *     fails with {@link ErrorCode#GROUP_EXISTS}, with {@link ErrorCode#UNKNOWN_MEMBER} for a
-     *     node that is not in the catalog, or with {@link ErrorCode#TIMEOUT} if no majority has
-     *     started it in time
+     *     node that is not in the catalog, with {@link ErrorCode#UNREACHABLE} if no majority of the
+     *     members runs, or with {@link ErrorCode#NO_SPACE} if no majority of them, or of the
+     *     catalog's voters, has space. The outcome is unknown after {@link ErrorCode#TIMEOUT}, if
+     *     no majority has started it in time, and after {@link ErrorCode#OPEN_FAILED}, if its state
+     *     machine has failed to open on this node.
      */
     public CompletableFuture<CatalogGroup> createGroup(GroupSpec spec) {
         return call(
