@@ -5,7 +5,7 @@
 //! So of two that overlap, at least one sees the claim or the manifest of the other.
 
 use super::archive::{cluster_number, Archive};
-use super::mark::{hex, is_older, MARKS};
+use super::mark::{hex, is_older, Clock, MARKS};
 use crate::diagnostics::printable::{printable, NAME_BYTES_MAX};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::Uuid;
@@ -33,17 +33,18 @@ impl Claim {
     pub(super) fn take(
         archive: &dyn Storage,
         cluster: &str,
-        (id, now): (Uuid, u64),
+        id: Uuid,
+        clock: Clock,
     ) -> Result<Option<Claim>> {
         if Archive::new(archive).check_cluster(cluster)? > 0 {
             return Ok(None);
         }
-        let name = format!("{MARKS}claim-{:016x}-{}-{now}", cluster_number(cluster), hex(id));
+        let name = format!("{MARKS}claim-{:016x}-{}-{}", cluster_number(cluster), hex(id), clock());
         let check = || {
             archive.put(&name, &[])?;
             let marks = archive.list(MARKS)?;
             Archive::new(archive).check_cluster(cluster)?;
-            let live = marks.iter().filter(|other| !is_stale_claim(other, now));
+            let live = marks.iter().filter(|other| !is_stale_claim(other, clock()));
             let rival = live.filter_map(|it| claimant(it)).find(|it| Some(*it) != claimant(&name));
             rival.map_or(Ok(()), |rival| Err(refusal(archive, cluster, rival)))
         };

@@ -28,8 +28,8 @@ use crate::types::storage::Storage;
 
 pub(super) const MARKS: &str = "backup-marks/";
 const RENEWALS: &str = "backup-marks/renewal-";
-/// The attempts of a prune to write its candidates span a short outage.
-const PAUSES_BEFORE_PUTS: [usize; 4] = [0, 5, 25, 100];
+/// The attempts span a short outage.
+const PAUSES_BEFORE_ATTEMPTS: [usize; 4] = [0, 5, 25, 100];
 const RENEWED_AFTER_SECONDS: u64 = 60;
 const DEAD_AFTER_SECONDS: u64 = 3600;
 const OWNED_DEAD_AFTER_SECONDS: u64 = 600;
@@ -119,6 +119,10 @@ pub(super) fn list_marks(archive: &dyn Storage) -> Result<BTreeSet<String>> {
     Ok(names)
 }
 
+fn pause(context: &dyn BackupContext, count: usize) -> Result<()> {
+    (0..count).try_for_each(|_| context.check_not_cancelled().map(|()| context.pause()))
+}
+
 fn is_stale_renewal(name: &str, now: u64) -> bool {
     name.starts_with(RENEWALS) && is_older(name, now, DEAD_AFTER_SECONDS)
 }
@@ -139,11 +143,12 @@ impl Mark {
     /// from the archive.
     pub(super) fn put(archive: &dyn Storage, work: Work, id: Uuid, clock: Clock) -> Result<Mark> {
         let mut mark = Mark::new(work, id, None, clock());
-        mark.write(archive)?;
-        let refusal = mark.find_rival(archive, clock, &|_, _| true);
+        let refusal =
+            mark.write(archive).and_then(|()| mark.find_rival(archive, clock, &|_, _| true));
         let begun = refusal.and_then(|refusal| refusal.map_or(Ok(()), Err));
         if begun.is_err() {
-            mark.remove(archive);
+            // A put that has failed may have taken effect.
+            mark.discard(archive);
         }
         begun.map(|()| mark)
     }
@@ -178,23 +183,28 @@ impl Mark {
         context: &dyn BackupContext,
     ) -> Result<()> {
         let content = encode(candidates);
-        for pauses in PAUSES_BEFORE_PUTS {
-            (0..pauses)
-                .try_for_each(|_| context.check_not_cancelled().map(|()| context.pause()))?;
-            if archive.put(&self.name(), &content).is_ok() {
-                return Ok(());
+        let mut refusal = String::new();
+        for pauses in PAUSES_BEFORE_ATTEMPTS {
+            // Prunes begin one by one, so pauses before the first mark would delay other archives.
+            pause(context, if candidates.is_empty() { 0 } else { pauses })?;
+            match archive.put(&self.name(), &content) {
+                Ok(()) => return Ok(()),
+                Err(error) => refusal = error.message,
             }
             // Each attempt has its own name: a put that arrives late must not revive the mark.
-            self.remove(archive);
+            self.discard(archive);
             self.put_at += 1;
         }
         self.lacks_candidates = true;
-        self.write(archive)
+        self.write(archive)?;
+        tracing::warn!("backups wait for a prune whose list the archive has refused: {refusal}");
+        Ok(())
     }
 
-    /// Whether the archive has refused the candidates, and it is time for another attempt.
-    pub(super) fn is_announcement_due(&self, now: u64) -> bool {
-        self.lacks_candidates && now >= self.put_at + RENEWED_AFTER_SECONDS
+    /// Whether the archive has refused the candidates, and another attempt is due for a prune that
+    /// has waited or worked `since` a time.
+    pub(super) fn is_announcement_due(&self, since: u64, now: u64) -> bool {
+        self.lacks_candidates && now.abs_diff(since) >= RENEWED_AFTER_SECONDS
     }
 
     /// Replaces the mark of a scheduled prune by one that lists these candidates.
@@ -209,7 +219,7 @@ impl Mark {
         // Even a fresh mark may be removed at any moment, and must then stay so.
         new.write_with(archive, candidates, context)
             .and_then(|()| self.check(archive))
-            .inspect_err(|_| new.remove(archive))?;
+            .inspect_err(|_| new.discard(archive))?;
         let old_name = self.name();
         (self.put_at, self.lacks_candidates) = (new.put_at, new.lacks_candidates);
         archive.remove(&old_name)
@@ -314,9 +324,16 @@ impl Mark {
     /// `Busy`, with the name of the rival's mark.
     pub(super) fn refusal(&self, archive: &dyn Storage, rival: &Rival) -> Error {
         let (other, own) = (rival.work.name(), self.work.name());
+        let advice = match (self.work, parse(&rival.name)) {
+            (Work::Backup, Some((_, Some(_)))) => {
+                "It excludes backups because the archive is full or failing, and may itself wait \
+                 for a backup that has a mark in that folder"
+            }
+            _ => "If its process died, delete that file, or wait for an hour",
+        };
         let message = format!(
             "a {other} is under way in the archive, as {} says: try the {own} again when it has \
-             ended. If its process died, delete that file, or wait for an hour",
+             ended. {advice}",
             archive.display(&printable(&rival.name, NAME_BYTES_MAX))
         );
         Error::rejected(Code::Busy, message)
@@ -387,12 +404,32 @@ impl Mark {
         Some(Error::rejected(Code::Timeout, message))
     }
 
-    /// Best effort: a mark that cannot be removed becomes stale.
-    pub(crate) fn remove(&self, archive: &dyn Storage) {
-        if archive.remove(&self.name()).is_err() && self.owner.is_some() {
-            // Other nodes would wait for it.
-            let _ = archive.remove(&self.name());
+    /// Removes the mark of an operation that has run. Others would wait for it.
+    ///
+    /// **Errors**: the last one from the archive, with the remedy.
+    pub(super) fn remove(&self, archive: &dyn Storage, context: &dyn BackupContext) -> Result<()> {
+        let mut removed = archive.remove(&self.name());
+        for pauses in PAUSES_BEFORE_ATTEMPTS {
+            let may_pass = removed.as_ref().is_err_and(|error| error.code != Code::Timeout);
+            if may_pass && pause(context, pauses).is_ok() {
+                removed = archive.remove(&self.name());
+            }
         }
+        self.remove_renewal(archive);
+        removed.map_err(|error| {
+            let message = format!(
+                "the {} has ended, but its mark stays: delete {}, or wait for an hour: {}",
+                self.work.name(),
+                archive.display(&self.name()),
+                error.message
+            );
+            Error { message, ..error }
+        })
+    }
+
+    /// Like `remove`, without pauses, for a mark that may not exist or that its owner clears later.
+    pub(crate) fn discard(&self, archive: &dyn Storage) {
+        let _ = archive.remove(&self.name()).or_else(|_| archive.remove(&self.name()));
         self.remove_renewal(archive);
     }
 }
@@ -420,7 +457,7 @@ mod tests {
         assert_eq!(slept.check(&archive).unwrap_err().code, Code::Timeout);
         assert_eq!(slept.renew(&archive, 20_000).unwrap_err().code, Code::Timeout);
         assert!(put(Work::Backup, 5, 10_102 + 3600).is_err());
-        prune.remove(&archive);
+        prune.discard(&archive);
         put(Work::Backup, 6, 10_102 + 3600).unwrap();
     }
 }

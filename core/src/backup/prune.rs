@@ -37,8 +37,9 @@ pub fn prune(archive: &dyn Storage, progress: &mut dyn FnMut(u64, u64)) -> Resul
     let mut prune = Prune::new(archive, &ByHand, mark);
     prune.candidates = Archive::new(archive).blocks()?;
     prune.spare_needed()?;
-    let (removed, failure) = prune.remove_candidates(progress)?;
-    failure.map_or(Ok(removed), Err)
+    prune.remove_candidates(progress)?;
+    prune.mark.remove(archive, &ByHand)?;
+    prune.failure.take().map_or(Ok(prune.removed), Err)
 }
 
 /// What a scheduled prune needs from the schedule.
@@ -90,17 +91,18 @@ pub(crate) fn prune_beside_backups(
     while prune.candidates.len() > CANDIDATES_MAX {
         prune.candidates.pop_last();
     }
-    prune.mark.announce(archive, &prune.candidates, context)?;
-    prune.await_backups(schedule)?;
-    prune.spare_needed()?;
-    let all = prune.candidates.len() as u64;
-    let (removed, failure) = prune.remove_candidates(&mut |_, _| schedule.on_progress())?;
-    match failure {
-        Some(error) if removed == 0 => return Err(error),
+    while !prune.candidates.is_empty() {
+        prune.mark.announce(archive, &prune.candidates, context)?;
+        prune.await_backups(schedule)?;
+        prune.spare_needed()?;
+        prune.remove_candidates(&mut |_, _| schedule.on_progress())?;
+    }
+    match prune.failure.take() {
+        Some(error) if prune.removed == 0 => return Err(error),
         Some(error) => tracing::warn!(%error, "the prune has left a block for the next one"),
         None => {}
     }
-    Ok(if has_more || removed < all { Pruned::Partly } else { Pruned::All })
+    Ok(if has_more || prune.left > 0 { Pruned::Partly } else { Pruned::All })
 }
 
 /// A prune in progress. Its mark is removed when it is dropped.
@@ -112,11 +114,18 @@ struct Prune<'a> {
     candidates: BTreeSet<BlockHash>,
     /// The names of the manifests that it has read.
     read: BTreeSet<String>,
+    /// How many candidates it has removed, and how many it has left for the next prune.
+    removed: u64,
+    left: u64,
+    /// The last failure that it has passed over, and how many have come in a row.
+    failure: Option<Error>,
+    failures: usize,
 }
 
 impl<'a> Prune<'a> {
     fn new(storage: &'a dyn Storage, context: &'a dyn BackupContext, mark: Mark) -> Prune<'a> {
-        Prune { storage, context, mark, candidates: BTreeSet::new(), read: BTreeSet::new() }
+        let (candidates, read, removed, left, failure, failures) = Default::default();
+        Prune { storage, context, mark, candidates, read, removed, left, failure, failures }
     }
 
     fn proceed(&mut self) -> Result<()> {
@@ -138,15 +147,16 @@ impl<'a> Prune<'a> {
     /// the other backups is replaced once the archive accepts the candidates.
     fn await_backups(&mut self, schedule: &dyn PruneSchedule) -> Result<()> {
         let mut awaited = self.backups(schedule)?;
-        let mut pauses = 0;
+        let (mut pauses, mut since) = (0, self.context.unix_seconds());
         while let Some(backup) = awaited.first() {
             if !schedule.pause(pauses)? {
                 return Err(self.mark.refusal(self.storage, backup));
             }
             pauses += 1;
-            let is_replaced = self.mark.is_announcement_due(self.context.unix_seconds());
+            let is_replaced = self.mark.is_announcement_due(since, self.context.unix_seconds());
             if is_replaced {
                 self.mark.announce(self.storage, &self.candidates, self.context)?;
+                since = self.context.unix_seconds();
             }
             // A backup that began during the replacement may have missed both marks.
             let mut backups = self.backups(schedule)?;
@@ -235,31 +245,32 @@ impl<'a> Prune<'a> {
         Error { message, ..error }
     }
 
-    /// Returns how many it has removed, and the last failure that it has passed over.
-    fn remove_candidates(
-        &mut self,
-        progress: &mut dyn FnMut(u64, u64),
-    ) -> Result<(u64, Option<Error>)> {
+    /// Returns early if the mark excludes backups, and the other candidates are to be announced.
+    fn remove_candidates(&mut self, progress: &mut dyn FnMut(u64, u64)) -> Result<()> {
         // A power cut must not bring back a manifest whose blocks are gone.
         self.storage.sync()?;
-        let (all, mut removed) = (self.candidates.len() as u64, 0);
-        let (mut failure, mut failures) = (None, 0);
-        for (hash, done) in std::mem::take(&mut self.candidates).into_iter().zip(1..) {
+        let (all, since) = (self.candidates.len() as u64, self.context.unix_seconds());
+        while let Some(hash) = self.candidates.pop_first() {
             self.proceed()?;
             let removal = Removal::new(hash, self.mark.id(), self.context.unix_seconds());
-            match removal.run(self.storage, self.context, &self.mark) {
-                Ok(is_removed) => (removed, failures) = (removed + u64::from(is_removed), 0),
-                Err(error) if error.code == Code::Timeout || failures + 1 == FAILURES_MAX => {
+            let outcome = removal.run(self.storage, self.context, &self.mark);
+            self.failures = if outcome.is_ok() { 0 } else { self.failures + 1 };
+            match outcome {
+                Ok(true) => self.removed += 1,
+                Ok(false) => self.left += 1,
+                Err(error) if error.code == Code::Timeout || self.failures == FAILURES_MAX => {
                     return Err(error)
                 }
-                Err(error) => (failure, failures) = (Some(error), failures + 1),
+                Err(error) => (self.failure, self.left) = (Some(error), self.left + 1),
             }
-            if failures == 0 {
-                progress(done, all);
+            if self.failures == 0 {
+                progress(all - self.candidates.len() as u64, all);
+            }
+            if self.mark.is_announcement_due(since, self.context.unix_seconds()) {
+                break;
             }
         }
-        self.storage.sync()?;
-        Ok((removed, failure))
+        self.storage.sync()
     }
 }
 
@@ -267,7 +278,7 @@ impl Drop for Prune<'_> {
     fn drop(&mut self) {
         // A second panic of the program's storage would abort the process.
         if !std::thread::panicking() {
-            self.mark.remove(self.storage);
+            self.mark.discard(self.storage);
             // Those that stay are no obstacle, and the next prune tries again.
             let _ = remove_obsolete_pins(self.storage);
         }

@@ -49,6 +49,7 @@ struct State {
     random: Random,
     /// One in this many calls ends a turn.
     turn_calls: u64,
+    /// In half of the runs, only until the first block is removed.
     refuses_lists_of_candidates: bool,
 }
 
@@ -100,7 +101,11 @@ impl Storage for Client {
     }
 
     fn remove(&self, name: &str) -> Result<()> {
-        self.turn().objects.remove(name);
+        let mut state = self.turn();
+        state.objects.remove(name);
+        if name.starts_with("backup-blocks/") && state.turn_calls % 2 == 0 {
+            state.refuses_lists_of_candidates = false;
+        }
         Ok(())
     }
 
@@ -241,7 +246,7 @@ fn a_prune_that_waits_admits_backups_once_the_archive_has_space() {
         turns.state.lock().unwrap().refuses_lists_of_candidates = false;
         if back_up_parts("tests", &archive, (1, 1), &[1], Box::new(Schedule)).is_ok() {
             assert!(count > 0, "the first mark is empty");
-            slow_backup.remove(&*archive);
+            slow_backup.discard(&*archive);
         }
         count < 10
     });

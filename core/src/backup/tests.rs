@@ -653,6 +653,16 @@ fn a_listing_that_stalls_does_not_make_a_new_record_expire() {
     assert!(storage.list("backup-marks/").unwrap().contains(&record));
 }
 
+#[test]
+fn one_failed_removal_leaves_no_mark_of_a_backup_or_a_prune_by_hand() {
+    let (storage, ..) = two_backups();
+    let faulty =
+        || Arc::new(Faulty::new(&storage, "remove", "backup-marks/", 0)) as Arc<dyn Storage>;
+    prune(&*faulty(), &mut |_, _| ()).unwrap();
+    back_up(&faulty(), 30, 5000).unwrap();
+    assert_eq!(storage.list("backup-marks/").unwrap(), [""; 0]);
+}
+
 fn scheduled_mark(id: u8) -> Mark {
     Mark::new(Work::Prune, Uuid([id; 16]), Some(Owner::new("tests", 1, GROUP)), 5000)
 }

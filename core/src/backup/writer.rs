@@ -232,7 +232,8 @@ impl BackupWriter {
         let stamp = (self.mark.lock().id(), self.context.unix_seconds());
         let check = || {
             self.mark.lock().check(archive)?;
-            Claim::take(archive, &self.origin.cluster, stamp).map(|taken| claim = taken)
+            let clock = || self.context.unix_seconds();
+            Claim::take(archive, &self.origin.cluster, stamp.0, &clock).map(|taken| claim = taken)
         };
         let stored = put_with_draft(
             archive,
@@ -281,7 +282,8 @@ impl Drop for BackupWriter {
     fn drop(&mut self) {
         // The schedule removes its own mark.
         if self.scheduled.is_none() {
-            self.mark.lock().remove(&*self.archive);
+            let removed = self.mark.lock().remove(&*self.archive, &*self.context);
+            removed.unwrap_or_else(|error| tracing::warn!("{}", error.message));
         }
     }
 }

@@ -192,7 +192,7 @@ impl Job {
         let mark = Arc::new(Mutex::new(self.mark(Work::Backup)));
         let damaged = self.findings.damaged.clone();
         let written = self.write_marked(ScheduledBackup { mark: mark.clone(), damaged, previous });
-        mark.lock().remove(&*self.archive);
+        mark.lock().discard(&*self.archive);
         written
     }
 
