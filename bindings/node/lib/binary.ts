@@ -43,19 +43,26 @@ export function loadBinary(): unknown {
   try {
     return require(file);
   } catch (cause) {
-    throw new Error(explain(platform, cause as NodeJS.ErrnoException), { cause });
+    const error = new Error(explain(platform, cause as NodeJS.ErrnoException), { cause });
+    // Node.js first prints the line that threw, which in a minified bundle can fill a pipe.
+    if (isBundled()) console.error(error.message);
+    throw error;
   }
+}
+
+function isBundled(): boolean {
+  return !/[\\/]binary\.js$/.test(module.filename ?? '');
 }
 
 function explain(platform: string, cause: NodeJS.ErrnoException): string {
   if (cause.code === 'ERR_DLOPEN_FAILED' || cause.code === 'ERR_DLOPEN_DISABLED') {
     return `the binary of libraft for ${platform} cannot be loaded: ${cause.message}`;
   }
-  if (!/[\\/]binary\.js$/.test(module.filename ?? '')) {
+  if (isBundled()) {
     return (
       'libraft was bundled, and cannot find its binary. Leave it out of the bundle, and install ' +
-      "it beside that: `--external:libraft` in esbuild, `external: ['libraft']` in Rollup, " +
-      "`externals: { libraft: 'commonjs libraft' }` in webpack"
+      "it beside that: `--external:libraft` in esbuild, `external: /^libraft($|\\/)/` in Rollup, " +
+      "`externalsType: 'commonjs', externals: /^libraft($|\\/)/` in webpack"
     );
   }
   return (

@@ -116,6 +116,8 @@ export async function ask<T>(begin: (call: number) => void, asking: Asking<T> = 
 
 /** By directory: the aborted openings, until their nodes are closed again. */
 const abandoned = new Map<string, Promise<unknown>>();
+/** The openings whose callers have no answer yet, with their signals. */
+const attempts = new Map<Promise<unknown>, AbortSignal | undefined>();
 
 /** Like `ask`, for an opening. It waits for an aborted one, whose node may hold the directory. */
 export async function askToOpen<T>(
@@ -124,6 +126,8 @@ export async function askToOpen<T>(
   { signal, release }: Asking<T>,
 ): Promise<T> {
   const directory = resolvePath(path);
+  // One that was aborted in this tick is yet to be abandoned.
+  for (const [attempt, its] of attempts) if (its?.aborted) await Promise.allSettled([attempt]);
   while (abandoned.has(directory)) {
     await keepAliveFor(untilAborted(abandoned.get(directory)!, signal, 'rejected'));
   }
@@ -134,11 +138,15 @@ export async function askToOpen<T>(
     abandoned.set(directory, closed);
     void closed.then(() => abandoned.get(directory) === closed && abandoned.delete(directory));
   };
+  const attempt = keepAliveFor(untilAborted(opening, signal));
+  attempts.set(attempt, signal);
   try {
-    return await keepAliveFor(untilAborted(opening, signal));
+    return await attempt;
   } catch (error) {
     if (signal?.aborted) abandon();
     throw error;
+  } finally {
+    attempts.delete(attempt);
   }
 }
 

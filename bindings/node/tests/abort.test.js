@@ -309,11 +309,11 @@ test('an open that follows an aborted one runs the node itself', async (t) => {
     const controller = new AbortController();
     const aborted = errorOf(Opened.open(options, { signal: controller.signal }));
     controller.abort();
-    await aborted;
     // Blocks the event loop, so that the abandoned node opens and is not closed yet.
     const deadline = Date.now() + TIMEOUT_MS;
     while (!existsSync(join(options.directory, 'identity'))) assert.ok(Date.now() < deadline);
     const opened = await Opened.open(options);
+    await aborted;
     (Opened === Store ? opened.group : opened).status();
     await opened.close();
   }
