@@ -1,4 +1,4 @@
-//! `raftctl drain` and `undrain`, and `members` for all groups of a node.
+//! `raftctl drain` and `undrain`, and `members` and `set-address` for all groups of a node.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -7,7 +7,7 @@ use serde_json::{json, Value};
 
 use crate::arguments::Target;
 use crate::ask::{ask, lines};
-use crate::members::members_of;
+use crate::members::{members_of, step, submit};
 use crate::text::{number, print_table, text};
 use crate::Outcome;
 
@@ -31,6 +31,39 @@ pub fn undrain(target: &Target) -> Outcome<()> {
         false => println!("the node may lead again"),
     }
     Ok(())
+}
+
+/// Changes the groups that have another address for the node. Returns the first group that has the
+/// node, as it was before.
+pub fn set_address(target: &Target, node: u64, address: &str) -> Outcome<Value> {
+    let (mut first, mut count, mut outdated) = (None, 0, Vec::new());
+    for group in lines(&target.directory, &["groups"])? {
+        let group = group?;
+        let of_node = || members_of(&group).iter().filter(|member| member["node_id"] == node);
+        if of_node().any(|member| member["address"] != address) {
+            // Those without a leader come last, because the first failure ends the command.
+            let status = &group["status"];
+            outdated.push((status["leader"].is_null(), number(&status["group_id"])));
+        }
+        if of_node().next().is_some() {
+            count += 1;
+            first.get_or_insert(group);
+        }
+    }
+    let first = first.ok_or_else(|| format!("node {node} is in none of this node's groups"))?;
+    let steps = [step("set_address", node, address, "", false)];
+    outdated.sort_unstable();
+    for (done, (_, group_id)) in outdated.iter().enumerate() {
+        submit(&target.directory, group_id, &steps).inspect_err(|_| {
+            let all = outdated.len();
+            eprintln!("{done} of {all} groups were changed before group {group_id} failed: repeat the command");
+        })?;
+    }
+    match target.json {
+        true => println!("{}", json!({ "groups": count, "changed_groups": outdated.len() })),
+        false => println!("node {node} has the address {address} in {count} groups of this node"),
+    }
+    Ok(first)
 }
 
 /// What one node is in the groups of the node that is asked.

@@ -171,7 +171,8 @@ pub enum Command {
     /// Record the new address of a member that has moved
     ///
     /// Start the node at its new address first. Afterwards the others use that address, even
-    /// after they restart.
+    /// after they restart. Without `--group`, this changes all groups of the node that is asked:
+    /// run it on the node that has moved, which has all of its groups.
     #[command(after_help = "Example:\n  raftctl set-address 3 10.0.1.3:4001")]
     SetAddress {
         #[command(flatten)]

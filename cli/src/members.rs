@@ -265,11 +265,15 @@ pub fn replacement(found: &Value, old: u64, new: u64, address: &str) -> Outcome<
 }
 
 pub fn set_address(group: &GroupTarget, node: u64, address: &str) -> Outcome<()> {
-    let steps = [step("set_address", node, address, "", false)];
-    change(group, &steps, &format!("node {node} has the address {address}"))?;
+    let found = if group.group.is_none() && runs_several_groups(&group.target.directory)? {
+        all_groups::set_address(&group.target, node, address)?
+    } else {
+        let steps = [step("set_address", node, address, "", false)];
+        change(group, &steps, &format!("node {node} has the address {address}"))?;
+        of_group(group).unwrap_or_default()
+    };
     // Neither is an error: an address may be set before the node moves, and two nodes
     // may swap theirs.
-    let found = of_group(group).unwrap_or_default();
     let mut members = found["members"].as_array().into_iter().flatten();
     let other = members.find(|member| member["node_id"] != node && member["address"] == address);
     match (other, connect(address)) {
