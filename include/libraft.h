@@ -3627,7 +3627,7 @@ int32_t libraft_node_open(const libraft_node_options *options,
  * **Ownership**: not transferred.
  * **Errors**: LIBRAFT_ERR_GROUP_NOT_FOUND; LIBRAFT_ERR_GROUP_EXISTS if the group runs;
  * LIBRAFT_ERR_MEMBERSHIP_INVALID if other members may rely on this node's data; LIBRAFT_ERR_BUSY
- * if a snapshot is still being read: call again; LIBRAFT_ERR_WOULD_DEADLOCK, LIBRAFT_ERR_CLOSED,
+ * if its data is still in use: call again; LIBRAFT_ERR_WOULD_DEADLOCK, LIBRAFT_ERR_CLOSED,
  * LIBRAFT_ERR_INVALID_ARGUMENT, LIBRAFT_ERR_INVALID_HANDLE, LIBRAFT_ERR_FORKED; any code from 401
  * to 499.
  */

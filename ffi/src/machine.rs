@@ -1,11 +1,11 @@
 //! State machines: passes the core's requests to the program's table of callbacks.
 
 use std::ffi::c_void;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use libraft::ids::GroupId;
 use libraft::machine::{
-    MachineKind, Reply, Request, RequestHandler, Saved, SnapshotSaver, SnapshotWriter,
+    MachineKind, Reply, Request, RequestHandler, Saved, SnapshotSaver, SnapshotWriter, StateGuard,
 };
 use libraft::Result;
 
@@ -184,6 +184,8 @@ pub struct Machine {
     queue: Option<Arc<QueueObject>>,
     /// Dropped with the state machine, which calls `destroy`.
     user_data: OwnedUserData,
+    /// Dropped after `user_data`.
+    guard: OnceLock<StateGuard>,
 }
 
 // SAFETY: the header says that callbacks come from any thread; the table is only read.
@@ -234,8 +236,8 @@ impl AdoptedTable {
             check_no_callbacks(&table)?;
             Some(handle::get(table.queue)?)
         };
-        let user_data = self.user_data;
-        Ok(ForeignMachine(Arc::new(Machine { table, group_id, kind, queue, user_data })))
+        let (user_data, guard) = (self.user_data, OnceLock::new());
+        Ok(ForeignMachine(Arc::new(Machine { table, group_id, kind, queue, user_data, guard })))
     }
 }
 
@@ -337,6 +339,10 @@ impl RequestHandler for ForeignMachine {
 
     fn quick(&self) -> bool {
         self.0.table.quick == 1
+    }
+
+    fn on_stop(&mut self, guard: StateGuard) {
+        self.0.guard.get_or_init(|| guard);
     }
 
     fn handle(&mut self, request: Request) {

@@ -94,7 +94,7 @@ pub unsafe extern "C" fn libraft_node_open(
 /// **Ownership**: not transferred.
 /// **Errors**: LIBRAFT_ERR_GROUP_NOT_FOUND; LIBRAFT_ERR_GROUP_EXISTS if the group runs;
 /// LIBRAFT_ERR_MEMBERSHIP_INVALID if other members may rely on this node's data; LIBRAFT_ERR_BUSY
-/// if a snapshot is still being read: call again; LIBRAFT_ERR_WOULD_DEADLOCK, LIBRAFT_ERR_CLOSED,
+/// if its data is still in use: call again; LIBRAFT_ERR_WOULD_DEADLOCK, LIBRAFT_ERR_CLOSED,
 /// LIBRAFT_ERR_INVALID_ARGUMENT, LIBRAFT_ERR_INVALID_HANDLE, LIBRAFT_ERR_FORKED; any code from 401
 /// to 499.
 #[no_mangle]

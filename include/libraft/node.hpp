@@ -109,7 +109,7 @@ class Node {
   /// - One whose only member is this node. Its id cannot form another group here.
   ///
   /// Errors: Code::group_not_found; Code::group_exists if it runs; Code::membership_invalid if
-  /// other members may rely on this node's data; Code::busy if a snapshot is still being read: call
+  /// other members may rely on this node's data; Code::busy if its data is still in use: call
   /// again; Code::would_deadlock in a callback.
   Result<void> forget_group(std::uint64_t group_id) {
     return detail::checked([&](libraft_error **error) {

@@ -20,8 +20,8 @@ import { warn } from './warning';
 
 /** The maximum length of the text of a thrown error, which becomes part of the group's failure. */
 const FAILURE_CHARACTERS_MAX = 16_384;
-/** How long `restoreSnapshot` may outlast the failure of its stream without a warning. */
-const RESTORE_END_MS = 10_000;
+/** How long a callback may outlast its stream or its group without a warning. */
+const CALLBACK_END_MS = 10_000;
 /** The codes of the errors with which a callback stops its group. */
 export const STOPPING = ['APPLY_FAILED', 'OPEN_FAILED', 'RESTORE_FAILED', 'SYNC_FAILED'];
 
@@ -45,6 +45,8 @@ export class MachineHost {
   onFirstRequest: (() => void) | undefined;
   /** Called after `destroy`. */
   onDestroyed: () => void = () => undefined;
+  /** Resolves when the group's earlier state machines are destroyed, if there are any. */
+  predecessors: Promise<unknown> | undefined;
 
   readonly failure: Failure = { error: undefined, isReported: false };
   /** The value that a callback threw last. */
@@ -138,6 +140,15 @@ export class MachineHost {
     try {
       switch (request.kind) {
         case Kind.Open:
+          if (this.predecessors !== undefined && this.#machine.kind === 'on-disk') {
+            const overdue = setTimeout(warnOfEndlessPredecessor, CALLBACK_END_MS).unref();
+            await this.predecessors;
+            clearTimeout(overdue);
+            if (this.#stopping) {
+              this.#refuse(request);
+              break;
+            }
+          }
           this.#opened(id, await this.#machine.open?.());
           break;
         case Kind.Sync:
@@ -202,7 +213,7 @@ export class MachineHost {
     const onError = (error: Error): void => {
       if (isAbort(error)) return;
       stream.cancelled = true;
-      overdue = setTimeout(warnOfEndlessRestore, RESTORE_END_MS).unref();
+      overdue = setTimeout(warnOfEndlessRestore, CALLBACK_END_MS).unref();
     };
     stream.once('error', onError);
     try {
@@ -238,12 +249,8 @@ export class MachineHost {
   release(number: number): void {
     const view = this.#prepared.get(number);
     this.#prepared.delete(number);
-    try {
-      this.#machine.releaseSnapshot?.(view);
-    } catch (error) {
-      warn('releaseSnapshot', error);
-    }
-    this.#destroyIfDone();
+    this.#running++;
+    void cleanUp('releaseSnapshot', () => this.#machine.releaseSnapshot?.(view), () => this.#ran());
   }
 
   /** Called when the group, or its node, is about to stop. */
@@ -314,12 +321,7 @@ export class MachineHost {
     if (isInUse || this.#destroyed) return;
     this.#destroyed = true;
     this.#forgetIfOver();
-    try {
-      this.#machine.destroy?.();
-    } catch (error) {
-      warn('destroy', error);
-    }
-    this.onDestroyed();
+    void cleanUp('destroy', () => this.#machine.destroy?.(), () => this.onDestroyed());
   }
 
   /** The last events may come after the state machine is destroyed. */
@@ -341,6 +343,24 @@ export function textOf(error: unknown): string {
 /** Whether this is how a stream ends when a `for await` loop leaves it early. */
 function isAbort(error: Error): boolean {
   return error.name === 'AbortError';
+}
+
+/** Calls `then` when a callback has ended, and at once if that returns no promise. */
+async function cleanUp(name: string, callback: () => unknown, then: () => void): Promise<void> {
+  try {
+    const returned = callback();
+    if (isPromise(returned)) await returned;
+  } catch (error) {
+    warn(name, error);
+  }
+  then();
+}
+
+function warnOfEndlessPredecessor(): void {
+  process.emitWarning(
+    'a group waits to open, because a callback of its previous state machine has not ended',
+    'LibraftWarning',
+  );
 }
 
 function warnOfEndlessRestore(): void {

@@ -105,8 +105,12 @@ interface Base {
    */
   open?(): Awaitable<unknown>;
 
-  /** Called once, when the group is stopped and no other callback is running. */
-  destroy?(): void;
+  /**
+   * Called once, when the group is stopped and no other callback is running. If it returns a
+   * promise, the catalog's `delete` and the next `open` of an on-disk state machine wait for that.
+   * `stop` and `close` do not.
+   */
+  destroy?(): unknown;
 }
 
 /**

@@ -47,7 +47,8 @@ export class Node implements AsyncDisposable {
   readonly #storage: StorageHost | undefined;
   readonly #connector: ConnectorHost | undefined;
   #limits: Record<keyof SnapshotLimits, number>;
-  #factory: FactoryHost | undefined;
+  /** That of a stopped catalog stays until its last callback has ended. */
+  readonly #factories = new Set<FactoryHost>();
   #referenced = false;
   #closing = false;
 
@@ -62,7 +63,7 @@ export class Node implements AsyncDisposable {
       throw invalidArgument('a node is not made by `new`, but by `await Node.open(options)`');
     }
     this.#native = native;
-    this.#groups = new RunningGroups(native);
+    this.#groups = new RunningGroups(native, this.status().incarnation);
     this.#storage = storage;
     this.#connector = connector;
     this.#limits = {
@@ -116,6 +117,7 @@ export class Node implements AsyncDisposable {
     const host = new MachineHost(checkedMachine);
     const native = this.#native.startGroup(given, host.id, checkedMachine.kind ?? 'in-memory');
     if (isNativeError(native)) throw fromNative(native);
+    this.#groups.track(checked.groupId, host);
     return this.#groups.add(checked.groupId, native, host, archives);
   }
 
@@ -143,8 +145,11 @@ export class Node implements AsyncDisposable {
     if (isNativeError(native)) throw fromNative(native);
     // The state machine is native, so this host gets only events.
     const host = new MachineHost({} as AnyMachine);
-    factoryHost.onDropped = () => host.drop();
-    this.#factory = factoryHost;
+    factoryHost.onDropped = () => {
+      this.#factories.delete(factoryHost);
+      host.drop();
+    };
+    this.#factories.add(factoryHost);
     const group = this.#groups.add(checked.groupId, native.group(host.id), host, archives);
     return new Catalog(native, group);
   }
@@ -226,8 +231,8 @@ export class Node implements AsyncDisposable {
    * - One whose only member is this node. Its id cannot form another group here.
    *
    * Rejects with `GROUP_NOT_FOUND`, with `GROUP_EXISTS` if the group runs, with
-   * `MEMBERSHIP_INVALID` if other members may rely on this node's data, and with `BUSY` if a
-   * snapshot is still being read: call again.
+   * `MEMBERSHIP_INVALID` if other members may rely on this node's data, and with `BUSY` if
+   * its data is still in use: call again.
    */
   async forgetGroup(groupId: Id, options?: CallOptions): Promise<void> {
     const signal = signalOf('forgetGroup', options);
@@ -332,7 +337,7 @@ export class Node implements AsyncDisposable {
       this.#native.close(call);
       this.#storage?.stop();
       this.#connector?.stop();
-      this.#factory?.stop();
+      for (const factory of this.#factories) factory.stop();
     });
     await stores;
   }

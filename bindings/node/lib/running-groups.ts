@@ -16,20 +16,26 @@ const DESTROY_WAIT_MS = 1000;
 
 type Archives = (StorageHost | undefined)[];
 
+/**
+ * Each resolves when all state machines of a group are destroyed. They may outlive their node, so
+ * the key is its incarnation and the group's id.
+ */
+const destructions = new Map<string, Promise<unknown>>();
+
 export class RunningGroups {
   readonly #node: NativeNode;
+  readonly #incarnation: string;
   /** Each has a state machine that is not dropped yet. An id may have started again since. */
   readonly #groups = new Set<Group>();
   readonly #newest = new Map<bigint, Group>();
   /** The catalog's groups from the answer of the factory until the native half has them. */
   readonly #announced = new Map<bigint, { host: MachineHost; archives: Archives }>();
-  /** Resolves when the state machines that the factory has made for an id are destroyed. */
-  readonly #destroyed = new Map<bigint, Promise<unknown>>();
   /** The failures that have stopped groups, oldest first. */
   readonly #failures = new Map<bigint, Failure>();
 
-  constructor(node: NativeNode) {
+  constructor(node: NativeNode, incarnation: string) {
     this.#node = node;
+    this.#incarnation = incarnation;
   }
 
   /** Adds a group that runs. */
@@ -51,11 +57,22 @@ export class RunningGroups {
       if (isAnnounced()) this.#announced.delete(groupId);
       host.stopped();
     };
+    this.track(groupId, host);
+  }
+
+  /** Orders a state machine of the program after the earlier ones of its group. */
+  track(groupId: bigint, host: MachineHost): void {
+    const key = this.#keyOf(groupId);
+    host.predecessors = destructions.get(key);
     const own = new Promise<void>((resolve) => (host.onDestroyed = resolve));
-    const all = Promise.all([this.#destroyed.get(groupId), own]).then(() => {
-      if (this.#destroyed.get(groupId) === all) this.#destroyed.delete(groupId);
+    const all = Promise.all([host.predecessors, own]).then(() => {
+      if (destructions.get(key) === all) destructions.delete(key);
     });
-    this.#destroyed.set(groupId, all);
+    destructions.set(key, all);
+  }
+
+  #keyOf(groupId: bigint): string {
+    return `${this.#incarnation}/${groupId}`;
   }
 
   /** The object for a group that the native half runs. */
@@ -76,7 +93,7 @@ export class RunningGroups {
    */
   async release(groupId: bigint): Promise<void> {
     this.#failures.delete(groupId);
-    const destroyed = this.#destroyed.get(groupId);
+    const destroyed = destructions.get(this.#keyOf(groupId));
     if (destroyed === undefined) return;
     let timer: NodeJS.Timeout | undefined;
     const late = new Promise((_, reject) => {

@@ -245,7 +245,10 @@ export class Cluster<T> implements AsyncDisposable {
     for (const id of ids) await rm(this.#folderOf(id), { recursive: true, force: true });
   }
 
-  /** Starts stopped nodes. If a majority then runs, awaits `waitReady`, unless `wait` is false. */
+  /**
+   * Starts stopped nodes. If a majority then runs, awaits `waitReady`, unless `wait` is false. Make
+   * it false if a group on only some of the nodes will still lack its own majority.
+   */
   async start(
     nodeIds: Id | readonly Id[],
     options: { wait?: boolean } & CallOptions = {},

@@ -168,6 +168,34 @@ test('delete waits for a callback of the state machine that outlives its group',
   assert.equal(rooms.deleted[0].destroyed, 1);
 });
 
+test('the next open and a deletion wait for the promise of destroy', async (t) => {
+  const [rooms, events] = [new Rooms(), []];
+  let mayClose = gate();
+  rooms.make = () =>
+    Object.assign(new Recorder(), {
+      kind: 'on-disk',
+      sync() {},
+      prepareSnapshot() {},
+      open: () => (events.push('open'), 0),
+      destroy: () => mayClose.then(() => events.push('destroy')),
+    });
+  rooms.delete = () => void events.push('delete');
+  const { node, catalog, create } = await aloneWith(t, rooms);
+  await create();
+  await Promise.all([catalog.group.stop(), node.group(ROOM).stop()]);
+  const next = await startCatalog(node, rooms);
+  await eventually('the replica runs', () => node.group(ROOM)?.status().term > 0);
+  await next.listGroups();
+  mayClose.open();
+  await node.group(ROOM).waitReady(TIMEOUT_MS);
+  mayClose = gate();
+  const deleted = next.deleteGroup(ROOM);
+  await problemOn(node, 'still runs');
+  mayClose.open();
+  await deleted;
+  assert.deepEqual(events, ['open', 'destroy', 'open', 'destroy', 'delete']);
+});
+
 test('a group is deleted while its snapshot is being saved', async (t) => {
   const [rooms, saving] = [new Rooms(), gate()];
   const saveSnapshot = (writable) => (saving.open(), once(writable, 'close'));

@@ -44,7 +44,7 @@ pub fn data(value: &Bound<'_, PyAny>, what: &str) -> PyResult<libraft::Bytes> {
 
 /// An unsigned integer of 64 bits.
 pub fn number(value: &Bound<'_, PyAny>, what: &str) -> PyResult<u64> {
-    within(value, what, "between 0 and 2^64 - 1")
+    within(value, what, "an unsigned integer of at most 64 bits")
 }
 
 /// A signed integer of 64 bits.

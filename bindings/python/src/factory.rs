@@ -3,7 +3,7 @@
 use std::sync::{Arc, Weak};
 
 use libraft::catalog::{CatalogGroup, GroupFactory};
-use libraft::machine::{MachineError, MachineResult};
+use libraft::machine::MachineResult;
 use libraft::{GroupOptions, Machine};
 use pyo3::prelude::*;
 use pyo3::sync::PyOnceLock;
@@ -86,13 +86,13 @@ impl Factory {
         let state = GroupState::new(checked.callback_loop());
         let group_id = group.group_id;
         // From here on a failure destroys the state machine, because each attempt makes a new one.
-        let (machine, destroyed) = checked.into_machine(self.open.clone(), group_id);
+        let machine = checked.into_machine(self.open.clone(), group_id);
         let options = options.map(|options| keywords(&options)).transpose()?;
         let options = GroupOptions { group_id, ..group_options(py, options.as_ref())? };
         // If the program has started this id meanwhile, the catalog's start fails.
         exclusively(py, || {
             if self.open.upgrade().is_some_and(|open| open.node.group(group_id).is_none()) {
-                self.started.announce(group_id, state, destroyed);
+                self.started.announce(group_id, state);
             }
         });
         Ok((options, machine))
@@ -105,10 +105,7 @@ impl GroupFactory for Factory {
     }
 
     fn delete(&self, group: &CatalogGroup) -> MachineResult<()> {
-        // A coroutine of the state machine may outlive its group, and still write to its files.
-        if !self.started.release(group.group_id) {
-            return Err(MachineError::new("a callback of the group's state machine still runs"));
-        }
+        self.started.release(group.group_id);
         attach(|py| {
             let done = self.ask(py, "delete", group).and_then(|it| check_done("delete", &it));
             done.map_err(|error| of_callback(py, &error))

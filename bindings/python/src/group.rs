@@ -221,7 +221,10 @@ impl Group {
     }
 
     /// Stops the group on this node, and keeps its data. Returns a Future that is done when the
-    /// library no longer uses the state machine.
+    /// group has stopped.
+    ///
+    /// It waits for `destroy`, unless a callback is suspended in an `await`. `destroy` then follows
+    /// that callback, and precedes the next `open` of the group and the catalog's `delete`.
     fn stop(&self, py: Python<'_>) -> PyResult<Future> {
         self.start(py, |()| Value::Nothing, self.group.stop())
     }

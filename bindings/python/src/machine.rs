@@ -1,14 +1,12 @@
 //! Passes the core's requests to the program's state machine.
 
-use std::sync::{Arc, Weak};
-use std::time::{Duration, Instant};
+use std::sync::{Arc, OnceLock, Weak};
 
 use libraft::cancellation::Cancellation;
 use libraft::ids::GroupId;
-use libraft::lock::{Condvar, Mutex};
 use libraft::machine::{
     Argument, MachineKind, Opened, Reply, Request, RequestHandler, Saved, SnapshotSaver,
-    SnapshotWriter,
+    SnapshotWriter, StateGuard,
 };
 use pyo3::prelude::*;
 use pyo3::sync::PyOnceLock;
@@ -21,7 +19,7 @@ use crate::error::{invalid, wrong_type};
 use crate::interpreter::{attach, call};
 use crate::lifecycle::OpenNode;
 use crate::log;
-use crate::request::{await_on, is_awaitable, Unanswered};
+use crate::request::{await_on, check_done, is_awaitable, Unanswered};
 use crate::snapshot::{NativeReader, NativeWriter};
 
 /// The program's state machine, and the event loop that its asynchronous callbacks run on. Prepared
@@ -31,7 +29,8 @@ pub struct Program {
     machine: Option<Py<PyAny>>,
     event_loop: Option<Py<PyAny>>,
     kind: MachineKind,
-    destroyed: Arc<Destroyed>,
+    /// Makes the next `open` and a deletion wait for `destroy`.
+    guard: OnceLock<StateGuard>,
     /// Weak, because the node owns the state machine.
     open: Weak<OpenNode>,
     group_id: GroupId,
@@ -57,6 +56,16 @@ impl Checked {
     ) -> PyResult<Checked> {
         let py = machine.py();
         let kind = kind_of(machine)?;
+        for name in ["destroy", "release_snapshot"] {
+            if machine.hasattr(name)? && has_coroutines(machine, &[name])? {
+                let message = format!(
+                    "`{name}` of {} cannot be a coroutine, because it may be called after the \
+                     event loop has ended: make it a plain `def`",
+                    type_name(machine)
+                );
+                return Err(invalid(py, message));
+            }
+        }
         let asynchronous = has_coroutines(machine, callbacks(kind))?;
         if asynchronous && event_loop.is_none() {
             return Err(invalid(
@@ -77,42 +86,16 @@ impl Checked {
         event_loop.map_or(0, |event_loop| event_loop.as_ptr() as usize)
     }
 
-    pub fn into_machine(
-        self,
-        open: Weak<OpenNode>,
-        group_id: GroupId,
-    ) -> (libraft::Machine, Arc<Destroyed>) {
-        let destroyed = Arc::<Destroyed>::default();
+    pub fn into_machine(self, open: Weak<OpenNode>, group_id: GroupId) -> libraft::Machine {
         let program = Program {
             machine: Some(self.machine),
             event_loop: self.event_loop,
             kind: self.kind,
-            destroyed: destroyed.clone(),
+            guard: OnceLock::new(),
             open,
             group_id,
         };
-        (libraft::Machine::deferred(PythonMachine(Arc::new(program))), destroyed)
-    }
-}
-
-/// Whether `destroy` of a state machine has returned.
-#[derive(Default)]
-pub struct Destroyed(Mutex<bool>, Condvar);
-
-impl Destroyed {
-    /// Returns false after `timeout`.
-    pub fn wait(&self, timeout: Duration) -> bool {
-        let (deadline, mut is_destroyed) = (Instant::now() + timeout, self.0.lock());
-        while !*is_destroyed && Instant::now() < deadline {
-            let left = deadline.saturating_duration_since(Instant::now());
-            is_destroyed = self.1.wait_timeout(is_destroyed, left);
-        }
-        *is_destroyed
-    }
-
-    fn set(&self) {
-        *self.0.lock() = true;
-        self.1.notify_all();
+        libraft::Machine::deferred(PythonMachine(Arc::new(program)))
     }
 }
 
@@ -247,14 +230,14 @@ impl Drop for Program {
                 let machine = machine.into_bound(py);
                 let destroyed = machine
                     .getattr("destroy")
-                    .and_then(|destroy| call(&destroy, &PyTuple::empty(py)));
+                    .and_then(|destroy| call(&destroy, &PyTuple::empty(py)))
+                    .and_then(|returned| check_done("destroy", &returned));
                 if let Err(error) = destroyed {
                     error.write_unraisable(py, Some(&machine));
                 }
             }
             drop(event_loop);
         });
-        self.destroyed.set();
     }
 }
 
@@ -265,6 +248,10 @@ impl RequestHandler for PythonMachine {
 
     fn quick(&self) -> bool {
         false
+    }
+
+    fn on_stop(&mut self, guard: StateGuard) {
+        self.0.guard.get_or_init(|| guard);
     }
 
     fn handle(&mut self, request: Request) {

@@ -100,7 +100,7 @@ impl Node {
         self.open.process.check().or_raise(py)?;
         let checked = Checked::new(machine, running_loop(py)?, "start_group")?;
         let state = GroupState::new(checked.callback_loop());
-        let (machine, _) = checked.into_machine(Arc::downgrade(&self.open), group_id);
+        let machine = checked.into_machine(Arc::downgrade(&self.open), group_id);
         let start = || self.open.started.add(self.open.node.start_group(options, machine)?, state);
         Ok(Group::new(self.open.clone(), exclusively(py, start).or_raise(py)?))
     }
@@ -215,7 +215,7 @@ impl Node {
     ///     UsageError: This node has no data of the group (Code.GROUP_NOT_FOUND), or the group runs
     ///         here (Code.GROUP_EXISTS), or other members may rely on the data of this node
     ///         (Code.MEMBERSHIP_INVALID).
-    ///     UnavailableError: A snapshot is still being read (Code.BUSY): call again.
+    ///     UnavailableError: Its data is still in use (Code.BUSY): call again.
     fn forget_group(&self, py: Python<'_>, group_id: &Bound<'_, PyAny>) -> PyResult<Future> {
         let group_id = number(group_id, "`group_id`")?;
         self.open.process.check().or_raise(py)?;

@@ -6,17 +6,12 @@
 use std::collections::{BTreeMap, HashSet};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
-use std::time::Duration;
 
 use libraft::ids::GroupId;
 use libraft::lock::Mutex;
 use libraft::{Code, Error, Node, Result, Store};
 
 use crate::event::EventHub;
-use crate::machine::Destroyed;
-
-/// How long one attempt to delete a group waits for `destroy` of its state machine.
-const DESTROY_WAIT: Duration = Duration::from_secs(1);
 
 /// What all Python objects of one start of a group share.
 #[derive(Clone)]
@@ -67,8 +62,7 @@ struct Entry {
     state: Arc<GroupState>,
     /// None for a group of the catalog that has not been looked up yet.
     group: Option<StartedGroup>,
-    /// Only for a group of the catalog.
-    destroyed: Option<Arc<Destroyed>>,
+    is_of_catalog: bool,
     /// Like a group, a store runs on when the program drops it.
     _store: Option<Store>,
 }
@@ -93,16 +87,16 @@ impl Started {
         store: Option<Store>,
     ) -> Result<StartedGroup> {
         let started = StartedGroup { events: EventHub::of(&group)?, group, state: state.clone() };
-        let entry = Entry { state, group: Some(started.clone()), destroyed: None, _store: store };
+        let entry =
+            Entry { state, group: Some(started.clone()), is_of_catalog: false, _store: store };
         self.insert(started.group.group_id(), entry);
         Ok(started)
     }
 
     /// Adds a group that the catalog is about to start. No group with this id runs, so the next one
     /// that does is this one.
-    pub fn announce(&self, group_id: GroupId, state: Arc<GroupState>, destroyed: Arc<Destroyed>) {
-        let destroyed = Some(destroyed);
-        self.insert(group_id, Entry { state, group: None, destroyed, _store: None });
+    pub fn announce(&self, group_id: GroupId, state: Arc<GroupState>) {
+        self.insert(group_id, Entry { state, group: None, is_of_catalog: true, _store: None });
     }
 
     fn insert(&self, group_id: GroupId, entry: Entry) {
@@ -133,16 +127,9 @@ impl Started {
         groups.iter().filter_map(|group| self.find(node, group.group_id()).transpose()).collect()
     }
 
-    /// Removes a group that the catalog deletes, once its state machine is destroyed. Returns false
-    /// if that has not happened in time. Blocks, so it must not have the interpreter's lock.
-    pub fn release(&self, group_id: GroupId) -> bool {
-        let destroyed = self.table.lock().entries.get(&group_id).map(|it| it.destroyed.clone());
-        let Some(destroyed) = destroyed.flatten() else { return true };
-        if !destroyed.wait(DESTROY_WAIT) {
-            return false;
-        }
-        self.remove_if(group_id, |entry| entry.destroyed.is_some());
-        true
+    /// Removes a group that the catalog deletes.
+    pub fn release(&self, group_id: GroupId) {
+        self.remove_if(group_id, |entry| entry.is_of_catalog);
     }
 
     /// Returns what removes the present entry of a group, unless it is replaced before.

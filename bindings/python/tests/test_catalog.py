@@ -253,3 +253,94 @@ def test_the_test_cluster_waits_for_the_groups_of_a_catalog(
         cluster.empty(node_id)
         cluster.start(node_id)
     room_on(cluster.node(cluster.leader(ROOM)).node).propose(b"entry").result()
+
+
+@pytest.mark.parametrize("is_deleted", [False, True])
+def test_a_machine_that_outlives_its_group_is_destroyed_before_its_files_are_used_again(
+    open_node: OpenNode, is_deleted: bool
+) -> None:
+    async def main() -> None:
+        applying, may_apply = asyncio.Event(), asyncio.Event()
+        holders: set[object] = set()
+        seen: list[int] = []
+
+        class Ledger(libraft.OnDiskStateMachine[None]):
+            def open(self) -> int:
+                seen.append(len(holders))
+                holders.add(self)
+                return 0
+
+            async def apply(self, entries: list[libraft.Entry]) -> None:
+                applying.set()
+                await may_apply.wait()
+
+            def destroy(self) -> None:
+                # A round trip through the node, which gives an early `open` its chance.
+                if self in holders and len(seen) == 1:
+                    done = threading.Thread(target=lambda: catalog.list_groups().result())
+                    done.start()
+                    done.join()
+                holders.discard(self)
+
+            def sync(self, *_: Any, **__: Any) -> None: ...
+
+            prepare_snapshot = save_snapshot = restore_snapshot = sync
+
+        class Ledgers(libraft.GroupFactory):
+            def start(self, group: CatalogGroup) -> Ledger:
+                return Ledger()
+
+            def delete(self, group: CatalogGroup) -> None:
+                seen.append(len(holders))
+
+        node = open_node()
+        catalog = start_alone(node, Ledgers())
+        assert len({await catalog.create_group(ROOM, [1])}) == 1
+        room_on(node).propose(b"x")
+        await applying.wait()
+        await room_on(node).stop()
+        await catalog.group.stop()
+        catalog = start_alone(node, Ledgers())
+        await catalog.wait_ready()
+        if is_deleted:
+            catalog.delete_group(ROOM)
+            await asyncio.to_thread(wait_for, lambda: seen[1:] or "callback" in problems(node))
+        else:
+            await asyncio.to_thread(wait_for, lambda: room_on(node).status().term)
+        may_apply.set()
+        await asyncio.to_thread(wait_for, lambda: seen[1:])
+        await node.aclose()
+        assert seen == [0, 0]
+
+    asyncio.run(asyncio.wait_for(main(), TIMEOUT_S))
+
+
+def test_a_catalog_restarts_while_a_callback_of_the_previous_one_runs(open_node: OpenNode) -> None:
+    starting, may_return = threading.Event(), threading.Event()
+
+    class Slow(Rooms):
+        def start(self, group: CatalogGroup) -> Any:
+            starting.set()
+            may_return.wait(TIMEOUT_S)
+            raise OSError("the volume is missing")
+
+    node, rooms = open_node(), Rooms()
+    catalog = start_alone(node, Slow())
+    catalog.create_group(ROOM, [1])
+    assert starting.wait(TIMEOUT_S)
+    catalog.group.stop().result()
+    try:
+        start_alone(node, rooms)
+        wait_for(lambda: "previous catalog" in problems(node))
+        assert not rooms.machines
+    finally:
+        may_return.set()
+    room_on(node).propose(b"x").result()
+
+
+def test_a_destroy_that_is_a_coroutine_is_refused(open_node: OpenNode) -> None:
+    class Lazy(Counter):
+        async def destroy(self) -> None: ...  # type: ignore[override]
+
+    with fails(Code.INVALID_ARGUMENT):
+        open_node().start_group(ROOM, Lazy(), initial_members=ALONE)

@@ -109,7 +109,7 @@ def test_sizes_that_cannot_be_are_refused(group: libraft.Group) -> None:
         group.propose_batch([b"good", b""])
     with fails(libraft.Code.TOO_LARGE, match="proposal_bytes_max"):
         group.propose(bytes((8 << 20) + 1))
-    with fails(libraft.Code.INVALID_ARGUMENT, match="`to` must be between 0 and"):
+    with fails(libraft.Code.INVALID_ARGUMENT, match="`to` must be an unsigned"):
         group.transfer_leadership(1 << 64)
     with fails(libraft.Code.UNKNOWN_MEMBER):
         group.transfer_leadership(9).result()

@@ -110,7 +110,7 @@ def test_mistakes_get_a_code_and_change_nothing(store: Any, tmp_path: Path) -> N
         ("exactly one of", lambda: store.delete_range("a", prefix="a")),
         ("exactly one of", lambda: store.range(prefix="a", end="b")),
         ("`local` must be a bool", lambda: store.range("a", local=1)),
-        ("`after` must be between", lambda: store.watch("a", after=-1)),
+        ("`after` must be an unsigned", lambda: store.watch("a", after=-1)),
         ("timeout must be a number", lambda: store.watch("a").next("1")),
         ("list of Compare, but contains Operation", lambda: store.txn([Operation.get("a")])),
         ("list of Operation, not Operation", lambda: store.txn(then=Operation.get("a"))),

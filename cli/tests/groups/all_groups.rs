@@ -125,3 +125,25 @@ fn a_node_that_is_gone_is_reported_once_and_replaced_in_all_groups() {
         (shares == ["1: 20", "2: 20", "4: 20"]).then_some(()).ok_or(format!("{shares:?}"))
     });
 }
+
+#[test]
+fn one_command_sets_an_address_in_all_groups() {
+    let cluster = twenty_groups("address");
+    let address = cluster.address(3).replace("127.0.0.1", "localhost");
+    assert_ne!(address, cluster.address(3));
+    cluster.until(3, &format!("set-address 3 {address}"), "in 20 groups");
+    eventually(|| {
+        let addresses = &cluster.json(1, "members")["nodes"][2]["addresses"];
+        (*addresses == serde_json::json!([address])).then_some(()).ok_or(addresses.to_string())
+    });
+    assert!(cluster.refused(1, "set-address 9 localhost:1").contains("in none of"));
+}
+
+#[test]
+fn health_names_the_emptied_node_that_a_majority_lacks() {
+    let mut cluster = Cluster::with_catalog("emptied-half", 3);
+    cluster.raftctl(1, "create 7 1 2");
+    cluster.lose(2);
+    cluster.open_with_catalog(2);
+    cluster.until(1, "health", "group 7: node 2 runs, but with another data directory");
+}

@@ -220,7 +220,7 @@ fn a_recovered_catalog_that_lacks_its_latest_decisions_loses_no_group() {
     }
     assert_eq!(cluster.read(4, 7), "known");
     assert_eq!(cluster.json(4, "groups")["groups"].as_array().map(Vec::len), Some(3));
-    cluster.until(4, "health", "group 8: this node is a voter, but the catalog has not started");
+    cluster.until(4, "health", "group 8: this node was a voter when it last ran, but the catalog");
 
     [4, 5].into_iter().for_each(|node_id| drop(cluster.start_group(node_id, 8, &[])));
     assert_eq!(cluster.read(4, 8), "unknown");

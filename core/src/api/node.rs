@@ -244,7 +244,7 @@ impl Node {
     /// - One whose only member is this node. Its id cannot form another group here.
     ///
     /// **Errors**: `GroupNotFound`; `GroupExists` if the group runs; `MembershipInvalid` if other
-    /// members may rely on this node's data; `Busy` if a snapshot is still being read: call again;
+    /// members may rely on this node's data; `Busy` if its data is still in use: call again;
     /// `Closed`; `Forked`.
     pub fn forget_group(&self, group_id: GroupId) -> Pending<'_, ()> {
         Pending::new(move |callback| self.inner.handle.forget(group_id, None, callback.deliver))

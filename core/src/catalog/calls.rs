@@ -90,6 +90,9 @@ impl Agent {
         }
         let exists =
             |why: &str| Error::rejected(Code::GroupExists, format!("group {group_id} {why}"));
+        if group_id == self.group.group_id() {
+            return Err(exists("is the catalog itself: choose another id"));
+        }
         if self.node.group(group_id).is_some_and(|group| group.charter.is_none()) {
             return Err(exists("runs on this node, outside the catalog: choose another id"));
         }

@@ -59,16 +59,13 @@ impl Catalog {
             retained_entries: options.retained_entries.min(SNAPSHOT_ENTRIES_MAX / 10),
             ..options
         };
-        let machine = Machine::in_memory(CatalogMachine(applied.clone())).on_reserved_threads();
+        let machine = CatalogMachine { applied: applied.clone(), _handlers: handlers };
+        let machine = Machine::in_memory(machine).on_reserved_threads();
         let group = node.start_group(options, machine)?;
         let agent = Arc::new(Agent::new(handle.clone(), group, scheduler, applied, timeout));
         started.get_or_init(|| Arc::downgrade(&agent));
         let replicas = Replicas::new(agent.clone(), Arc::new(factory));
-        detach(&agent.scheduler, async move {
-            replicas.run().await;
-            // Only now may another catalog start: its callbacks must not overlap with these.
-            drop(handlers);
-        });
+        detach(&agent.scheduler, replicas.run());
         Ok(Catalog(agent))
     }
 

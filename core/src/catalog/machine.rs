@@ -9,14 +9,18 @@ use crate::os::lock::{Mutex, MutexGuard};
 use crate::store::command::{decode, encode};
 use crate::store::waiting::Latch;
 use crate::types::charter::Generation;
-use crate::{Bytes, GroupId, NodeId, StateMachine};
+use crate::{Bytes, GroupId, NodeId, Registration, StateMachine};
 
 /// Begins every command. The last byte is the version of the format.
 const MAGIC: [u8; 4] = *b"cat\x01";
 /// The same for a snapshot.
 const SNAPSHOT_MAGIC: [u8; 4] = *b"cat\x02";
 
-pub struct CatalogMachine(pub Arc<Applied>);
+pub struct CatalogMachine {
+    pub applied: Arc<Applied>,
+    /// They end before `stop` completes, so that the next catalog can start at once.
+    pub _handlers: [Registration; 5],
+}
 
 /// What the state machine has applied.
 pub struct Applied {
@@ -110,7 +114,7 @@ impl Applied {
 
 impl StateMachine for CatalogMachine {
     fn apply(&mut self, entries: &[AppliedEntry]) -> MachineResult<Vec<Bytes>> {
-        let (mut state, mut changed) = (self.0.state(), Vec::new());
+        let (mut state, mut changed) = (self.applied.state(), Vec::new());
         let mut apply = |entry: &AppliedEntry| {
             let before = changed.len();
             // Anything else was proposed to the catalog's group by mistake.
@@ -125,20 +129,20 @@ impl StateMachine for CatalogMachine {
             Ok(outcome.map_or(Bytes::new(), |bytes| Bytes::copy_from_slice(&bytes)))
         };
         let results = entries.iter().map(&mut apply).collect();
-        let node_id = self.0.node_id;
+        let node_id = self.applied.node_id;
         let is_due = |group_id: &GroupId| {
             state.record(*group_id).is_some_and(|record| record.is_on(node_id))
                 || state.eviction(node_id, *group_id).is_some()
         };
         let due: Vec<GroupId> = changed.iter().copied().filter(is_due).collect();
         drop(state);
-        self.0.make_due(due);
-        changed.into_iter().for_each(|group_id| self.0.wake_watchers(group_id));
+        self.applied.make_due(due);
+        changed.into_iter().for_each(|group_id| self.applied.wake_watchers(group_id));
         results
     }
 
     fn save_snapshot(&mut self, writer: &mut dyn SnapshotWriter) -> MachineResult<()> {
-        let bytes = encode(&(SNAPSHOT_MAGIC, &*self.0.state()));
+        let bytes = encode(&(SNAPSHOT_MAGIC, &*self.applied.state()));
         Ok(writer.write_all(&bytes)?)
     }
 
@@ -150,18 +154,18 @@ impl StateMachine for CatalogMachine {
                 "the snapshot is not one of a catalog of this version: check the group's id",
             ));
         };
-        let replaced = std::mem::replace(&mut *self.0.state(), restored);
+        let replaced = std::mem::replace(&mut *self.applied.state(), restored);
         drop(replaced);
-        self.0.make_all_due();
-        self.0.wake_all_watchers();
+        self.applied.make_all_due();
+        self.applied.wake_all_watchers();
         Ok(())
     }
 }
 
 impl Drop for CatalogMachine {
     fn drop(&mut self) {
-        self.0.ended.set();
-        self.0.make_due([]);
-        self.0.wake_all_watchers();
+        self.applied.ended.set();
+        self.applied.make_due([]);
+        self.applied.wake_all_watchers();
     }
 }

@@ -16,6 +16,7 @@
 use std::collections::BTreeSet;
 use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::pin::pin;
+use std::sync::atomic::Ordering;
 use std::sync::Arc;
 
 use super::agent::{Agent, Work};
@@ -89,6 +90,20 @@ impl Replicas {
 
     /// Returns when the catalog has ended, and no callback runs any more.
     pub async fn run(self) {
+        let (agent, mut backoff) = (&self.agent, self.agent.backoff());
+        // The callbacks of two catalogs must not overlap.
+        while agent.node.has_factory.swap(true, Ordering::SeqCst) {
+            agent.work.lock().awaits_predecessor = true;
+            if backoff.pause().await.is_err() {
+                return;
+            }
+        }
+        agent.work.lock().awaits_predecessor = false;
+        self.follow_catalog().await;
+        agent.node.has_factory.store(false, Ordering::SeqCst);
+    }
+
+    async fn follow_catalog(&self) {
         let (agent, mut due, mut was_current) = (&self.agent, Due::default(), false);
         let is_current = || agent.caught_up.is_set() && !agent.is_outside();
         detach(&agent.scheduler, catch_up(agent.clone()));
@@ -301,8 +316,9 @@ impl Replicas {
         let evicted = Evicted { generation, is_move };
         let forget =
             || Pending::new(|done| agent.node.forget(group_id, Some(evicted), done.deliver));
-        let (mut forgotten, mut backoff, end) = (forget().await, agent.backoff(), agent.deadline());
-        // A transfer or a save takes a moment to notice that its group has stopped.
+        let (mut forgotten, mut backoff) = (forget().await, agent.backoff());
+        let end = agent.deadline().at_most(agent.node.options.election_timeout());
+        // A transfer or a callback takes a moment to notice that its group has stopped.
         while forgotten.as_ref().is_err_and(|error| error.code == Code::Busy) && !end.has_passed() {
             backoff.pause().await?;
             forgotten = forget().await;

@@ -30,7 +30,7 @@ mod traits;
 #[cfg(feature = "internals")]
 #[doc(hidden)]
 pub use request::{AnyReply, Argument, RequestKind};
-pub use request::{Request, RequestHandler, SnapshotSaver};
+pub use request::{Request, RequestHandler, SnapshotSaver, StateGuard};
 pub use snapshot_reader::{SnapshotInfo, SnapshotReader};
 pub(crate) use traits::ThreadPool;
 pub use traits::{

@@ -66,8 +66,33 @@ pub trait RequestHandler: Send + 'static {
     /// Takes a request. The next one is sent only after this one was answered. A group stops
     /// without waiting for the answer, but if it starts again in this process, an on-disk state
     /// machine is opened only after that answer. The other kinds start at once, so give each start
-    /// a new, empty state: an old request must not be able to change it.
+    /// a new, empty state: an old request must not be able to change it. A group of any kind is
+    /// deleted only after that answer.
     fn handle(&mut self, request: Request);
+
+    /// Called once when the group has stopped, just before this handler is dropped. If the state's
+    /// files are closed later, by a task or by the last of several owners, keep `guard` until then.
+    fn on_stop(&mut self, guard: StateGuard) {
+        drop(guard);
+    }
+}
+
+/// While it exists, this process neither deletes a stopped group nor opens another on-disk state
+/// machine for it: see [`RequestHandler::on_stop`]. Any thread may drop it.
+pub struct StateGuard {
+    _held: Box<dyn Send + Sync>,
+}
+
+impl StateGuard {
+    pub(crate) fn new(held: impl Send + Sync + 'static) -> StateGuard {
+        StateGuard { _held: Box::new(held) }
+    }
+}
+
+impl std::fmt::Debug for StateGuard {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("StateGuard")
+    }
 }
 
 /// A [`PreparedSnapshot`](super::PreparedSnapshot) that may answer later, from any thread. It is

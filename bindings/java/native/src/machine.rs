@@ -5,7 +5,7 @@
 //! null, the answer comes later: the bridge calls the native method `answer` with the number of the
 //! request.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use jni::objects::JObject;
@@ -13,7 +13,7 @@ use jni::sys::jvalue;
 use jni::{jni_sig, Env};
 use libraft::machine::{
     AppliedEntry, Argument, MachineError, MachineKind, MachineResult, Opened, Reply, Request,
-    RequestHandler, RequestKind, Saved, SnapshotSaver, SnapshotWriter,
+    RequestHandler, RequestKind, Saved, SnapshotSaver, SnapshotWriter, StateGuard,
 };
 use libraft::{Code, Error};
 
@@ -31,7 +31,10 @@ const DESTROY: i32 = 8;
 
 /// The bridge to the program's object. The state machine, its requests and its prepared snapshots
 /// share it. When the last of them is dropped, the program's `destroy` is called.
-pub struct Bridge(JavaObject);
+pub struct Bridge {
+    object: JavaObject,
+    guard: OnceLock<StateGuard>,
+}
 
 /// The result of a call to the bridge.
 pub enum Called {
@@ -87,7 +90,7 @@ impl Bridge {
                 jvalue { j: stream as i64 },
             ];
             // SAFETY: `JavaMachine::new` names these types.
-            unsafe { self.0.call(env, &arguments) }
+            unsafe { self.object.call(env, &arguments) }
         });
         match answer {
             Ok(Some(answer)) => Called::Answered(answer),
@@ -126,7 +129,8 @@ impl JavaMachine {
                 Error::rejected(Code::Internal, "there is no such kind of state machine")
             })?;
         let object = JavaObject::new(env, object, &jni_sig!("(I[BJJ)[B"))?;
-        let (bridge, storages) = (Arc::new(Bridge(object)), OptionStorages::default());
+        let (bridge, storages) =
+            (Arc::new(Bridge { object, guard: OnceLock::new() }), OptionStorages::default());
         Ok(JavaMachine { bridge, kind, quick, storages })
     }
 }
@@ -138,6 +142,10 @@ impl RequestHandler for JavaMachine {
 
     fn quick(&self) -> bool {
         self.quick
+    }
+
+    fn on_stop(&mut self, guard: StateGuard) {
+        self.bridge.guard.get_or_init(|| guard);
     }
 
     fn handle(&mut self, request: Request) {

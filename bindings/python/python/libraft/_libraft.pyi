@@ -635,7 +635,7 @@ class Node:
             UsageError: This node has no data of the group (Code.GROUP_NOT_FOUND), or the group runs
                 here (Code.GROUP_EXISTS), or other members may rely on the data of this node
                 (Code.MEMBERSHIP_INVALID).
-            UnavailableError: A snapshot is still being read (Code.BUSY): call again.
+            UnavailableError: Its data is still in use (Code.BUSY): call again.
         """
 
     def limit_snapshots(self, *, send_bytes_per_second: int, receive_bytes_per_second: int) -> None:
@@ -873,7 +873,10 @@ class Group:
     def stop(self) -> Future[None]:
         """Stops the group on this node, and keeps its data.
 
-        Returns a Future that is done when the library no longer uses the state machine.
+        Returns a Future that is done when the group has stopped.
+
+        It waits for `destroy`, unless a callback is suspended in an `await`. `destroy` then follows
+        that callback, and precedes the next `open` of the group and the catalog's `delete`.
         """
 
     def __eq__(self, other: object, /) -> bool: ...

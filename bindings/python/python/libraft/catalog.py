@@ -5,7 +5,7 @@ import asyncio
 import concurrent.futures
 import inspect
 from collections.abc import Awaitable, Callable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any, TypeAlias
 
 from libraft.machine import ConcurrentStateMachine, StateMachine
@@ -25,12 +25,12 @@ class CatalogGroup:
     """The group's id."""
     generation: int
     """Higher than that of any earlier group of the catalog."""
-    members: list[int]
+    members: list[int] = field(hash=False)
     """The nodes that have its voters, or are to get them, in ascending order.
 
     Empty in `GroupFactory.delete`.
     """
-    leaving: list[int]
+    leaving: list[int] = field(hash=False)
     """The nodes that keep their replicas until a move is complete."""
     settled: bool
     """Whether exactly `members` vote.

@@ -44,7 +44,7 @@ class _AnyStateMachine(abc.ABC):
         """
 
     def destroy(self) -> None:
-        """Called once, when the library no longer uses this object."""
+        """Called once, when the library no longer uses this object. Not a coroutine."""
 
 
 class StateMachine(_AnyStateMachine):
@@ -70,7 +70,10 @@ class ConcurrentStateMachine(_AnyStateMachine, Generic[Prepared]):
         """Writes a view that `prepare_snapshot` returned. Meanwhile `apply` continues."""
 
     def release_snapshot(self, prepared: Prepared) -> None:
-        """Called once for each view from `prepare_snapshot`, when it is no longer needed."""
+        """Called once for each view from `prepare_snapshot`, when it is no longer needed.
+
+        Not a coroutine.
+        """
 
 
 class OnDiskStateMachine(ConcurrentStateMachine[Prepared]):

@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use super::super::calls::completions::Delivered;
 use super::super::calls::inbox::Command;
 use super::super::calls::Done;
+use super::super::machine::lingering::{self, StateId};
 use super::groups::StoppedGroup;
 use super::EventLoop;
 use crate::log::{Lsn, Record};
@@ -117,6 +118,13 @@ impl EventLoop {
         }
         if running.is_some() {
             return refuse(Code::GroupExists, "runs on this node: stop it before it is forgotten");
+        }
+        let (process, incarnation) = (self.node.system.process(), self.node.identity.incarnation);
+        if lingering::is_guarded(StateId { process, incarnation, group_id }) {
+            return refuse(
+                Code::Busy,
+                "has stopped, but a callback of its state machine still runs",
+            );
         }
         match (self.deletions.0.get(&group_id), stopped.zip(held)) {
             (Some(Deletion::Log(..) | Deletion::Snapshots(_)), _) => {

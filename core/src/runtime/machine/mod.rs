@@ -1,6 +1,6 @@
 //! The program's state machines: each has a queue, and a small thread pool drains the queues.
 
+pub(super) mod lingering;
 pub(super) mod queue;
 pub(super) mod save_activity;
 pub(super) mod threads;
-pub(super) mod unanswered;

@@ -15,14 +15,14 @@ use super::super::calls::group_handle::GroupHandle;
 use super::super::calls::inbox::{Command, Inbox, MachineAnswer, NewMachine};
 use super::super::calls::GroupKey;
 use super::super::system::System;
+use super::lingering::{self, StateId};
 use super::save_activity::SaveActivity;
 use super::threads::MachineThreads;
-use super::unanswered::{self, StateId};
 use crate::diagnostics::metrics::GroupMetrics;
 use crate::machine::cancellable::Cancellable;
 use crate::machine::{
     Apply, MachineError, MachineKind, MachineResult, Reply, Request, RequestHandler, Saved,
-    SnapshotSaver, SnapshotWriter, ThreadPool,
+    SnapshotSaver, SnapshotWriter, StateGuard, ThreadPool,
 };
 use crate::os::lock::{Mutex, MutexGuard};
 use crate::types::cancellation::Cancellation;
@@ -155,8 +155,8 @@ struct State {
     failed: bool,
     /// The group has stopped: no more work is done, and answers are ignored.
     closed: bool,
-    /// The state machine was dropped with an unanswered request: see [`unanswered`].
-    is_abandoned: bool,
+    /// The state machine was dropped with an unanswered request: see [`lingering`].
+    unanswered: Option<StateGuard>,
     /// What is discarded when the state machine is dropped.
     until_stopped: Vec<Weak<dyn Discard>>,
     on_dropped: Option<Box<dyn FnOnce() + Send>>,
@@ -305,14 +305,19 @@ impl MachineQueue {
         let done = state.on_dropped.take();
         let releases = std::mem::take(&mut state.waiting);
         let until_stopped = std::mem::take(&mut state.until_stopped);
-        if self.kind == MachineKind::OnDisk && self.has_open_request.load(Ordering::Relaxed) {
-            state.is_abandoned = true;
-            unanswered::insert(self.state_id);
+        if self.has_open_request.load(Ordering::Relaxed) {
+            state.unanswered.get_or_insert_with(|| lingering::guard(self.state_id));
         }
         drop(state);
         until_stopped.iter().filter_map(Weak::upgrade).for_each(|held| held.discard());
         releases.into_iter().for_each(|release| drop_quietly(self.group_id, release));
-        let machine = self.machine.lock().take();
+        let mut machine = self.machine.lock().take();
+        if let Some(machine) = &mut machine {
+            let guard = lingering::guard(self.state_id);
+            if catch_unwind(AssertUnwindSafe(|| machine.on_stop(guard))).is_err() {
+                tracing::error!(group = self.group_id, "`on_stop` of a state machine panicked");
+            }
+        }
         drop_quietly(self.group_id, machine);
         if let Some(done) = done {
             done();
@@ -344,7 +349,9 @@ impl MachineQueue {
 
     fn open(self: &Arc<MachineQueue>) {
         let queue = self.clone();
-        if unanswered::wait(self.state_id, move || queue.resume_with(Work::Open)) {
+        if self.kind == MachineKind::OnDisk
+            && lingering::wait(self.state_id, move || queue.resume_with(Work::Open))
+        {
             tracing::warn!(
                 group = self.group_id,
                 "the group starts when its previous state machine has answered its last request"
@@ -422,10 +429,9 @@ impl MachineQueue {
 
     fn end_request(&self, mut state: MutexGuard<'_, State>) {
         self.has_open_request.store(false, Ordering::Relaxed);
-        if std::mem::take(&mut state.is_abandoned) {
-            drop(state);
-            unanswered::remove(self.state_id);
-        }
+        let guard = state.unanswered.take();
+        drop(state);
+        drop(guard);
     }
 
     /// Frees the buffer of a group that sleeps.

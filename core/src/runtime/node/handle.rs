@@ -74,6 +74,8 @@ pub(crate) struct NodeHandle {
     pub(in crate::runtime) transfers: Arc<Transfers>,
     pub(in crate::runtime) backups: Arc<Backups>,
     backup_schedule: Arc<BackupSchedule>,
+    /// Held by the catalog that may call its factory. The last callbacks outlast a catalog's stop.
+    pub(crate) has_factory: AtomicBool,
     /// The sums of the metrics of all groups.
     counters: Arc<Counters>,
     /// Time to write and sync the log.
@@ -227,6 +229,7 @@ impl NodeHandle {
             counters: Arc::default(),
             sync_times: Histogram::default(),
             round_trips: Mutex::default(),
+            has_factory: AtomicBool::new(false),
             wants_free_space: AtomicBool::new(false),
             completions,
             machine_threads: Arc::default(),
@@ -481,6 +484,7 @@ impl NodeHandle {
             awaited_groups,
             awaited_from_catalog,
             missed_groups,
+            peers: self.reachable_nodes.lock().iter().map(|(peer, _)| *peer).collect(),
         };
         health::of_node(&facts, &groups)
     }

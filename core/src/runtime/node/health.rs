@@ -6,8 +6,9 @@ use std::time::Duration;
 
 use super::super::calls::group_handle::GroupHandle;
 use crate::options::NodeOptions;
-use crate::types::ids::{GroupId, NodeId};
-use crate::types::status::{Health, NodeStatus};
+use crate::types::ids::{GroupId, NodeId, Uuid};
+use crate::types::message::PeerIdentity;
+use crate::types::status::{GroupStatus, Health, MemberRole, NodeStatus};
 
 /// A snapshot storage call counts as hanging after this long. Objects are a few megabytes at most.
 pub(in crate::runtime) const STORAGE_CALL_MAX: Duration = Duration::from_secs(5);
@@ -54,13 +55,33 @@ pub(super) struct NodeFacts<'a> {
     pub awaited_from_catalog: Vec<GroupId>,
     /// Other groups that are not running, each with the leader that considers this node a member.
     pub missed_groups: Vec<(GroupId, NodeId)>,
+    /// The nodes that are heard, each with its present directory.
+    pub peers: Vec<PeerIdentity>,
+}
+
+/// To a replica, a member whose directory was replaced is only silent.
+fn emptied_members(group: &GroupHandle, peers: &[PeerIdentity]) -> Vec<String> {
+    let members = group.members();
+    let is_emptied = |peer: &&PeerIdentity| {
+        let of_node = || members.iter().filter(|member| member.node_id == peer.node_id);
+        of_node().any(|it| it.role != MemberRole::Learner && it.incarnation != Uuid::default())
+            && of_node().all(|member| member.incarnation != peer.incarnation)
+    };
+    let describe = |peer: &PeerIdentity| {
+        format!("node {} runs, but with another data directory, which has no vote", peer.node_id)
+    };
+    peers.iter().filter(is_emptied).map(describe).collect()
 }
 
 pub(super) fn of_node(facts: &NodeFacts<'_>, groups: &[Arc<GroupHandle>]) -> Health {
     let mut problems = facts.problems();
     let mut can_stop = !facts.is_stuck();
     for group in groups {
-        let (of_group, group_can_stop) = group.health();
+        let (mut of_group, group_can_stop) = group.health();
+        let lacks_leader = |it: GroupStatus| it.leader.is_none() && it.failure.is_none();
+        if !of_group.is_empty() && lacks_leader(group.status()) {
+            of_group.extend(emptied_members(group, &facts.peers));
+        }
         let group_id = group.options.group_id;
         problems.extend(of_group.iter().map(|problem| format!("group {group_id}: {problem}")));
         can_stop &= group_can_stop;
@@ -72,7 +93,7 @@ pub(super) fn of_node(facts: &NodeFacts<'_>, groups: &[Arc<GroupHandle>]) -> Hea
         )
     }));
     problems.extend(facts.awaited_from_catalog.iter().map(|group_id| {
-        format!("group {group_id}: this node is a voter, but the catalog has not started the group")
+        format!("group {group_id}: this node was a voter when it last ran, but the catalog has not started the group")
     }));
     problems.extend(facts.missed_groups.iter().map(|(group_id, leader)| {
         format!(
@@ -169,6 +190,7 @@ mod tests {
             awaited_groups: Vec::new(),
             awaited_from_catalog: Vec::new(),
             missed_groups: Vec::new(),
+            peers: Vec::new(),
             oldest_storage_call: Some(("put", Duration::from_secs(1))),
         };
         change(&mut facts);

@@ -190,7 +190,10 @@ class Cluster(Generic[_T]):
                 shutil.rmtree(self._folder(node_id))
 
     def start(self, *node_ids: int, wait: bool = True) -> None:
-        """Starts stopped nodes. If a majority then runs, calls `wait_ready`, unless not `wait`."""
+        """Starts stopped nodes. If a majority then runs, calls `wait_ready`, unless not `wait`.
+
+        Pass `wait=False` if a group on only some of the nodes will still lack its own majority.
+        """
         for node_id in node_ids:
             self._check(node_id, is_running=False)
         for node_id in sorted(set(node_ids)):

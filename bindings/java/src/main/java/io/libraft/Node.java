@@ -229,7 +229,7 @@ public final class Node implements AutoCloseable {
      * @return completes when the deletion is durable; fails with {@link ErrorCode#GROUP_NOT_FOUND},
      *     with {@link ErrorCode#GROUP_EXISTS} if the group runs, with {@link
      *     ErrorCode#MEMBERSHIP_INVALID} if other members may rely on this node's data, or with
-     *     {@link ErrorCode#BUSY} if a snapshot is still being read: call again
+     *     {@link ErrorCode#BUSY} if its data is still in use: call again
      */
     public CompletableFuture<Void> forgetGroup(long groupId) {
         PendingCall<Void> call = new PendingCall<>(null, 0, done -> null);

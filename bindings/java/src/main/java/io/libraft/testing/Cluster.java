@@ -184,7 +184,8 @@ public final class Cluster<T> implements AutoCloseable {
     }
 
     /**
-     * Starts stopped nodes. If a majority then runs, calls {@link #waitReady}.
+     * Starts stopped nodes. If a majority then runs, calls {@link #waitReady}. Use {@link
+     * #startWithoutWaiting} if a group on only some of the nodes will still lack its own majority.
      *
      * @param nodeIds their ids
      */

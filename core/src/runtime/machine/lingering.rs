@@ -1,0 +1,61 @@
+//! The state machines that linger after their groups have stopped.
+//!
+//! A group stops without waiting for an answer, so the program may still be applying entries. If
+//! the group started again meanwhile, an on-disk state machine would report an index that is about
+//! to change, and the entries would be applied twice. If it were deleted, its state would return.
+//! So both wait. The node may be closed and opened again in between, which is why the table belongs
+//! to the process.
+
+use std::collections::BTreeMap;
+
+use crate::machine::StateGuard;
+use crate::os::lock::Mutex;
+use crate::os::process_local::ProcessLocal;
+use crate::types::ids::{GroupId, Uuid};
+
+/// Identifies the state of a replica.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(in crate::runtime) struct StateId {
+    /// See [`System::process`](super::super::system::System::process).
+    pub(in crate::runtime) process: u64,
+    pub(in crate::runtime) incarnation: Uuid,
+    pub(in crate::runtime) group_id: GroupId,
+}
+
+#[derive(Default)]
+struct Guarded {
+    guards: usize,
+    waiters: Vec<Box<dyn FnOnce() + Send>>,
+}
+
+static GUARDED: ProcessLocal<Mutex<BTreeMap<StateId, Guarded>>> = ProcessLocal::new();
+
+struct Guard(StateId);
+
+impl Drop for Guard {
+    fn drop(&mut self) {
+        let mut table = GUARDED.get().lock();
+        // A forked child has a new table.
+        let Some(guarded) = table.get_mut(&self.0) else { return };
+        guarded.guards -= 1;
+        let released = if guarded.guards == 0 { table.remove(&self.0) } else { None };
+        drop(table);
+        released.into_iter().flat_map(|it| it.waiters).for_each(|waiter| waiter());
+    }
+}
+
+/// Records that the program may use the state until the result is dropped.
+pub(super) fn guard(state: StateId) -> StateGuard {
+    GUARDED.get().lock().entry(state).or_default().guards += 1;
+    StateGuard::new(Guard(state))
+}
+
+pub(in crate::runtime) fn is_guarded(state: StateId) -> bool {
+    GUARDED.get().lock().contains_key(&state)
+}
+
+/// Returns whether the state is guarded. If so, `waiter` is called when it no longer is.
+pub(super) fn wait(state: StateId, waiter: impl FnOnce() + Send + 'static) -> bool {
+    let mut table = GUARDED.get().lock();
+    table.get_mut(&state).map(|guarded| guarded.waiters.push(Box::new(waiter))).is_some()
+}
