@@ -7,7 +7,7 @@ import java.util.concurrent.CompletionStage;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
-import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.BooleanSupplier;
 import java.util.function.Function;
 
@@ -30,11 +30,11 @@ import java.util.function.Function;
  * changes, and release a lock or a lease that is granted nevertheless. They do not undo a write.
  * A call for a lock or a lease is also cancelled by a {@code get} that times out or is interrupted.
  *
- * <p>On a dependent future, these cancel a call for a lock or a lease that has not completed yet,
- * for all its dependents. They affect no other call, nor one that is made inside a stage, as in
- * {@code thenCompose}. Once the call has completed, they release nothing, but {@code cancel} and
- * {@code orTimeout} may skip the stage that would have unlocked. So put a timeout on the call
- * itself, or use {@link LockOptions#timeout}.
+ * <p>On a dependent future, these cancel the call at the start of its chain, if that still waits
+ * for a lock or a lease. They do not reach a call that is made inside a stage, as in
+ * {@code thenCompose}, or that is an argument, as of {@code thenCombine} or {@code allOf}. Nor do
+ * they release a lock that was granted, though they may skip the stage that would have unlocked. So
+ * put a timeout on the call itself, or use {@link LockOptions#timeout}.
  *
  * @param <T> the result
  */
@@ -53,13 +53,19 @@ public final class Pending<T> extends CompletableFuture<T> {
         SIGNAL
     }
 
+    /** Whether the program gets the lock or the lease. Decided once, before its future is done. */
+    private enum Decision {
+        GRANTED,
+        ABANDONED
+    }
+
     final Effect effect;
 
     /** The {@code GRANT} call that this future depends on, or null. */
     private final Pending<?> grant;
 
-    /** Of a {@code GRANT} call: set by its result or by a dependent that gives up, never both. */
-    private final AtomicBoolean isDecided;
+    /** Of a {@code GRANT} call: holds null until it is decided. */
+    private final AtomicReference<Decision> decision;
 
     /** Of a {@code GRANT} call: the error that has ended the wait for it. */
     private volatile Error abandonedBy;
@@ -70,6 +76,7 @@ public final class Pending<T> extends CompletableFuture<T> {
     /**
      * Where threads wait for a call that can be cancelled, or null. It opens before the
      * continuations of a cancellation run, because no watchdog replaces a thread that they block.
+     * A dependent cancels it, and so this call, before the continuations of either run.
      */
     private volatile CompletableFuture<Void> gate;
 
@@ -83,7 +90,7 @@ public final class Pending<T> extends CompletableFuture<T> {
     private Pending(Effect effect, Pending<?> grant) {
         this.effect = effect;
         this.grant = grant;
-        isDecided = effect == Effect.GRANT ? new AtomicBoolean() : null;
+        decision = effect == Effect.GRANT ? new AtomicReference<>() : null;
     }
 
     /**
@@ -201,16 +208,33 @@ public final class Pending<T> extends CompletableFuture<T> {
 
     @Override
     public boolean complete(T value) {
-        if (effect == Effect.GRANT) {
-            return endEarly(() -> decide() && super.complete(value));
-        }
-        return endEarly(() -> super.complete(value));
+        return !isGateCancelled() && endEarly(() -> super.complete(value));
+    }
+
+    @Override
+    public boolean isDone() {
+        return super.isDone() || isGateCancelled();
+    }
+
+    @Override
+    public boolean isCancelled() {
+        return super.isCancelled() || isGateCancelled();
+    }
+
+    @Override
+    public boolean isCompletedExceptionally() {
+        return super.isCompletedExceptionally() || isGateCancelled();
+    }
+
+    @Override
+    public T getNow(T valueIfAbsent) {
+        return isGateCancelled() ? join() : super.getNow(valueIfAbsent);
     }
 
     @Override
     public boolean completeExceptionally(Throwable error) {
         Objects.requireNonNull(error, "error");
-        return endEarly(() -> super.completeExceptionally(error));
+        return !isGateCancelled() && endEarly(() -> super.completeExceptionally(error));
     }
 
     @Override
@@ -240,15 +264,23 @@ public final class Pending<T> extends CompletableFuture<T> {
 
     /**
      * Runs {@code end}, and cancels the grant that this future still waits for. The grant is
-     * decided first, so that no lock arrives in between. It is cancelled last, so that this future
-     * keeps its own error. Stages complete their futures without the public methods, so only the
-     * program and its timeouts end a dependent here.
+     * decided first, so that no lock arrives in between. Its continuations run last, so that this
+     * future keeps its own error. Stages complete their futures without the public methods, so only
+     * the program and its timeouts end a dependent here.
      */
     private boolean endEarly(BooleanSupplier end) {
         if (effect == Effect.SIGNAL) {
             return false;
         }
-        boolean isAbandoned = grant != null && !isDone() && grant.decide();
+        if (effect == Effect.GRANT
+                && decision.compareAndExchange(null, Decision.ABANDONED) == Decision.GRANTED) {
+            // No code of the program runs between that decision and the result.
+            while (!isDone()) {
+                Thread.yield();
+            }
+            return false;
+        }
+        boolean isAbandoned = grant != null && !isDone() && grant.decide(Decision.ABANDONED);
         if (isAbandoned) {
             hasAbandonedGrant = true;
         }
@@ -258,6 +290,9 @@ public final class Pending<T> extends CompletableFuture<T> {
             Runnable action = withdrawal;
             if (action != null) {
                 withdrawWhenDone(action);
+            }
+            if (isAbandoned) {
+                whenComplete((result, error) -> grant.cancelGate());
             }
             return end.getAsBoolean();
         } finally {
@@ -276,7 +311,19 @@ public final class Pending<T> extends CompletableFuture<T> {
     }
 
     private boolean isGateClosed() {
-        return gate != null && !isDone();
+        return gate != null && !super.isDone();
+    }
+
+    private boolean isGateCancelled() {
+        return gate != null && gate.isCancelled();
+    }
+
+    /** Cancels the call, but leaves its continuations to a later {@code cancel}. */
+    private void cancelGate() {
+        Runnable action = withdrawal;
+        if (action != null && !isDone() && gate.cancel(false)) {
+            action.run();
+        }
     }
 
     private void openGate() {
@@ -298,8 +345,8 @@ public final class Pending<T> extends CompletableFuture<T> {
                 });
     }
 
-    private boolean decide() {
-        return isDecided.compareAndSet(false, true);
+    private boolean decide(Decision outcome) {
+        return decision.compareAndSet(null, outcome);
     }
 
     /**
@@ -313,7 +360,7 @@ public final class Pending<T> extends CompletableFuture<T> {
         }
         // First, so that a result that loses the decision finds it.
         call.abandonedBy = error;
-        if (call.decide()) {
+        if (call.decide(Decision.ABANDONED)) {
             throw error;
         }
         call.abandonedBy = null;
@@ -323,8 +370,10 @@ public final class Pending<T> extends CompletableFuture<T> {
         Shortage.pauseAfter(error);
     }
 
-    private boolean cancelGrant() {
-        return grant != null && grant.cancel(false);
+    private void cancelGrant() {
+        if (grant != null) {
+            grant.cancel(false);
+        }
     }
 
     /** Throws {@code reason}, unless a lock or a lease came first, which the caller must get. */
@@ -348,8 +397,8 @@ public final class Pending<T> extends CompletableFuture<T> {
             // The result came first.
             return;
         }
-        boolean mayTakeEffect = effect == Effect.WRITE && !cancelGrant();
-        throw wrap.apply(deadlock(mayTakeEffect ? Outcome.UNKNOWN : Outcome.REJECTED));
+        cancelGrant();
+        throw wrap.apply(deadlock(effect == Effect.WRITE ? Outcome.UNKNOWN : Outcome.REJECTED));
     }
 
     static boolean wouldDeadlock() {
@@ -394,7 +443,7 @@ public final class Pending<T> extends CompletableFuture<T> {
      * returns whether the program gets it.
      */
     boolean succeed(T result) {
-        if (isDone() || effect == Effect.GRANT && !decide()) {
+        if (isDone() || effect == Effect.GRANT && !decide(Decision.GRANTED)) {
             if (abandonedBy != null) {
                 fail(abandonedBy);
             }
@@ -438,7 +487,9 @@ public final class Pending<T> extends CompletableFuture<T> {
 
     /** This future must be done. */
     void completeAgain() {
-        super.complete(null);
+        if (super.isDone()) {
+            super.complete(null);
+        }
         if (hasAbandonedGrant) {
             cancelGrant();
         }

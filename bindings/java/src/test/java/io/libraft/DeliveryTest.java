@@ -13,6 +13,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.BlockingQueue;
+import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CountDownLatch;
@@ -282,6 +283,8 @@ class DeliveryTest {
                 new Thread(() -> cancelled.cancel(false)).start();
                 try {
                     OneNode.await(blocks);
+                    assertTrue(call.isCancelled());
+                    assertThrows(CancellationException.class, call::join);
                     held.unlock();
                     OneNode.await(store.lock("x")).unlock();
                     assertEquals(1, begun.get(), "the other one is left to the cancelling thread");

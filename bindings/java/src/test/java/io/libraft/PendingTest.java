@@ -37,7 +37,7 @@ class PendingTest extends OneStore {
             assertRefused(Outcome.REJECTED, wait, () -> store.get("k"));
             assertRefused(Outcome.UNKNOWN, wait, () -> store.delete("k"));
             assertRefused(Outcome.REJECTED, wait, () -> store.lock("held"));
-            assertRefused(Outcome.REJECTED, wait, () -> store.lock("held").thenApply(Lock::token));
+            assertRefused(Outcome.UNKNOWN, wait, () -> store.lock("held").thenApply(Lock::token));
             assertRefused(
                     Outcome.UNKNOWN,
                     wait,
