@@ -7,6 +7,7 @@ use serde_json::{json, Value};
 
 use crate::arguments::Target;
 use crate::ask::{ask, lines};
+use crate::catalog::{is_on, Catalog};
 use crate::members::{members_of, step, submit};
 use crate::text::{number, print_table, text};
 use crate::Outcome;
@@ -37,12 +38,15 @@ pub fn undrain(target: &Target) -> Outcome<()> {
 /// node, as it was before.
 pub fn set_address(target: &Target, node: u64, address: &str) -> Outcome<Value> {
     let (mut first, mut count, mut outdated) = (None, 0, Vec::new());
+    let (mut seen, mut unseen) = (BTreeSet::new(), BTreeSet::new());
     for group in lines(&target.directory, &["groups"])? {
         let group = group?;
+        let (status, is_open) = (&group["status"], !members_of(&group).is_empty());
+        let ids = if is_open { &mut seen } else { &mut unseen };
+        ids.insert(number(&status["group_id"]));
         let of_node = || members_of(&group).iter().filter(|member| member["node_id"] == node);
         if of_node().any(|member| member["address"] != address) {
             // Those without a leader come last, because the first failure ends the command.
-            let status = &group["status"];
             outdated.push((status["leader"].is_null(), number(&status["group_id"])));
         }
         if of_node().next().is_some() {
@@ -58,6 +62,17 @@ pub fn set_address(target: &Target, node: u64, address: &str) -> Outcome<Value> 
             let all = outdated.len();
             eprintln!("{done} of {all} groups were changed before group {group_id} failed: repeat the command");
         })?;
+    }
+    let of_catalog = Catalog::find(&target.directory)?.map(|it| it.list()).transpose()?;
+    let on_node = of_catalog.iter().flatten().filter(|group| is_on(group, node));
+    unseen.extend(on_node.map(|group| group.group_id).filter(|id| !seen.contains(id)));
+    if let Some(group_id) = unseen.first() {
+        let message = format!(
+            "the address is set in {count} groups, but {} more do not run here, such as group \
+             {group_id}: repeat the command on node {node} when it runs all of its groups",
+            unseen.len()
+        );
+        return Err(message.into());
     }
     match target.json {
         true => println!("{}", json!({ "groups": count, "changed_groups": outdated.len() })),

@@ -283,7 +283,7 @@ pub unsafe extern "C" fn libraft_generate_cluster_key(
 /// node and returns LIBRAFT_ERR_WOULD_DEADLOCK. It waits for callbacks that are running, and for a
 /// prepared snapshot that is being saved. It does not wait for other pending requests to a state
 /// machine: the program may still answer them, and the library destroys the state machine after the
-/// last answer.
+/// last answer. Until it has destroyed an on-disk one, no other process can open the directory.
 /// **Ownership**: not transferred; the handle must still be freed with libraft_node_free.
 /// **Errors**: LIBRAFT_ERR_WOULD_DEADLOCK, LIBRAFT_ERR_INVALID_ARGUMENT,
 /// LIBRAFT_ERR_INVALID_HANDLE, LIBRAFT_ERR_FORKED. LIBRAFT_ERR_STORAGE_FAILED or LIBRAFT_ERR_IO if

@@ -65,7 +65,8 @@ export interface MachineWithOptions {
  * throws or rejects, the node's health fails, and the call is repeated.
  *
  * Closing the node does not wait for a call: it aborts `signal`, and ignores the result. The call
- * is repeated when the node is opened again, so let it end before that.
+ * is repeated when the node is opened again. This thread waits for the first call to end before
+ * that, but another thread or process does not.
  */
 export interface GroupFactory {
   /**

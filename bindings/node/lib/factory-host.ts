@@ -16,6 +16,9 @@ import { checkGroupOptions, toFunction } from './options';
 import { kindOf } from './results';
 import { withArchives, type RunningGroups } from './running-groups';
 
+/** The last call for each group, while it runs. It may outlive its node. */
+const lastCalls = new Map<string, Promise<void>>();
+
 export class FactoryHost {
   readonly id: number;
   /** Called when the catalog has ended. */
@@ -38,12 +41,23 @@ export class FactoryHost {
   }
 
   /** Calls the method that a request is for. */
-  async answer({ kind, request, group }: FactoryRequest): Promise<void> {
+  async answer(request: FactoryRequest): Promise<void> {
+    const key = this.#groups.keyOf(request.group.groupId);
+    const previous = lastCalls.get(key);
+    const call = this.#call(request, previous).then(() => previous);
+    lastCalls.set(key, call);
+    await call;
+    if (lastCalls.get(key) === call) lastCalls.delete(key);
+  }
+
+  async #call({ kind, request, group }: FactoryRequest, previous?: Promise<void>): Promise<void> {
     if (this.#stopped) return bridge.abandon(request);
     const controller = new AbortController();
     const { signal } = controller;
     const { groupId } = group;
     this.#pending.set(request, controller);
+    if (previous !== undefined) await previous;
+    if (this.#stopped) return;
     try {
       if (kind === Kind.FactoryStart) {
         this.#start(request, groupId, await this.#factory.start(withJson(group), signal));

@@ -62,7 +62,7 @@ export class RunningGroups {
 
   /** Orders a state machine of the program after the earlier ones of its group. */
   track(groupId: bigint, host: MachineHost): void {
-    const key = this.#keyOf(groupId);
+    const key = this.keyOf(groupId);
     host.predecessors = destructions.get(key);
     const own = new Promise<void>((resolve) => (host.onDestroyed = resolve));
     const all = Promise.all([host.predecessors, own]).then(() => {
@@ -71,7 +71,8 @@ export class RunningGroups {
     destructions.set(key, all);
   }
 
-  #keyOf(groupId: bigint): string {
+  /** Identifies the state of a group in this process. */
+  keyOf(groupId: bigint): string {
     return `${this.#incarnation}/${groupId}`;
   }
 
@@ -93,7 +94,7 @@ export class RunningGroups {
    */
   async release(groupId: bigint): Promise<void> {
     this.#failures.delete(groupId);
-    const destroyed = destructions.get(this.#keyOf(groupId));
+    const destroyed = destructions.get(this.keyOf(groupId));
     if (destroyed === undefined) return;
     let timer: NodeJS.Timeout | undefined;
     const late = new Promise((_, reject) => {

@@ -196,6 +196,23 @@ test('the next open and a deletion wait for the promise of destroy', async (t) =
   assert.deepEqual(events, ['open', 'destroy', 'open', 'destroy', 'delete']);
 });
 
+test('a delete that outlives its node ends before it is repeated', async (t) => {
+  const [directory, deleting, mayDelete] = [folder(t), gate(), gate()];
+  const slow = Object.assign(new Rooms(), { delete: () => (deleting.open(), mayDelete) });
+  const first = await openNode(directory);
+  const catalog = await startCatalog(first, slow);
+  await catalog.createGroup({ groupId: ROOM, members: [1] });
+  const failed = errorOf(catalog.deleteGroup(ROOM));
+  await deleting;
+  await Promise.all([first.close(), failed]);
+  const [node, rooms] = [await openNode(directory), new Rooms()];
+  await startCatalog(node, rooms);
+  await problemOn(node, 'a callback of the program hangs');
+  assert.deepEqual(rooms.deleted, []);
+  mayDelete.open();
+  await eventually('it is repeated', () => rooms.deleted.length === 1);
+});
+
 test('a group is deleted while its snapshot is being saved', async (t) => {
   const [rooms, saving] = [new Rooms(), gate()];
   const saveSnapshot = (writable) => (saving.open(), once(writable, 'close'));

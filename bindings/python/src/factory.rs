@@ -16,7 +16,7 @@ use crate::interface::group_options;
 use crate::interpreter::{attach, call, exclusively};
 use crate::lifecycle::OpenNode;
 use crate::machine::{has_coroutines, running_loop, Checked};
-use crate::request::check_done;
+use crate::request::{check_done, end_orphaned_tasks, is_awaitable};
 use crate::started::{GroupState, Started};
 
 pub struct Factory {
@@ -41,6 +41,7 @@ impl Factory {
             );
             return Err(wrong_type(py, &message));
         }
+        end_orphaned_tasks(py)?;
         let event_loop = running_loop(py)?;
         let callback_loop = match (has_coroutines(factory, &["start", "delete"])?, &event_loop) {
             (false, _) => 0,
@@ -68,10 +69,15 @@ impl Factory {
         static SETTLE: PyOnceLock<Py<PyAny>> = PyOnceLock::new();
         let arguments = PyTuple::new(py, [catalog::to_python(py, group)?])?;
         let returned = call(&self.factory.bind(py).getattr(name)?, &arguments)?;
+        if let Some(event_loop) = self.event_loop.as_ref().filter(|_| is_awaitable(&returned)) {
+            self.started.add_callback_loop(event_loop.as_ptr() as usize);
+        }
         let started = self.started.clone();
         let is_closing =
             PyCFunction::new_closure(py, None, None, move |_, _| started.is_closing())?;
-        let arguments = (returned, &self.event_loop, is_closing).into_pyobject(py)?;
+        // A cancellation ends no thread that `delete` awaits, which could then delete a new state.
+        let may_cancel = name != "delete";
+        let arguments = (returned, &self.event_loop, is_closing, may_cancel).into_pyobject(py)?;
         call(SETTLE.import(py, "libraft.catalog", "settle")?, &arguments)
     }
 

@@ -16,10 +16,10 @@ use crate::arguments::{object_name, type_name};
 use crate::awaited::AwaitedCalls;
 use crate::entry;
 use crate::error::{invalid, wrong_type};
-use crate::interpreter::{attach, call};
+use crate::interpreter::{attach, call, try_attach};
 use crate::lifecycle::OpenNode;
 use crate::log;
-use crate::request::{await_on, check_done, is_awaitable, Unanswered};
+use crate::request::{await_on, check_done, end_orphaned_tasks, is_awaitable, Unanswered};
 use crate::snapshot::{NativeReader, NativeWriter};
 
 /// The program's state machine, and the event loop that its asynchronous callbacks run on. Prepared
@@ -56,6 +56,7 @@ impl Checked {
     ) -> PyResult<Checked> {
         let py = machine.py();
         let kind = kind_of(machine)?;
+        end_orphaned_tasks(py)?;
         for name in ["destroy", "release_snapshot"] {
             if machine.hasattr(name)? && has_coroutines(machine, &[name])? {
                 let message = format!(
@@ -225,7 +226,8 @@ impl Drop for Program {
     fn drop(&mut self) {
         let machine = self.machine.take();
         let event_loop = self.event_loop.take();
-        attach(|py| {
+        // The interpreter's own thread may get here while it ends, and must not sleep forever.
+        try_attach(|py| {
             if let Some(machine) = machine {
                 let machine = machine.into_bound(py);
                 let destroyed = machine
@@ -280,7 +282,7 @@ impl SnapshotSaver for Prepared {
 impl Drop for Prepared {
     fn drop(&mut self) {
         let Some(snapshot) = self.snapshot.take() else { return };
-        attach(|py| {
+        try_attach(|py| {
             let Some(machine) = &self.program.machine else { return };
             let machine = machine.bind(py);
             let released = machine

@@ -342,6 +342,9 @@ impl Node {
     /// The data directory can be opened again when this returns. Does nothing if the node is
     /// closed.
     ///
+    /// It does not wait for a state machine's coroutine that is suspended. If that of an on-disk
+    /// one is, other processes can open the directory only after its end.
+    ///
     /// Blocks until running callbacks have returned; other threads continue. In a callback, or in a
     /// coroutine on the event loop that callbacks run on, this begins to close the node and raises
     /// UsageError: use `aclose` there.

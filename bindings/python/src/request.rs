@@ -9,13 +9,13 @@ use libraft::machine::{AnyReply, MachineResult, Opened, Reply, RequestKind};
 use pyo3::exceptions::PyRuntimeError;
 use pyo3::prelude::*;
 use pyo3::sync::PyOnceLock;
-use pyo3::types::{PyInt, PyList};
+use pyo3::types::{PyInt, PyList, PyTuple};
 
 use crate::arguments::{number, type_name};
 use crate::awaited::AwaitedCalls;
 use crate::entry;
 use crate::error::{of_callback, wrong_type};
-use crate::interpreter::try_attach;
+use crate::interpreter::{call, try_attach};
 use crate::machine::{Prepared, Program};
 
 /// A request that the program has not answered yet.
@@ -205,6 +205,12 @@ pub fn await_on(
     });
     // Without memory for `pending` the request was dropped, which answers it with an error.
     started.unwrap_or(None)
+}
+
+/// Interrupts the callbacks whose event loops were closed, for which a new start would wait.
+pub fn end_orphaned_tasks(py: Python<'_>) -> PyResult<()> {
+    static END: PyOnceLock<Py<PyAny>> = PyOnceLock::new();
+    call(END.import(py, "libraft._tasks", "end_orphans")?, &PyTuple::empty(py)).map(drop)
 }
 
 /// A request whose callback is being awaited. It is called with the task when the task is done. If

@@ -148,11 +148,15 @@ impl Started {
         drop(removed);
     }
 
+    pub fn add_callback_loop(&self, address: usize) {
+        self.table.lock().callback_loops.insert(address);
+    }
+
     pub fn callback_loops(&self) -> HashSet<usize> {
         self.table.lock().callback_loops.clone()
     }
 
-    /// Cancels the coroutines of the catalog's factory, for which the close would wait.
+    /// Cancels the coroutines of the factory's `start`, for which the close would wait.
     pub fn begin_close(&self) {
         self.is_closing.store(true, Ordering::Relaxed);
     }

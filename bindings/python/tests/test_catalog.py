@@ -176,10 +176,11 @@ def test_close_waits_for_a_callback_and_destroys_what_it_returns(open_node: Open
     assert rooms.machines[ROOM].destroyed == 1
 
 
-def test_coroutines_run_on_the_event_loop_and_close_cancels_them(open_node: OpenNode) -> None:
+def test_coroutines_run_on_the_event_loop_and_close_waits_for_delete(open_node: OpenNode) -> None:
     async def main() -> None:
-        deleting, cancelled = asyncio.Event(), asyncio.Event()
+        deleting, may_delete = asyncio.Event(), asyncio.Event()
         applying, may_apply = asyncio.Event(), asyncio.Event()
+        starting, cancelled = asyncio.Event(), asyncio.Event()
 
         class Suspended(Counter):
             async def apply(self, entries: list[libraft.Entry]) -> Any:  # type: ignore[override]
@@ -190,14 +191,18 @@ def test_coroutines_run_on_the_event_loop_and_close_cancels_them(open_node: Open
 
         class Asynchronous(libraft.GroupFactory):
             async def start(self, group: CatalogGroup) -> Counter:
+                if group.group_id != ROOM:
+                    starting.set()
+                    try:
+                        await asyncio.Event().wait()
+                    finally:
+                        cancelled.set()
                 return machine
 
             async def delete(self, group: CatalogGroup) -> None:
                 deleting.set()
-                try:
-                    await asyncio.Event().wait()
-                finally:
-                    cancelled.set()
+                await may_delete.wait()
+                deleting.clear()
 
         node = open_node()
         catalog = start_alone(node, Asynchronous())
@@ -212,8 +217,15 @@ def test_coroutines_run_on_the_event_loop_and_close_cancels_them(open_node: Open
         may_apply.set()
         await deleting.wait()
         assert machine.destroyed == 1
-        await node.aclose()
+        catalog.create_group(9, [1])
+        await starting.wait()
+        closed = node.aclose()
         await cancelled.wait()
+        # Two of the periods in which a callback's thread looks whether to cancel it.
+        assert not (await asyncio.wait([asyncio.ensure_future(closed)], timeout=0.2))[0]
+        may_delete.set()
+        await closed
+        assert not deleting.is_set()
 
     asyncio.run(asyncio.wait_for(main(), TIMEOUT_S))
 

@@ -323,3 +323,49 @@ asyncio.run(main())
 """
     assert not run(program, tmp_path).stderr
     assert count_of(tmp_path) == 1
+
+
+SUSPENDED = """
+import asyncio, subprocess
+
+class Files(libraft.OnDiskStateMachine):
+    def open(self, *_):
+        pass
+    sync = prepare_snapshot = save_snapshot = restore_snapshot = apply = open
+
+class Suspended(Files):
+    async def apply(self, entries):
+        entered.set()
+        await asyncio.Event().wait()
+
+async def main():
+    node.start_group(2, Suspended(), initial_members={1: "127.0.0.1:0"}).propose(b"x")
+    await asyncio.to_thread(entered.wait)
+    await node.aclose()
+
+loop = asyncio.new_event_loop()
+loop.run_until_complete(main())
+"""
+
+
+def test_the_program_ends_after_its_event_loop_has_closed_during_a_callback(tmp_path: Path) -> None:
+    run(SUSPENDED + "loop.close()", tmp_path)
+
+
+def test_a_suspended_callback_keeps_other_processes_out_until_it_is_ended(tmp_path: Path) -> None:
+    program = """
+OPEN = "libraft.Node.open(cluster='tests', node_id=1, directory=sys.argv[1])"
+def open_elsewhere():
+    command = [sys.executable, "-c", f"import sys, libraft; {OPEN}.close()", sys.argv[1]]
+    return subprocess.run(command, capture_output=True, text=True).stderr
+
+assert "is in use by" in open_elsewhere()
+eval(OPEN).close()
+assert "is in use by" in open_elsewhere()
+loop.close()
+with eval(OPEN) as node:
+    node.start_group(2, Files()).wait_ready(60).result()
+    assert "is in use by" in open_elsewhere()
+assert not open_elsewhere()
+"""
+    run(SUSPENDED + program, tmp_path)

@@ -140,6 +140,13 @@ fn one_command_sets_an_address_in_all_groups() {
 }
 
 #[test]
+fn setting_an_address_names_a_group_that_it_has_not_reached() {
+    let cluster = Cluster::with_catalog("address-elsewhere", 3);
+    cluster.raftctl(1, "create 7 2 3");
+    cluster.until(1, &format!("set-address 3 {}", cluster.address(3)), "such as group 7");
+}
+
+#[test]
 fn health_names_the_emptied_node_that_a_majority_lacks() {
     let mut cluster = Cluster::with_catalog("emptied-half", 3);
     cluster.raftctl(1, "create 7 1 2");

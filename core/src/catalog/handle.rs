@@ -88,10 +88,16 @@ impl Catalog {
             let ready = pin!(unless(agent.applied.ended.wait(), ready.wait()));
             match end.limit(ready).await? {
                 Some(Ok(())) => {
-                    // A replica in the way is the operator's problem, and not the program's.
-                    let failures = &agent.work.lock().failures;
-                    let failure = failures.values().find(|error| error.code != Code::GroupExists);
-                    failure.cloned().map_or(Ok(()), Err)
+                    let (work, state) = (agent.work.lock(), agent.applied.state());
+                    let is_own = |id| state.record(id).is_some_and(|it| it.is_on(agent.node_id()));
+                    let failure = work.failures.iter().find(|(id, error)| match error.code {
+                        // A replica in the way is the operator's problem, and not the program's.
+                        Code::GroupExists => false,
+                        // A deletion that waits matters only if its id is to start again.
+                        Code::Busy => is_own(**id),
+                        _ => true,
+                    });
+                    failure.map_or(Ok(()), |(_, error)| Err(error.clone()))
                 }
                 Some(Err(())) => agent.read().await,
                 None => Err(Error::rejected(Code::Timeout, agent.problems().join("; "))),

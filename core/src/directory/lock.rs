@@ -4,19 +4,34 @@
 //! also works between two nodes in one process. The file is never deleted: otherwise one node could
 //! lock the deleted file while another locks a new file of the same name.
 
+use std::collections::BTreeMap;
 use std::fs::{self, OpenOptions};
 use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
+use std::sync::{Arc, Weak};
 
 use crate::disk::open_regular;
 use crate::os;
 use crate::os::fork::CloseOnFork;
+use crate::os::lock::Mutex;
+use crate::os::process_local::ProcessLocal;
 use crate::types::error::{Code, Error, Result};
 
 pub(super) const FILE: &str = "lock";
 
 /// Holds the lock of one folder until dropped.
-pub(super) struct DirectoryLock {
+pub(super) struct DirectoryLock(Arc<LockedFile>);
+
+/// Keeps other processes out of a folder after its [`DirectoryLock`] is gone. This process may
+/// acquire the lock again meanwhile.
+pub(crate) struct KeptLock(Option<Arc<LockedFile>>);
+
+type FileId = (u64, u64);
+
+/// The locks that are only kept.
+static KEPT: ProcessLocal<Mutex<BTreeMap<FileId, Weak<LockedFile>>>> = ProcessLocal::new();
+
+struct LockedFile {
     /// Close-on-exec, like every file that the standard library opens.
     file: CloseOnFork<fs::File>,
     path: PathBuf,
@@ -33,6 +48,10 @@ impl DirectoryLock {
         // The process id is written into this file, so it must not be a link to another one.
         let mut file =
             CloseOnFork::open_file(|| open_regular(&mut options, &path)).map_err(failed)?;
+        let id = os::file::id_of(&file).map_err(failed)?;
+        if let Some(kept) = KEPT.get().lock().remove(&id).and_then(|kept| kept.upgrade()) {
+            return Ok(DirectoryLock(kept));
+        }
         try_lock(&mut file, folder, false)?;
         // Any user who can read the file can lock it and keep the node from starting, and earlier
         // versions made it world-readable.
@@ -41,7 +60,7 @@ impl DirectoryLock {
         // durable, and writing it may fail on a full disk.
         let process_id = std::process::id();
         let _ = file.set_len(0).and_then(|()| writeln!(file, "{process_id}"));
-        Ok(DirectoryLock { file, path, is_shared: false })
+        Ok(DirectoryLock(Arc::new(LockedFile { file, path, is_shared: false })))
     }
 
     /// Takes a shared lock, which excludes nodes but not other readers, and writes nothing. `None`
@@ -54,13 +73,42 @@ impl DirectoryLock {
             opened => opened.map_err(|error| Error::from_io("lock", path.display(), &error))?,
         };
         try_lock(&mut file, folder, true)?;
-        Ok(Some(DirectoryLock { file, path, is_shared: true }))
+        Ok(Some(DirectoryLock(Arc::new(LockedFile { file, path, is_shared: true }))))
+    }
+
+    pub(super) fn keep(&self) -> KeptLock {
+        KeptLock(Some(self.0.clone()))
+    }
+
+    fn is_kept(&self) -> bool {
+        Arc::strong_count(&self.0) > 1
     }
 
     pub(super) fn release(self) -> Result<()> {
-        self.unlock().map_err(|error| Error::from_io("unlock", self.path.display(), &error))
+        let unlocked = if self.is_kept() { Ok(()) } else { self.0.unlock() };
+        unlocked.map_err(|error| Error::from_io("unlock", self.0.path.display(), &error))
     }
+}
 
+impl Drop for DirectoryLock {
+    fn drop(&mut self) {
+        if self.is_kept() && !self.0.file.is_inherited() {
+            let Ok(id) = os::file::id_of(&self.0.file) else { return };
+            KEPT.get().lock().insert(id, Arc::downgrade(&self.0));
+        }
+    }
+}
+
+impl Drop for KeptLock {
+    fn drop(&mut self) {
+        // Under the mutex, so that `acquire` finds the file either kept or unlocked.
+        let mut kept = KEPT.get().lock();
+        self.0 = None;
+        kept.retain(|_, file| file.strong_count() > 0);
+    }
+}
+
+impl LockedFile {
     /// Closing the file is not enough: a child has a copy of the descriptor until it first runs.
     fn unlock(&self) -> io::Result<()> {
         if self.file.is_inherited() {
@@ -73,7 +121,7 @@ impl DirectoryLock {
     }
 }
 
-impl Drop for DirectoryLock {
+impl Drop for LockedFile {
     fn drop(&mut self) {
         let _ = self.unlock();
     }

@@ -40,7 +40,7 @@ pub(crate) use presence::Presence;
 pub use receipt::{Receipt, Secret};
 pub(crate) use user::check_user;
 
-use lock::DirectoryLock;
+use lock::{DirectoryLock, KeptLock};
 
 /// An open data directory. No other node, in this process or another, can open it until it is
 /// released or dropped. The kernel releases it when the process exits for any reason.
@@ -171,6 +171,11 @@ impl Directory {
     /// emptied on open.
     pub fn temporary_directory(&self) -> PathBuf {
         self.path.join("tmp")
+    }
+
+    /// Keeps other processes out until the result is dropped, even after `release`.
+    pub(crate) fn keep_locked(&self) -> Option<KeptLock> {
+        self.locks.first().map(DirectoryLock::keep)
     }
 
     /// Releases the directory for other nodes. Dropping does the same, but cannot report an error.

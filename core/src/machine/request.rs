@@ -78,7 +78,9 @@ pub trait RequestHandler: Send + 'static {
 }
 
 /// While it exists, this process neither deletes a stopped group nor opens another on-disk state
-/// machine for it: see [`RequestHandler::on_stop`]. Any thread may drop it.
+/// machine for it: see [`RequestHandler::on_stop`]. That of an on-disk state machine also keeps
+/// other processes out of the directory after `close`, as an unanswered request does. Any thread
+/// may drop it.
 pub struct StateGuard {
     _held: Box<dyn Send + Sync>,
 }

@@ -1,6 +1,7 @@
 """The tasks that await the callbacks of state machines."""
 
 import asyncio
+import contextlib
 import contextvars
 import inspect
 from collections.abc import Awaitable
@@ -59,6 +60,16 @@ def start_task(awaitable: Awaitable[object], request: _Request) -> None:
     _running[task] = request
     task.add_done_callback(_running.pop)
     task.add_done_callback(request)
+
+
+def end_orphans() -> None:
+    """Drops the requests of the tasks whose event loops were closed, which interrupts them."""
+    for task in _running.copy():
+        if task.get_loop().is_closed() and (request := _running.pop(task, None)):
+            # Its `finally` blocks must precede `destroy`. They cannot await any more.
+            with contextlib.suppress(Exception):
+                task.get_coro().close()  # type: ignore[attr-defined]
+            task.remove_done_callback(request)
 
 
 async def _await(awaitable: Awaitable[object]) -> object:

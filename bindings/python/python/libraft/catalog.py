@@ -50,7 +50,7 @@ class GroupFactory(abc.ABC):
     library. Up to 32 run at once, never two for one group id. Closing the node waits for them.
 
     The methods may be `async def`. They then run on the event loop on which `Node.start_catalog`
-    was called, and closing the node cancels them.
+    was called, and closing the node cancels `start`. It waits for both while that loop runs.
 
     An exception fails the node's health, and the call is repeated.
     """
@@ -77,7 +77,10 @@ class GroupFactory(abc.ABC):
 
 
 def settle(
-    returned: object, loop: asyncio.AbstractEventLoop | None, is_closing: Callable[[], bool]
+    returned: object,
+    loop: asyncio.AbstractEventLoop | None,
+    is_closing: Callable[[], bool],
+    may_cancel: bool,
 ) -> object:
     """The result of a factory's callback. Blocks while `loop` awaits it, if it is awaitable."""
     if not inspect.isawaitable(returned):
@@ -89,14 +92,32 @@ def settle(
             "a callback returned an awaitable, but there is no event loop to await it on: call "
             "start_catalog from a coroutine, and close the node before its event loop"
         )
+    ended: concurrent.futures.Future[asyncio.Future[object]] = concurrent.futures.Future()
+    tasks: list[asyncio.Future[object]] = []
+
+    def begin() -> None:
+        if ended.set_running_or_notify_cancel():
+            tasks.append(loop.create_task(coroutine))
+            tasks[0].add_done_callback(ended.set_result)
+
     coroutine = returned if inspect.iscoroutine(returned) else _await(returned)
-    future = asyncio.run_coroutine_threadsafe(coroutine, loop)
-    while not future.done() and not is_closing() and not loop.is_closed():
-        concurrent.futures.wait([future], _CHECK_EVERY_S)
-    # A closed event loop cannot be told to cancel, and runs nothing any more.
-    if not future.done() and (loop.is_closed() or future.cancel()):
-        raise RuntimeError("the callback was cancelled, because its node or event loop is closed")
-    return future.result()
+    loop.call_soon_threadsafe(begin)
+    while not concurrent.futures.wait([ended], _CHECK_EVERY_S).done and not loop.is_closed():
+        if not is_closing():
+            continue
+        if ended.cancel():
+            break
+        is_running = loop.is_running()
+        if tasks and (may_cancel or not is_running):
+            loop.call_soon_threadsafe(tasks[0].cancel)
+            may_cancel = False
+        if not is_running:
+            break
+    if ended.cancel():
+        coroutine.close()
+    elif ended.done():
+        return ended.result().result()
+    raise RuntimeError("the callback was cancelled, because its node or event loop is closed")
 
 
 async def _await(awaitable: Awaitable[object]) -> object:

@@ -44,7 +44,10 @@ class _AnyStateMachine(abc.ABC):
         """
 
     def destroy(self) -> None:
-        """Called once, when the library no longer uses this object. Not a coroutine."""
+        """Called once, when the library no longer uses this object, even if it never opened.
+
+        Not a coroutine.
+        """
 
 
 class StateMachine(_AnyStateMachine):

@@ -6,6 +6,7 @@ use std::thread::JoinHandle;
 
 use super::super::calls::inbox::{Command, Taken};
 use super::super::calls::{closed, GroupKey};
+use super::super::machine::lingering;
 use super::groups::Stage;
 use super::EventLoop;
 use crate::directory::Directory;
@@ -93,6 +94,11 @@ impl EventLoop {
         self.node.completions.stop();
         // Panics in the program's code are caught and logged where they happen.
         let _ = completion_thread.join();
+        for state in lingering::on_disk(self.node.system.process(), self.node.identity.incarnation)
+        {
+            let kept = directory.keep_locked();
+            lingering::wait(state, move || drop(kept));
+        }
         self.close_log().and(directory.release())
     }
 

@@ -4,11 +4,11 @@
 //! the group started again meanwhile, an on-disk state machine would report an index that is about
 //! to change, and the entries would be applied twice. If it were deleted, its state would return.
 //! So both wait. The node may be closed and opened again in between, which is why the table belongs
-//! to the process.
+//! to the process. Other processes are kept out of the directory meanwhile.
 
 use std::collections::BTreeMap;
 
-use crate::machine::StateGuard;
+use crate::machine::{MachineKind, StateGuard};
 use crate::os::lock::Mutex;
 use crate::os::process_local::ProcessLocal;
 use crate::types::ids::{GroupId, Uuid};
@@ -25,6 +25,7 @@ pub(in crate::runtime) struct StateId {
 #[derive(Default)]
 struct Guarded {
     guards: usize,
+    is_on_disk: bool,
     waiters: Vec<Box<dyn FnOnce() + Send>>,
 }
 
@@ -45,8 +46,11 @@ impl Drop for Guard {
 }
 
 /// Records that the program may use the state until the result is dropped.
-pub(super) fn guard(state: StateId) -> StateGuard {
-    GUARDED.get().lock().entry(state).or_default().guards += 1;
+pub(super) fn guard(state: StateId, kind: MachineKind) -> StateGuard {
+    let mut table = GUARDED.get().lock();
+    let guarded = table.entry(state).or_default();
+    guarded.guards += 1;
+    guarded.is_on_disk |= kind == MachineKind::OnDisk;
     StateGuard::new(Guard(state))
 }
 
@@ -54,8 +58,16 @@ pub(in crate::runtime) fn is_guarded(state: StateId) -> bool {
     GUARDED.get().lock().contains_key(&state)
 }
 
+/// The guarded states of a node's on-disk state machines.
+pub(in crate::runtime) fn on_disk(process: u64, incarnation: Uuid) -> Vec<StateId> {
+    let [first, last] =
+        [0, GroupId::MAX].map(|group_id| StateId { process, incarnation, group_id });
+    let table = GUARDED.get().lock();
+    table.range(first..=last).filter(|(_, it)| it.is_on_disk).map(|(state, _)| *state).collect()
+}
+
 /// Returns whether the state is guarded. If so, `waiter` is called when it no longer is.
-pub(super) fn wait(state: StateId, waiter: impl FnOnce() + Send + 'static) -> bool {
+pub(in crate::runtime) fn wait(state: StateId, waiter: impl FnOnce() + Send + 'static) -> bool {
     let mut table = GUARDED.get().lock();
     table.get_mut(&state).map(|guarded| guarded.waiters.push(Box::new(waiter))).is_some()
 }

@@ -306,14 +306,14 @@ impl MachineQueue {
         let releases = std::mem::take(&mut state.waiting);
         let until_stopped = std::mem::take(&mut state.until_stopped);
         if self.has_open_request.load(Ordering::Relaxed) {
-            state.unanswered.get_or_insert_with(|| lingering::guard(self.state_id));
+            state.unanswered.get_or_insert_with(|| lingering::guard(self.state_id, self.kind));
         }
         drop(state);
         until_stopped.iter().filter_map(Weak::upgrade).for_each(|held| held.discard());
         releases.into_iter().for_each(|release| drop_quietly(self.group_id, release));
         let mut machine = self.machine.lock().take();
         if let Some(machine) = &mut machine {
-            let guard = lingering::guard(self.state_id);
+            let guard = lingering::guard(self.state_id, self.kind);
             if catch_unwind(AssertUnwindSafe(|| machine.on_stop(guard))).is_err() {
                 tracing::error!(group = self.group_id, "`on_stop` of a state machine panicked");
             }

@@ -17,6 +17,7 @@ use super::super::calls::{closed, Done};
 use super::super::connections::BlockingConnections;
 use super::super::control::Control;
 use super::super::handlers::Handlers;
+use super::super::machine::lingering;
 use super::super::machine::threads::MachineThreads;
 use super::super::memory::Budget;
 use super::super::request_slots::RequestSlots;
@@ -465,6 +466,7 @@ impl NodeHandle {
         missed_groups.retain(|(id, _)| !runs(id) && awaited_groups.binary_search(id).is_err());
         let (awaited_from_catalog, awaited_groups) = (awaited_groups.into_iter())
             .partition(|id| self.recovered_lineage(*id).is_some_and(|held| held.generation != 0));
+        let lingering = lingering::on_disk(self.system.process(), self.identity.incarnation);
         let facts = NodeFacts {
             status: self.status(),
             options: &self.options,
@@ -484,6 +486,7 @@ impl NodeHandle {
             awaited_groups,
             awaited_from_catalog,
             missed_groups,
+            lingering_groups: lingering.iter().map(|state| state.group_id).collect(),
             peers: self.reachable_nodes.lock().iter().map(|(peer, _)| *peer).collect(),
         };
         health::of_node(&facts, &groups)

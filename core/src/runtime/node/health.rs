@@ -55,6 +55,8 @@ pub(super) struct NodeFacts<'a> {
     pub awaited_from_catalog: Vec<GroupId>,
     /// Other groups that are not running, each with the leader that considers this node a member.
     pub missed_groups: Vec<(GroupId, NodeId)>,
+    /// The groups with an on-disk state machine that has outlasted its stop.
+    pub lingering_groups: Vec<GroupId>,
     /// The nodes that are heard, each with its present directory.
     pub peers: Vec<PeerIdentity>,
 }
@@ -83,6 +85,9 @@ pub(super) fn of_node(facts: &NodeFacts<'_>, groups: &[Arc<GroupHandle>]) -> Hea
             of_group.extend(emptied_members(group, &facts.peers));
         }
         let group_id = group.options.group_id;
+        if !of_group.is_empty() && facts.lingering_groups.contains(&group_id) {
+            of_group.push("a callback of its previous state machine still runs".to_string());
+        }
         problems.extend(of_group.iter().map(|problem| format!("group {group_id}: {problem}")));
         can_stop &= group_can_stop;
     }
@@ -190,6 +195,7 @@ mod tests {
             awaited_groups: Vec::new(),
             awaited_from_catalog: Vec::new(),
             missed_groups: Vec::new(),
+            lingering_groups: Vec::new(),
             peers: Vec::new(),
             oldest_storage_call: Some(("put", Duration::from_secs(1))),
         };
