@@ -59,6 +59,8 @@ public final class Pending<T> extends CompletableFuture<T> {
         ABANDONED
     }
 
+    private static final CompletableFuture<Void> OPEN_GATE = completedFuture(null);
+
     final Effect effect;
 
     /** The {@code GRANT} call that this future depends on, or null. */
@@ -76,12 +78,8 @@ public final class Pending<T> extends CompletableFuture<T> {
     /**
      * Where threads wait for a call that can be cancelled, or null. It opens before the
      * continuations of a cancellation run, because no watchdog replaces a thread that they block.
-     * A dependent cancels it, and so this call, before the continuations of either run.
      */
     private volatile CompletableFuture<Void> gate;
-
-    /** This dependent has decided its grant, which is to be cancelled. */
-    private volatile boolean hasAbandonedGrant;
 
     Pending(Effect effect) {
         this(effect, null);
@@ -129,9 +127,7 @@ public final class Pending<T> extends CompletableFuture<T> {
         while (true) {
             try {
                 refuseDeadlock(CompletionException::new);
-                if (isGateClosed()) {
-                    gate.join();
-                }
+                gate().join();
                 return super.join();
             } catch (Error e) {
                 abandon(e);
@@ -153,9 +149,7 @@ public final class Pending<T> extends CompletableFuture<T> {
             try {
                 refuseDeadlock(ExecutionException::new);
                 try {
-                    if (isGateClosed()) {
-                        gate.get();
-                    }
+                    gate().get();
                     return super.get();
                 } catch (InterruptedException e) {
                     return giveUp(e);
@@ -185,9 +179,7 @@ public final class Pending<T> extends CompletableFuture<T> {
                 refuseDeadlock(ExecutionException::new);
             }
             try {
-                if (isGateClosed()) {
-                    gate.get(timeout, unit);
-                }
+                gate().get(timeout, unit);
                 return super.get(timeout, unit);
             } catch (InterruptedException e) {
                 return giveUp(e);
@@ -208,33 +200,13 @@ public final class Pending<T> extends CompletableFuture<T> {
 
     @Override
     public boolean complete(T value) {
-        return !isGateCancelled() && endEarly(() -> super.complete(value));
-    }
-
-    @Override
-    public boolean isDone() {
-        return super.isDone() || isGateCancelled();
-    }
-
-    @Override
-    public boolean isCancelled() {
-        return super.isCancelled() || isGateCancelled();
-    }
-
-    @Override
-    public boolean isCompletedExceptionally() {
-        return super.isCompletedExceptionally() || isGateCancelled();
-    }
-
-    @Override
-    public T getNow(T valueIfAbsent) {
-        return isGateCancelled() ? join() : super.getNow(valueIfAbsent);
+        return endEarly(() -> super.complete(value));
     }
 
     @Override
     public boolean completeExceptionally(Throwable error) {
         Objects.requireNonNull(error, "error");
-        return !isGateCancelled() && endEarly(() -> super.completeExceptionally(error));
+        return endEarly(() -> super.completeExceptionally(error));
     }
 
     @Override
@@ -264,9 +236,9 @@ public final class Pending<T> extends CompletableFuture<T> {
 
     /**
      * Runs {@code end}, and cancels the grant that this future still waits for. The grant is
-     * decided first, so that no lock arrives in between. Its continuations run last, so that this
-     * future keeps its own error. Stages complete their futures without the public methods, so only
-     * the program and its timeouts end a dependent here.
+     * decided first, so that no lock arrives in between. It is cancelled once this future has its
+     * own error, and before any continuation runs. Stages complete their futures without the public
+     * methods, so only the program and its timeouts end a dependent here.
      */
     private boolean endEarly(BooleanSupplier end) {
         if (effect == Effect.SIGNAL) {
@@ -281,9 +253,6 @@ public final class Pending<T> extends CompletableFuture<T> {
             return false;
         }
         boolean isAbandoned = grant != null && !isDone() && grant.decide(Decision.ABANDONED);
-        if (isAbandoned) {
-            hasAbandonedGrant = true;
-        }
         DeliveryThreads.beginCompleting(this);
         try {
             // The newest dependent runs first, and those of the program may block.
@@ -292,9 +261,17 @@ public final class Pending<T> extends CompletableFuture<T> {
                 withdrawWhenDone(action);
             }
             if (isAbandoned) {
-                whenComplete((result, error) -> grant.cancelGate());
+                whenComplete(
+                        (result, error) -> {
+                            openGate();
+                            cancelGrant();
+                        });
             }
             return end.getAsBoolean();
+        } catch (Error e) {
+            // The result must still end a call that is abandoned, and not done.
+            abandonedBy = e;
+            throw e;
         } finally {
             DeliveryThreads.endCompleting();
             if (isAbandoned) {
@@ -310,20 +287,15 @@ public final class Pending<T> extends CompletableFuture<T> {
         withdrawWhenDone(action);
     }
 
-    private boolean isGateClosed() {
-        return gate != null && !super.isDone();
-    }
-
-    private boolean isGateCancelled() {
-        return gate != null && gate.isCancelled();
-    }
-
-    /** Cancels the call, but leaves its continuations to a later {@code cancel}. */
-    private void cancelGate() {
-        Runnable action = withdrawal;
-        if (action != null && !isDone() && gate.cancel(false)) {
-            action.run();
+    /** A dependent of a grant gets its gate from its first waiter. */
+    private CompletableFuture<Void> gate() {
+        CompletableFuture<Void> found = gate;
+        if (found == null && grant != null && !isDone()) {
+            CompletableFuture<Void> made = new CompletableFuture<>();
+            whenComplete((result, error) -> made.complete(null));
+            gate = found = made;
         }
+        return found == null || isDone() ? OPEN_GATE : found;
     }
 
     private void openGate() {
@@ -487,12 +459,7 @@ public final class Pending<T> extends CompletableFuture<T> {
 
     /** This future must be done. */
     void completeAgain() {
-        if (super.isDone()) {
-            super.complete(null);
-        }
-        if (hasAbandonedGrant) {
-            cancelGrant();
-        }
+        super.complete(null);
     }
 
     static LibraftException deadlock(Outcome outcome) {
