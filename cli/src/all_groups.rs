@@ -45,7 +45,8 @@ pub fn set_address(target: &Target, node: u64, address: &str) -> Outcome<Value> 
         let ids = if is_open { &mut seen } else { &mut unseen };
         ids.insert(number(&status["group_id"]));
         let of_node = || members_of(&group).iter().filter(|member| member["node_id"] == node);
-        if of_node().any(|member| member["address"] != address) {
+        // Without a leader, this node's copy of the members may be old.
+        if of_node().any(|member| member["address"] != address || status["leader"].is_null()) {
             // Those without a leader come last, because the first failure ends the command.
             outdated.push((status["leader"].is_null(), number(&status["group_id"])));
         }

@@ -223,8 +223,9 @@ impl Group {
     /// Stops the group on this node, and keeps its data. Returns a Future that is done when the
     /// group has stopped.
     ///
-    /// It waits for `destroy`, unless a callback is suspended in an `await`. `destroy` then follows
-    /// that callback, and precedes the next `open` of the group and the catalog's `delete`.
+    /// It waits for `destroy`, unless a callback is suspended in an `await` or saves a prepared
+    /// snapshot. `destroy` then follows that callback, and precedes the next `open` of the group
+    /// and the catalog's `delete`.
     fn stop(&self, py: Python<'_>) -> PyResult<Future> {
         self.start(py, |()| Value::Nothing, self.group.stop())
     }

@@ -316,7 +316,7 @@ def test_a_machine_that_outlives_its_group_is_destroyed_before_its_files_are_use
         await catalog.wait_ready()
         if is_deleted:
             catalog.delete_group(ROOM)
-            await asyncio.to_thread(wait_for, lambda: seen[1:] or "callback" in problems(node))
+            await asyncio.to_thread(wait_for, lambda: seen[1:] or "has stopped" in problems(node))
         else:
             await asyncio.to_thread(wait_for, lambda: room_on(node).status().term)
         may_apply.set()
@@ -332,22 +332,26 @@ def test_a_catalog_restarts_while_a_callback_of_the_previous_one_runs(open_node:
 
     class Slow(Rooms):
         def start(self, group: CatalogGroup) -> Any:
-            starting.set()
-            may_return.wait(TIMEOUT_S)
-            raise OSError("the volume is missing")
+            if group.group_id == ROOM:
+                starting.set()
+                may_return.wait(2 * TIMEOUT_S)
+            return Counter()
 
     node, rooms = open_node(), Rooms()
     catalog = start_alone(node, Slow())
+    catalog.create_group(8, [1]).result()
     catalog.create_group(ROOM, [1])
     assert starting.wait(TIMEOUT_S)
     catalog.group.stop().result()
     try:
-        start_alone(node, rooms)
+        start_alone(node, rooms).delete_group(8)
+        wait_for(lambda: node.group(8) is None)
         wait_for(lambda: "previous catalog" in problems(node))
         assert not rooms.machines
     finally:
         may_return.set()
     room_on(node).propose(b"x").result()
+    assert rooms.machines[ROOM].count == 1
 
 
 def test_a_destroy_that_is_a_coroutine_is_refused(open_node: OpenNode) -> None:

@@ -293,6 +293,11 @@ impl BackupContext for ByHand {
         Ok(())
     }
 
+    #[allow(clippy::disallowed_methods)]
+    fn pause(&self) {
+        std::thread::sleep(std::time::Duration::from_millis(20));
+    }
+
     #[allow(clippy::disallowed_methods)] // A node prunes with its own clock.
     fn unix_seconds(&self) -> u64 {
         let now = std::time::SystemTime::now().duration_since(std::time::SystemTime::UNIX_EPOCH);

@@ -50,7 +50,7 @@ pub struct Work {
     pub busy: BTreeMap<GroupId, Instant>,
     /// Further groups wait for a place among those.
     pub has_due: bool,
-    /// Nothing begins, because the node's previous catalog is still in a callback.
+    /// No callback begins, because the node's previous catalog is still in a callback.
     pub awaits_predecessor: bool,
     /// Why a group could not be started or deleted here.
     pub failures: BTreeMap<GroupId, Error>,
@@ -256,9 +256,10 @@ impl Agent {
     pub fn problems(&self) -> Vec<String> {
         let is_ready = self.ready().is_set();
         let (mut problems, work) = (self.recoveries(), self.work.lock());
-        if !is_ready {
+        if work.awaits_predecessor && work.has_due {
+            problems.push("a callback of the previous catalog still runs".to_string());
+        } else if !is_ready {
             problems.push(String::from(match () {
-                () if work.awaits_predecessor => "a callback of the previous catalog still runs",
                 () if self.is_outside() => "this node was removed from the catalog",
                 () if self.caught_up.is_set() => "the catalog is still starting this node's groups",
                 () => "the catalog has not caught up on this node yet",

@@ -90,22 +90,10 @@ impl Replicas {
 
     /// Returns when the catalog has ended, and no callback runs any more.
     pub async fn run(self) {
-        let (agent, mut backoff) = (&self.agent, self.agent.backoff());
-        // The callbacks of two catalogs must not overlap.
-        while agent.node.has_factory.swap(true, Ordering::SeqCst) {
-            agent.work.lock().awaits_predecessor = true;
-            if backoff.pause().await.is_err() {
-                return;
-            }
-        }
-        agent.work.lock().awaits_predecessor = false;
-        self.follow_catalog().await;
-        agent.node.has_factory.store(false, Ordering::SeqCst);
-    }
-
-    async fn follow_catalog(&self) {
         let (agent, mut due, mut was_current) = (&self.agent, Due::default(), false);
         let is_current = || agent.caught_up.is_set() && !agent.is_outside();
+        agent.work.lock().awaits_predecessor = true;
+        detach(&agent.scheduler, watch_predecessor(agent.clone()));
         detach(&agent.scheduler, catch_up(agent.clone()));
         detach(&agent.scheduler, self.clone().resume_unless_caught_up());
         detach(&agent.scheduler, watch_removal(agent.clone()));
@@ -124,6 +112,9 @@ impl Replicas {
             }
             let (begun, is_idle) = self.admit(&mut due);
             if is_idle && agent.applied.ended.is_set() {
+                if !agent.work.lock().awaits_predecessor {
+                    agent.node.has_factory.store(false, Ordering::SeqCst);
+                }
                 return;
             }
             if is_idle && was_current {
@@ -197,11 +188,15 @@ impl Replicas {
 
     /// Takes the groups for which there is room. Also returns whether no work is left.
     fn admit(&self, due: &mut Due) -> (Vec<GroupId>, bool) {
-        let Work { busy, has_due, .. } = &mut *self.agent.work.lock();
-        let begun = due.take(BUSY_MAX - busy.len(), |group_id| !busy.contains_key(group_id));
+        let Work { busy, has_due, awaits_predecessor, .. } = &mut *self.agent.work.lock();
+        // The callbacks of two catalogs must not overlap.
+        *awaits_predecessor =
+            *awaits_predecessor && self.agent.node.has_factory.swap(true, Ordering::SeqCst);
+        let room = if *awaits_predecessor { 0 } else { BUSY_MAX - busy.len() };
+        let begun = due.take(room, |group_id| !busy.contains_key(group_id));
         busy.extend(begun.iter().map(|group_id| (*group_id, self.agent.scheduler.now())));
         *has_due = !due.groups.is_empty();
-        (begun, busy.is_empty())
+        (begun, busy.is_empty() && !*has_due)
     }
 
     async fn attend(self, group_id: GroupId) {
@@ -284,8 +279,10 @@ impl Replicas {
             let group = record.to_public(group_id);
             let (options, machine) = call("start", || factory.start(&group))?;
             check_options(group_id, &options)?;
-            // The callback may have taken long.
-            if replicas.reason_to_stop(group_id, group.generation).is_some() {
+            // The callback may have taken long, and a catalog that has ended learns of no deletion.
+            if agent.applied.ended.is_set()
+                || replicas.reason_to_stop(group_id, group.generation).is_some()
+            {
                 return Ok(());
             }
             agent
@@ -337,6 +334,14 @@ impl Replicas {
         }
         let node_id = agent.node_id();
         agent.propose(Command::Evicted { node_id, group_id, index }).await.map(drop)
+    }
+}
+
+/// Has `admit` try again, until the last callback of the node's previous catalog has returned.
+async fn watch_predecessor(agent: Arc<Agent>) {
+    let mut backoff = agent.backoff();
+    while backoff.pause().await.is_ok() && agent.work.lock().awaits_predecessor {
+        agent.applied.make_due([]);
     }
 }
 

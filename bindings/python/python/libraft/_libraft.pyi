@@ -878,8 +878,9 @@ class Group:
 
         Returns a Future that is done when the group has stopped.
 
-        It waits for `destroy`, unless a callback is suspended in an `await`. `destroy` then follows
-        that callback, and precedes the next `open` of the group and the catalog's `delete`.
+        It waits for `destroy`, unless a callback is suspended in an `await` or saves a prepared
+        snapshot. `destroy` then follows that callback, and precedes the next `open` of the group
+        and the catalog's `delete`.
         """
 
     def __eq__(self, other: object, /) -> bool: ...

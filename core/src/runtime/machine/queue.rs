@@ -52,7 +52,9 @@ impl Work {
 /// A prepared snapshot. The request to save it shares the view, which so outlives an answer that
 /// comes after the group has stopped.
 struct Prepared {
-    view: Arc<Mutex<View>>,
+    /// Its job may wait behind those of other groups, for which the next start must not wait.
+    unsaved: Arc<UntilStopped<View>>,
+    view: Option<Arc<Mutex<View>>>,
     queue: Arc<MachineQueue>,
 }
 
@@ -65,9 +67,11 @@ struct View {
 
 impl SnapshotSaver for Prepared {
     fn save(&mut self, writer: Box<dyn SnapshotWriter>, reply: Reply<Saved>) {
+        let Some(view) = self.unsaved.take() else { return };
+        let own = self.view.insert(Arc::new(Mutex::new(view)));
         // A snapshot thread waits for this reply. The stop of the group fails it, and so frees the
         // thread even if the program never answers.
-        let (reply, view) = (self.queue.until_stopped(reply), self.view.clone());
+        let (reply, view) = (self.queue.until_stopped(reply), own.clone());
         let cancellation = &self.queue.cancellation;
         let of_program = Reply::new(move |saved| {
             drop(view);
@@ -76,9 +80,7 @@ impl SnapshotSaver for Prepared {
             }
         });
         let writer = Box::new(Cancellable::new(writer, cancellation));
-        if let Some(saver) =
-            self.view.lock().saver.as_mut().filter(|_| !cancellation.is_cancelled())
-        {
+        if let Some(saver) = own.lock().saver.as_mut().filter(|_| !cancellation.is_cancelled()) {
             saver.save(writer, of_program.cancelled_by(cancellation));
         }
     }
@@ -235,8 +237,8 @@ impl MachineQueue {
         self: &Arc<MachineQueue>,
         saver: Box<dyn SnapshotSaver>,
     ) -> Box<dyn SnapshotSaver> {
-        let view = Arc::new(Mutex::new(View { saver: Some(saver), queue: self.clone() }));
-        Box::new(Prepared { view, queue: self.clone() })
+        let unsaved = self.until_stopped(View { saver: Some(saver), queue: self.clone() });
+        Box::new(Prepared { unsaved, view: None, queue: self.clone() })
     }
 
     /// Holds a call or a reply that waits for an answer of the program. The stop of the group drops
