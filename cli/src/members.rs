@@ -10,6 +10,7 @@ use serde_json::Value;
 use crate::all_groups;
 use crate::arguments::GroupTarget;
 use crate::ask::{ask, group_id, runs_several_groups};
+use crate::catalog::Catalog;
 use crate::text::{confirm, explain, number, print_table, size, text};
 use crate::Outcome;
 
@@ -265,7 +266,10 @@ pub fn replacement(found: &Value, old: u64, new: u64, address: &str) -> Outcome<
 }
 
 pub fn set_address(group: &GroupTarget, node: u64, address: &str) -> Outcome<()> {
-    let found = if group.group.is_none() && runs_several_groups(&group.target.directory)? {
+    let directory = &group.target.directory;
+    let is_for_all = group.group.is_none()
+        && (runs_several_groups(directory)? || Catalog::find(directory)?.is_some());
+    let found = if is_for_all {
         all_groups::set_address(&group.target, node, address)?
     } else {
         let steps = [step("set_address", node, address, "", false)];

@@ -8,7 +8,7 @@
 import { addFactory, bridge } from './bridge';
 import type { GroupFactory, MachineWithOptions } from './catalog';
 import { invalidArgument, LibraftError } from './error';
-import { MachineHost, textOf } from './host';
+import { destructions, MachineHost, textOf } from './host';
 import { withJson } from './json';
 import { checkMachine } from './machine';
 import { Kind, type FactoryRequest } from './native';
@@ -57,13 +57,15 @@ export class FactoryHost {
     const { groupId } = group;
     this.#pending.set(request, controller);
     if (previous !== undefined) await previous;
+    // The native half knows nothing of a state machine that has never started.
+    for (const ended of destructions(this.#groups.keyOf(groupId))) await ended;
     if (this.#stopped) return;
     try {
       if (kind === Kind.FactoryStart) {
         this.#start(request, groupId, await this.#factory.start(withJson(group), signal));
       } else {
-        await this.#groups.release(groupId);
-        if (!this.#stopped) await this.#factory.delete(withJson(group), signal);
+        this.#groups.release(groupId);
+        await this.#factory.delete(withJson(group), signal);
         bridge.done(request);
       }
     } catch (error) {
@@ -77,6 +79,7 @@ export class FactoryHost {
     const { machine, options = {} } = hasOptions(returned) ? returned : { machine: returned };
     const checkedMachine = checkMachine(machine);
     const host = new MachineHost(checkedMachine);
+    host.key = this.#groups.keyOf(groupId);
     try {
       if (this.#stopped) return host.drop();
       if (typeof options !== 'object') {

@@ -20,8 +20,8 @@ import { warn } from './warning';
 
 /** The maximum length of the text of a thrown error, which becomes part of the group's failure. */
 const FAILURE_CHARACTERS_MAX = 16_384;
-/** How long a callback may outlast its stream or its group without a warning. */
-const CALLBACK_END_MS = 10_000;
+/** How long `restoreSnapshot` may outlast the failure of its stream without a warning. */
+const RESTORE_END_MS = 10_000;
 /** The codes of the errors with which a callback stops its group. */
 export const STOPPING = ['APPLY_FAILED', 'OPEN_FAILED', 'RESTORE_FAILED', 'SYNC_FAILED'];
 
@@ -30,6 +30,14 @@ export interface Failure {
   error: LibraftError | undefined;
   /** Whether a call has failed with this error. */
   isReported: boolean;
+}
+
+const destroying = new Map<MachineHost, Promise<unknown>>();
+
+/** The calls of `destroy` that are running: all of them, or those for one state. */
+export function destructions(key?: string): Promise<unknown>[] {
+  const meant = [...destroying].filter(([host]) => key === undefined || host.key === key);
+  return meant.map(([, ended]) => ended);
 }
 
 export class MachineHost {
@@ -43,10 +51,8 @@ export class MachineHost {
   onDropped: () => void = () => undefined;
   /** Called before the first callback of the state machine. */
   onFirstRequest: (() => void) | undefined;
-  /** Called after `destroy`. */
-  onDestroyed: () => void = () => undefined;
-  /** Resolves when the group's earlier state machines are destroyed, if there are any. */
-  predecessors: Promise<unknown> | undefined;
+  /** Identifies its state, if a factory has made it. */
+  key: string | undefined;
 
   readonly failure: Failure = { error: undefined, isReported: false };
   /** The value that a callback threw last. */
@@ -140,15 +146,6 @@ export class MachineHost {
     try {
       switch (request.kind) {
         case Kind.Open:
-          if (this.predecessors !== undefined && this.#machine.kind === 'on-disk') {
-            const overdue = setTimeout(warnOfEndlessPredecessor, CALLBACK_END_MS).unref();
-            await this.predecessors;
-            clearTimeout(overdue);
-            if (this.#stopping) {
-              this.#refuse(request);
-              break;
-            }
-          }
           this.#opened(id, await this.#machine.open?.());
           break;
         case Kind.Sync:
@@ -213,7 +210,7 @@ export class MachineHost {
     const onError = (error: Error): void => {
       if (isAbort(error)) return;
       stream.cancelled = true;
-      overdue = setTimeout(warnOfEndlessRestore, CALLBACK_END_MS).unref();
+      overdue = setTimeout(warnOfEndlessRestore, RESTORE_END_MS).unref();
     };
     stream.once('error', onError);
     try {
@@ -321,7 +318,8 @@ export class MachineHost {
     if (isInUse || this.#destroyed) return;
     this.#destroyed = true;
     this.#forgetIfOver();
-    void cleanUp('destroy', () => this.#machine.destroy?.(), () => this.onDestroyed());
+    const ended = cleanUp('destroy', () => this.#machine.destroy?.(), () => bridge.destroyed(this.id));
+    destroying.set(this, ended.then(() => destroying.delete(this)));
   }
 
   /** The last events may come after the state machine is destroyed. */
@@ -354,13 +352,6 @@ async function cleanUp(name: string, callback: () => unknown, then: () => void):
     warn(name, error);
   }
   then();
-}
-
-function warnOfEndlessPredecessor(): void {
-  process.emitWarning(
-    'a group waits to open, because a callback of its previous state machine has not ended',
-    'LibraftWarning',
-  );
 }
 
 function warnOfEndlessRestore(): void {

@@ -140,7 +140,10 @@ export interface ConcurrentStateMachine<Prepared = unknown> extends Base {
   /** Writes the view to `writable` while `apply` continues. You need not end the stream. */
   saveSnapshot(writable: SnapshotWriter, prepared: Prepared): Awaitable<void>;
 
-  /** Called once for each view when it is no longer needed, whether it was saved or not. */
+  /**
+   * Called once for each view when it is no longer needed, whether it was saved or not. If it
+   * returns a promise, only `destroy` waits for that.
+   */
   releaseSnapshot?(prepared: Prepared): void;
 }
 

@@ -170,6 +170,7 @@ export interface NativeBridge {
   connected(request: number, descriptor: number): void;
   started(request: number, options: object, host: number, kind: string): void;
   abandon(request: number): void;
+  destroyed(host: number): void;
   write(request: number, call: number, bytes: Uint8Array): void;
   writeFolder(request: number, call: number, path: string): void;
   read(request: number, call: number, bytesMax: number): void;

@@ -117,7 +117,6 @@ export class Node implements AsyncDisposable {
     const host = new MachineHost(checkedMachine);
     const native = this.#native.startGroup(given, host.id, checkedMachine.kind ?? 'in-memory');
     if (isNativeError(native)) throw fromNative(native);
-    this.#groups.track(checked.groupId, host);
     return this.#groups.add(checked.groupId, native, host, archives);
   }
 

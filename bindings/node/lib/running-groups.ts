@@ -11,16 +11,7 @@ import type { GroupOptions } from './interface/options';
 import type { NativeGroup, NativeNode } from './native';
 import { StorageHost } from './storage-host';
 
-/** How long one attempt to delete a group waits for `destroy` of its state machine. */
-const DESTROY_WAIT_MS = 1000;
-
 type Archives = (StorageHost | undefined)[];
-
-/**
- * Each resolves when all state machines of a group are destroyed. They may outlive their node, so
- * the key is its incarnation and the group's id.
- */
-const destructions = new Map<string, Promise<unknown>>();
 
 export class RunningGroups {
   readonly #node: NativeNode;
@@ -57,18 +48,6 @@ export class RunningGroups {
       if (isAnnounced()) this.#announced.delete(groupId);
       host.stopped();
     };
-    this.track(groupId, host);
-  }
-
-  /** Orders a state machine of the program after the earlier ones of its group. */
-  track(groupId: bigint, host: MachineHost): void {
-    const key = this.keyOf(groupId);
-    host.predecessors = destructions.get(key);
-    const own = new Promise<void>((resolve) => (host.onDestroyed = resolve));
-    const all = Promise.all([host.predecessors, own]).then(() => {
-      if (destructions.get(key) === all) destructions.delete(key);
-    });
-    destructions.set(key, all);
   }
 
   /** Identifies the state of a group in this process. */
@@ -88,20 +67,9 @@ export class RunningGroups {
     return this.add(groupId, native, announced.host, announced.archives);
   }
 
-  /**
-   * Forgets a group that the catalog deletes. Rejects if its state machine is not destroyed in
-   * time: an async callback may outlive its group, and still write to its files.
-   */
-  async release(groupId: bigint): Promise<void> {
+  /** Forgets a group that the catalog deletes. */
+  release(groupId: bigint): void {
     this.#failures.delete(groupId);
-    const destroyed = destructions.get(this.keyOf(groupId));
-    if (destroyed === undefined) return;
-    let timer: NodeJS.Timeout | undefined;
-    const late = new Promise((_, reject) => {
-      const fail = (): void => reject(new Error("a callback of the group's state machine still runs"));
-      timer = setTimeout(fail, DESTROY_WAIT_MS).unref();
-    });
-    await Promise.race([destroyed, late]).finally(() => clearTimeout(timer));
   }
 
   /** Stops all groups with one call to the native half. */

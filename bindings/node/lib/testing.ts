@@ -15,6 +15,7 @@ import type { Catalog, GroupFactory } from './catalog';
 import { generateClusterKey } from './credentials';
 import { invalidArgument, LibraftError } from './error';
 import type { Group } from './group';
+import { destructions } from './host';
 import type { GroupOptions, InitialMember, NodeOptions } from './interface/options';
 import type { Awaitable, StateMachine } from './machine';
 import { Node } from './node';
@@ -233,6 +234,9 @@ export class Cluster<T> implements AsyncDisposable {
         errors.push(error);
       }
     }
+    // The folders may be deleted next. A `destroy` that never ends must not hang the test.
+    const deadline = performance.now() + this.#timeoutMs;
+    while (destructions().length > 0 && performance.now() < deadline) await sleep(1);
     if (errors.length > 0) throw errors[0];
     throwIfAborted(signal, 'unknown');
   }

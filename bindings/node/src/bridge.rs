@@ -208,6 +208,12 @@ impl Bridge {
         }
     }
 
+    /// `destroy` of the state machine with the number `host` has ended.
+    #[napi(catch_unwind)]
+    pub fn destroyed(&self, host: u32) {
+        drop(self.0.mailbox.take_guard(host));
+    }
+
     /// Answers `start` of a factory with the state machine that has the number `host` in
     /// JavaScript. `MachineDropped` follows exactly once, even if the group does not start.
     #[napi(catch_unwind)]

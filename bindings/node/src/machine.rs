@@ -5,7 +5,7 @@ use std::sync::{mpsc, Arc};
 
 use libraft::machine::{
     MachineError, MachineKind, MachineResult, Reply, Request, RequestHandler, Saved, SnapshotSaver,
-    SnapshotWriter,
+    SnapshotWriter, StateGuard,
 };
 use libraft::{Machine, Result};
 
@@ -39,6 +39,10 @@ impl RequestHandler for JsMachine {
 
     fn quick(&self) -> bool {
         true
+    }
+
+    fn on_stop(&mut self, guard: StateGuard) {
+        self.mailbox.keep_guard(self.host, guard);
     }
 
     fn handle(&mut self, request: Request) {

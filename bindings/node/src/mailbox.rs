@@ -1,11 +1,13 @@
 //! The queue of items from the library's threads to JavaScript.
 
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::Arc;
 
 use libraft::backup::ArchivedBackup;
 use libraft::catalog::CatalogGroup;
 use libraft::lock::Mutex;
+use libraft::machine::StateGuard;
 use libraft::{Backup, Completion, Error, GroupEvent, NodeId, Pending, Result};
 use libraft_delivery::{Queue, Wake};
 use napi::bindgen_prelude::{Object, ToNapiValue};
@@ -86,6 +88,9 @@ const EVENTS_MAX: usize = 1024;
 pub struct Mailbox {
     items: Queue<Item, EventLoop>,
     events: AtomicUsize,
+    /// Of the stopped state machines that are not destroyed yet. None once the environment is
+    /// ending.
+    guards: Mutex<Option<BTreeMap<HostId, StateGuard>>>,
 }
 
 /// Wakes the event loop. None once the environment is ending.
@@ -109,7 +114,17 @@ impl Wake for LogNotice {
 impl Mailbox {
     pub fn new(wake: ThreadsafeFunction) -> Mailbox {
         let items = Queue::new(EventLoop(Mutex::new(Some(wake))));
-        Mailbox { items, events: AtomicUsize::new(0) }
+        Mailbox { items, events: AtomicUsize::new(0), guards: Mutex::new(Some(BTreeMap::new())) }
+    }
+
+    pub fn keep_guard(&self, host: HostId, guard: StateGuard) {
+        if let Some(guards) = &mut *self.guards.lock() {
+            guards.insert(host, guard);
+        }
+    }
+
+    pub fn take_guard(&self, host: HostId) -> Option<StateGuard> {
+        self.guards.lock().as_mut()?.remove(&host)
     }
 
     /// Adds an item, or drops it if the environment is ending. Never blocks. Dropping an item fails
@@ -182,5 +197,7 @@ impl Mailbox {
         self.items.close();
         *self.items.waker().0.lock() = None;
         drop(self.items.take_all());
+        let guards = self.guards.lock().take();
+        drop(guards);
     }
 }

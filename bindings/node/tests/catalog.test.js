@@ -184,9 +184,10 @@ test('the next open and a deletion wait for the promise of destroy', async (t) =
   await create();
   await Promise.all([catalog.group.stop(), node.group(ROOM).stop()]);
   const next = await startCatalog(node, rooms);
-  await eventually('the replica runs', () => node.group(ROOM)?.status().term > 0);
+  await assert.rejects(node.forgetGroup(ROOM), { code: 'BUSY' });
   await next.listGroups();
   mayClose.open();
+  await next.waitReady(TIMEOUT_MS);
   await node.group(ROOM).waitReady(TIMEOUT_MS);
   mayClose = gate();
   const deleted = next.deleteGroup(ROOM);

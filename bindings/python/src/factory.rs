@@ -11,7 +11,7 @@ use pyo3::types::{PyCFunction, PyDict, PyMapping, PyTuple};
 
 use crate::arguments::{object_name, type_name};
 use crate::catalog;
-use crate::error::{invalid, of_callback, wrong_type};
+use crate::error::{invalid, of_callback, wrong_type, OrRaise};
 use crate::interface::group_options;
 use crate::interpreter::{attach, call, exclusively};
 use crate::lifecycle::OpenNode;
@@ -28,6 +28,7 @@ pub struct Factory {
     /// Weak, because the node owns the factory.
     open: Weak<OpenNode>,
     started: Arc<Started>,
+    incarnation: String,
 }
 
 impl Factory {
@@ -56,7 +57,15 @@ impl Factory {
             }
         };
         let (factory, started) = (factory.clone().unbind(), open.started.clone());
-        Ok(Factory { factory, event_loop, callback_loop, open: Arc::downgrade(open), started })
+        let incarnation = open.node.status().or_raise(py)?.incarnation.to_string();
+        Ok(Factory {
+            factory,
+            event_loop,
+            callback_loop,
+            open: Arc::downgrade(open),
+            started,
+            incarnation,
+        })
     }
 
     /// Calls a method of the factory, and waits for its result.
@@ -67,6 +76,12 @@ impl Factory {
         group: &CatalogGroup,
     ) -> PyResult<Bound<'py, PyAny>> {
         static SETTLE: PyOnceLock<Py<PyAny>> = PyOnceLock::new();
+        static CHECK: PyOnceLock<Py<PyAny>> = PyOnceLock::new();
+        let deleted = (name == "delete").then_some((&self.incarnation, group.group_id));
+        call(
+            CHECK.import(py, "libraft.catalog", "check_not_deleting")?,
+            &(deleted,).into_pyobject(py)?,
+        )?;
         let arguments = PyTuple::new(py, [catalog::to_python(py, group)?])?;
         let returned = call(&self.factory.bind(py).getattr(name)?, &arguments)?;
         if let Some(event_loop) = self.event_loop.as_ref().filter(|_| is_awaitable(&returned)) {
@@ -75,9 +90,7 @@ impl Factory {
         let started = self.started.clone();
         let is_closing =
             PyCFunction::new_closure(py, None, None, move |_, _| started.is_closing())?;
-        // A cancellation ends no thread that `delete` awaits, which could then delete a new state.
-        let may_cancel = name != "delete";
-        let arguments = (returned, &self.event_loop, is_closing, may_cancel).into_pyobject(py)?;
+        let arguments = (returned, &self.event_loop, is_closing, deleted).into_pyobject(py)?;
         call(SETTLE.import(py, "libraft.catalog", "settle")?, &arguments)
     }
 

@@ -146,6 +146,10 @@ fn kind_of(machine: &Bound<'_, PyAny>) -> PyResult<MachineKind> {
 }
 
 impl Program {
+    pub fn is_on_disk(&self) -> bool {
+        self.kind == MachineKind::OnDisk
+    }
+
     /// Stops the group instead of answering a request, whose callback the event loop will not
     /// finish. The state may hold a part of the callback's work, so the group cannot continue; but
     /// the state machine has not failed. Must not be attached to the interpreter.

@@ -404,7 +404,10 @@ impl Node {
     /// With `quietly`, the failure of a group is not reported.
     fn begin_close(&self, py: Python<'_>, quietly: bool) -> PyResult<Future> {
         self.open.process.check().or_raise(py)?;
-        let call = Arc::new(Call::default());
+        // The close may wait for a coroutine, so nothing may block its event loop meanwhile.
+        let here = running_loop(py)?.map(|event_loop| event_loop.as_ptr() as usize);
+        let here = here.filter(|it| self.open.started.callback_loops().contains(it));
+        let call = Call::of_group(&GroupState::new(here.unwrap_or(0)));
         let closed = call.clone();
         let done = move |result: libraft::Result<()>| {
             let result = if quietly { Ok(()) } else { result };

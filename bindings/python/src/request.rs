@@ -253,6 +253,13 @@ impl Pending {
         self.request.lock().as_ref().is_none_or(|it| it.reply.cancellation().is_cancelled())
     }
 
+    /// Whether the callback may change files that the group's next state machine uses.
+    fn changes_files(&self) -> bool {
+        let reads = [RequestKind::PrepareSnapshot, RequestKind::SaveSnapshot];
+        let writes = |request: &Unanswered| !reads.contains(&request.kind);
+        self.program.is_on_disk() && self.request.lock().as_ref().is_some_and(writes)
+    }
+
     fn __call__(&self, task: &Bound<'_, PyAny>) {
         let py = task.py();
         let Some(request) = self.take() else { return };

@@ -4,6 +4,7 @@ import asyncio
 import gc
 import threading
 import weakref
+from pathlib import Path
 from typing import Any
 
 import libraft
@@ -180,6 +181,7 @@ def test_coroutines_run_on_the_event_loop_and_close_waits_for_delete(open_node: 
     async def main() -> None:
         deleting, may_delete = asyncio.Event(), asyncio.Event()
         applying, may_apply = asyncio.Event(), asyncio.Event()
+        own_tasks = asyncio.all_tasks()
         starting, cancelled = asyncio.Event(), asyncio.Event()
 
         class Suspended(Counter):
@@ -220,7 +222,11 @@ def test_coroutines_run_on_the_event_loop_and_close_waits_for_delete(open_node: 
         catalog.create_group(9, [1])
         await starting.wait()
         closed = node.aclose()
+        with fails(Code.WOULD_DEADLOCK):
+            closed.result(TIMEOUT_S)
         await cancelled.wait()
+        for task in asyncio.all_tasks() - own_tasks:
+            task.cancel()
         # Two of the periods in which a callback's thread looks whether to cancel it.
         assert not (await asyncio.wait([asyncio.ensure_future(closed)], timeout=0.2))[0]
         may_delete.set()
@@ -360,3 +366,46 @@ def test_a_destroy_that_is_a_coroutine_is_refused(open_node: OpenNode) -> None:
 
     with fails(Code.INVALID_ARGUMENT):
         open_node().start_group(ROOM, Lazy(), initial_members=ALONE)
+
+
+def test_a_stop_releases_a_snapshot_that_waits_behind_other_backups(
+    open_node: OpenNode, tmp_path: Path
+) -> None:
+    preparing, may_prepare, may_save = (threading.Event() for _ in range(3))
+    events: list[str] = []
+
+    class Slow(libraft.OnDiskStateMachine[None]):
+        def apply(self, *_: Any, **__: Any) -> None: ...
+
+        restore_snapshot = sync = apply
+
+        def open(self) -> int:
+            return 0
+
+        def prepare_snapshot(self) -> None:
+            if not preparing.is_set():
+                preparing.set()
+                may_prepare.wait(TIMEOUT_S)
+
+        def save_snapshot(self, prepared: None, writer: libraft.SnapshotWriter) -> None:
+            events.append("save")
+            may_save.wait(TIMEOUT_S)
+
+        def destroy(self) -> None:
+            events.append("destroy")
+
+    node = open_node()
+    groups = [node.start_group(group_id, Slow(), initial_members=ALONE) for group_id in (1, 2, 3)]
+    try:
+        # The later two occupy both threads for backups.
+        for group in groups:
+            group.propose(b"x").result()
+            group.backup(libraft.DirectoryStorage(tmp_path / f"archive-{group.group_id}"))
+            assert preparing.wait(TIMEOUT_S)
+        wait_for(lambda: len(events) == 2)
+        may_prepare.set()
+        groups[0].propose(b"x").result()
+        groups[0].stop().result()
+        assert events == ["save", "save", "destroy"]
+    finally:
+        may_save.set()

@@ -362,7 +362,9 @@ def open_elsewhere():
 assert "is in use by" in open_elsewhere()
 eval(OPEN).close()
 assert "is in use by" in open_elsewhere()
-loop.close()
+for task in asyncio.all_tasks(loop):
+    task.cancel()
+    loop.run_until_complete(asyncio.wait([task]))
 with eval(OPEN) as node:
     node.start_group(2, Files()).wait_ready(60).result()
     assert "is in use by" in open_elsewhere()

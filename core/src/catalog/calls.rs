@@ -384,6 +384,9 @@ impl Agent {
         if let Some(failure) = self.work.lock().failures.get(&group_id) {
             return format!("on this node, {}", failure.message);
         }
+        if self.work.lock().awaits_predecessor {
+            return "on this node, a callback of the previous catalog still runs".into();
+        }
         if self.work.lock().busy.contains_key(&group_id) {
             return "on this node, its start or the deletion of its predecessor has not ended"
                 .into();

@@ -19,6 +19,9 @@ class _Request(Protocol):
     def is_cancelled(self) -> bool:
         """Whether the group has stopped, so that the answer is ignored."""
 
+    def changes_files(self) -> bool:
+        """Whether the callback may change files that the group's next state machine uses."""
+
 
 # Marks the callback that is running, or has scheduled the running code. It is not the request,
 # which would delay `destroy` for as long as a copy of the context exists.
@@ -50,24 +53,43 @@ class _CallbackTask(asyncio.Task[object]):
             loop.call_later(_CHECK_EVERY_S, self._cancel_at, deadline, msg)
 
 
-def start_task(awaitable: Awaitable[object], request: _Request) -> None:
-    """Awaits a callback on the running event loop, and then answers its request."""
+class _DeletionTask(_CallbackTask):
+    """Only it can cancel itself: a thread that it awaits would go on, and delete a new state."""
+
+    def _cancel_at(self, deadline: float, msg: Any) -> None:
+        pass
+
+
+def start_deletion(awaitable: Awaitable[object]) -> "asyncio.Task[object]":
+    """Awaits a factory's `delete` on the running event loop."""
+    return _start(_DeletionTask, awaitable)
+
+
+def _start(kind: type[_CallbackTask], awaitable: Awaitable[object]) -> _CallbackTask:
     token = _current.set(object())
     try:
-        task = _CallbackTask(awaitable)
+        return kind(awaitable)
     finally:
         _current.reset(token)
+
+
+def start_task(awaitable: Awaitable[object], request: _Request) -> None:
+    """Awaits a callback on the running event loop, and then answers its request."""
+    task = _start(_CallbackTask, awaitable)
     _running[task] = request
     task.add_done_callback(_running.pop)
     task.add_done_callback(request)
 
 
 def end_orphans() -> None:
-    """Drops the requests of the tasks whose event loops were closed, which interrupts them."""
-    for task in _running.copy():
-        if task.get_loop().is_closed() and (request := _running.pop(task, None)):
+    """Drops the requests of the tasks whose event loops were closed, which interrupts them.
+
+    One that changes files stays for good: nothing tells when a thread that it awaited has ended.
+    """
+    for task, request in _running.copy().items():
+        if task.get_loop().is_closed() and not request.changes_files() and _running.pop(task, None):
             # Its `finally` blocks must precede `destroy`. They cannot await any more.
-            with contextlib.suppress(Exception):
+            with contextlib.suppress(BaseException):
                 task.get_coro().close()  # type: ignore[attr-defined]
             task.remove_done_callback(request)
 

@@ -8,6 +8,7 @@ from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass, field
 from typing import Any, TypeAlias
 
+from libraft._tasks import start_deletion
 from libraft.machine import ConcurrentStateMachine, StateMachine
 
 AnyMachine: TypeAlias = StateMachine | ConcurrentStateMachine[Any]
@@ -51,6 +52,7 @@ class GroupFactory(abc.ABC):
 
     The methods may be `async def`. They then run on the event loop on which `Node.start_catalog`
     was called, and closing the node cancels `start`. It waits for both while that loop runs.
+    Cancelling all tasks does not cancel `delete`.
 
     An exception fails the node's health, and the call is repeated.
     """
@@ -76,13 +78,30 @@ class GroupFactory(abc.ABC):
         """
 
 
+# The deletions whose event loops stopped before they had ended.
+_left_behind: "dict[object, concurrent.futures.Future[Any]]" = {}
+
+
+def check_not_deleting(deleted: object) -> None:
+    """Raises while an earlier `delete` of this state may still take effect."""
+    if deleted in _left_behind and not _left_behind[deleted].done():
+        raise RuntimeError(
+            "an earlier `delete` of the group has not ended, because its event loop has stopped: "
+            "run that loop, or restart the process"
+        )
+    _left_behind.pop(deleted, None)
+
+
 def settle(
     returned: object,
     loop: asyncio.AbstractEventLoop | None,
     is_closing: Callable[[], bool],
-    may_cancel: bool,
+    deleted: object | None,
 ) -> object:
-    """The result of a factory's callback. Blocks while `loop` awaits it, if it is awaitable."""
+    """The result of a factory's callback. Blocks while `loop` awaits it, if it is awaitable.
+
+    `deleted` identifies the state for a `delete`, and is None for a `start`.
+    """
     if not inspect.isawaitable(returned):
         return returned
     if loop is None or loop.is_closed():
@@ -97,26 +116,28 @@ def settle(
 
     def begin() -> None:
         if ended.set_running_or_notify_cancel():
-            tasks.append(loop.create_task(coroutine))
+            tasks.append(start_deletion(coroutine) if deleted else loop.create_task(coroutine))
             tasks[0].add_done_callback(ended.set_result)
 
     coroutine = returned if inspect.iscoroutine(returned) else _await(returned)
     loop.call_soon_threadsafe(begin)
+    may_cancel = not deleted
     while not concurrent.futures.wait([ended], _CHECK_EVERY_S).done and not loop.is_closed():
         if not is_closing():
             continue
         if ended.cancel():
             break
-        is_running = loop.is_running()
-        if tasks and (may_cancel or not is_running):
+        if tasks and may_cancel:
             loop.call_soon_threadsafe(tasks[0].cancel)
             may_cancel = False
-        if not is_running:
+        if not loop.is_running():
             break
     if ended.cancel():
         coroutine.close()
     elif ended.done():
         return ended.result().result()
+    elif deleted:
+        _left_behind[deleted] = ended
     raise RuntimeError("the callback was cancelled, because its node or event loop is closed")
 
 

@@ -360,6 +360,10 @@ public final class Group {
      * fail with {@link ErrorCode#STOPPED}. The data stays, so the group can be started again.
      * Stopping a stopped group does nothing.
      *
+     * <p>It waits neither for a snapshot that is being saved concurrently, nor for the stage of
+     * {@code prepareSnapshotAsync}. {@code destroy} then follows later, so close the state's files
+     * there, and not after this call.
+     *
      * @throws LibraftException {@link ErrorCode#WOULD_DEADLOCK} in a callback; the group has then
      *     only begun to stop
      */
@@ -371,7 +375,7 @@ public final class Group {
     /**
      * Begins to stop the group on this node.
      *
-     * @return completes when the state machine was destroyed
+     * @return completes when {@link #stop} would return
      */
     public CompletableFuture<Void> stopAsync() {
         PendingCall<Void> call =

@@ -321,6 +321,9 @@ public final class Node implements AutoCloseable {
      * until all futures are completed, unless an executor completes them. Does not wait for a
      * continuation or a listener that takes more than a second. Closing a closed node does nothing.
      *
+     * <p>It does not wait for the stages of a state machine. While one of an on-disk state machine
+     * is incomplete, only this process can open the directory: see {@link StateMachine#destroy}.
+     *
      * @throws LibraftException the failure of a callback that stopped one of the groups, unless a
      *     call has reported it; or {@link ErrorCode#STORAGE_FAILED} or {@link ErrorCode#IO} if the
      *     last data could not be written. The node is closed anyway. In a callback this fails with

@@ -108,6 +108,11 @@ public interface StateMachine {
 
     /**
      * Called once, after the last other callback, when the group was stopped or its node closed.
+     *
+     * <p>The stage of {@code applyAsync} or a sibling may still be incomplete. Complete it all the
+     * same, even exceptionally, once it no longer changes the state. Until then the group cannot be
+     * deleted or forgotten. If the state is on disk, it is not opened again either, and no other
+     * process can open the node's directory.
      */
     default void destroy() {}
 }
