@@ -6,6 +6,7 @@ use pyo3::sync::PyOnceLock;
 
 use crate::arguments::{boolean, number};
 use crate::error::OrRaise;
+use crate::interpreter::Detached;
 use crate::storage::storage;
 
 /// Finds the newest backup of a group, or the newest one whose index is below `before_index`.
@@ -35,7 +36,7 @@ pub fn find_backup<'py>(
     let group_id = number(group_id, "`group_id`")?;
     let before = before_index.map_or(Ok(0), |index| number(index, "`before_index`"))?;
     let verify = verify.map_or(Ok(false), |verify| boolean(verify, "`verify`"))?;
-    let found = py.detach(|| backup::find(&*archive, group_id, before, verify)).or_raise(py)?;
+    let found = py.detached(|| backup::find(&*archive, group_id, before, verify)).or_raise(py)?;
     found.map(|found| to_python(py, &found)).transpose()
 }
 
@@ -52,7 +53,7 @@ pub fn remove_backup(
 ) -> PyResult<()> {
     let archive = storage(archive, "`archive`")?;
     let (group_id, index) = (number(group_id, "`group_id`")?, number(index, "`index`")?);
-    py.detach(|| backup::remove(&*archive, group_id, index)).or_raise(py)
+    py.detached(|| backup::remove(&*archive, group_id, index)).or_raise(py)
 }
 
 /// Lists all backups in an archive, and returns a BackupList.
@@ -66,7 +67,7 @@ pub fn list_backups<'py>(
     let archive = storage(archive, "`archive`")?;
     let module = py.import("libraft.backup")?;
     let (mut backups, mut problems) = (Vec::new(), Vec::new());
-    for item in py.detach(|| backup::list(&*archive)).or_raise(py)? {
+    for item in py.detached(|| backup::list(&*archive)).or_raise(py)? {
         match item {
             Ok(item) => {
                 let (formation, backup) =
@@ -90,7 +91,7 @@ pub fn list_backups<'py>(
 #[pyfunction]
 pub fn prune_backups(py: Python<'_>, archive: &Bound<'_, PyAny>) -> PyResult<u64> {
     let archive = storage(archive, "`archive`")?;
-    py.detach(|| backup::prune(&*archive, &mut |_, _| ())).or_raise(py)
+    py.detached(|| backup::prune(&*archive, &mut |_, _| ())).or_raise(py)
 }
 
 pub fn to_python<'py>(py: Python<'py>, backup: &libraft::Backup) -> PyResult<Bound<'py, PyAny>> {

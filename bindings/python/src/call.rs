@@ -15,7 +15,7 @@ use crate::backup;
 use crate::catalog;
 use crate::error::{invalid, new_exception, to_exception, wait_timeout, OrRaise};
 use crate::future::Completion;
-use crate::interpreter::Process;
+use crate::interpreter::{Detached, Process};
 use crate::item::ToPython;
 use crate::mailbox::Mailbox;
 use crate::started::GroupState;
@@ -111,7 +111,7 @@ impl Call {
         loop {
             let left = deadline.map(|deadline| deadline.saturating_duration_since(Instant::now()));
             let slice = left.unwrap_or(BETWEEN_SIGNAL_CHECKS).min(BETWEEN_SIGNAL_CHECKS);
-            if py.detach(|| self.is_done_within(slice)) {
+            if py.detached(|| self.is_done_within(slice)) {
                 return Ok(());
             }
             py.check_signals()?;

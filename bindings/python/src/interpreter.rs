@@ -10,7 +10,6 @@ use std::time::Duration;
 
 use libraft::fork::fork_generation;
 use libraft::{Code, Error};
-use pyo3::ffi;
 use pyo3::prelude::*;
 use pyo3::sync::critical_section::with_critical_section;
 use pyo3::sync::PyOnceLock;
@@ -31,7 +30,7 @@ pub fn try_attach<R>(body: impl FnOnce(Python<'_>) -> R) -> Option<R> {
     if ENDED.load(Ordering::Acquire) {
         return None;
     }
-    Python::try_attach(body)
+    freezing_at_exit(|| Python::try_attach(body))
 }
 
 /// Runs `body` while no other thread runs one. As under the global interpreter lock, which this
@@ -47,37 +46,77 @@ pub fn keep_out() {
 }
 
 /// Calls the program's code. Every callback goes through here.
-///
-/// Up to version 3.13, an interpreter that is ending stops threads that return to it, for example
-/// from `time.sleep`. It calls `pthread_exit`, which unwinds the stack. Rust cannot unwind its
-/// frames this way and would abort the process. The unwinding reaches the guard first, which stops
-/// the thread there permanently.
 pub fn call<'py>(
     callable: &Bound<'py, PyAny>,
     arguments: &Bound<'py, PyTuple>,
 ) -> PyResult<Bound<'py, PyAny>> {
-    extern "C-unwind" {
-        fn PyObject_Call(
-            callable: *mut ffi::PyObject,
-            arguments: *mut ffi::PyObject,
-            keywords: *mut ffi::PyObject,
-        ) -> *mut ffi::PyObject;
+    freezing_at_exit(|| callable.call1(arguments))
+}
+
+pub trait Detached {
+    /// Use this in place of `detach`: the interpreter may be ending when `body` returns.
+    fn detached<R: Send>(self, body: impl FnOnce() -> R + Send) -> R;
+}
+
+impl Detached for Python<'_> {
+    fn detached<R: Send>(self, body: impl FnOnce() -> R + Send) -> R {
+        freezing_at_exit(|| self.detach(body))
     }
-    struct Guard;
-    impl Drop for Guard {
+}
+
+/// Up to version 3.13, an interpreter that is ending stops threads that return to it, for example
+/// from `time.sleep`. It calls `pthread_exit`, with which glibc unwinds the stack. That must reach
+/// no Rust frame: an optimised one aborts the process, and in the wheels, which have an unwinder of
+/// their own, any may crash it. So a cleanup handler stops the thread permanently. glibc runs a
+/// handler whose record is not on the stack before it unwinds a frame (`nptl/unwind.c`).
+#[cfg(all(target_os = "linux", target_env = "gnu"))]
+fn freezing_at_exit<R>(body: impl FnOnce() -> R) -> R {
+    use std::cell::Cell;
+    use std::ptr::null_mut;
+
+    /// Has the size of `struct _pthread_cleanup_buffer`.
+    type Record = [usize; 4];
+    extern "C" {
+        fn _pthread_cleanup_push(record: *mut Record, run: extern "C" fn(*mut ()), data: *mut ());
+        fn _pthread_cleanup_pop(record: *mut Record, execute: std::ffi::c_int);
+    }
+    extern "C" fn on_exit(_: *mut ()) {
+        freeze()
+    }
+    thread_local! {
+        /// The number of this thread's calls, and the record that they share: with greenlets they
+        /// end in any order.
+        static CALLS: Cell<(usize, *mut Record)> = const { Cell::new((0, null_mut())) };
+    }
+    struct Counted;
+    impl Drop for Counted {
         fn drop(&mut self) {
-            freeze();
+            let (count, record) = CALLS.get();
+            CALLS.set((count - 1, record));
+            if count == 1 {
+                // SAFETY: this thread has pushed the record, which is from `Box::into_raw`.
+                unsafe {
+                    _pthread_cleanup_pop(record, 0);
+                    drop(Box::from_raw(record));
+                }
+            }
         }
     }
-    let guard = Guard;
-    // SAFETY: this thread is attached, as the `Bound`s prove, and both are objects; the result is a
-    //     new reference, or NULL with an exception set.
-    let result = unsafe {
-        let result = PyObject_Call(callable.as_ptr(), arguments.as_ptr(), std::ptr::null_mut());
-        Bound::from_owned_ptr_or_err(callable.py(), result)
-    };
-    std::mem::forget(guard);
-    result
+    let (count, mut record) = CALLS.get();
+    if count == 0 {
+        record = Box::into_raw(Box::default());
+        // SAFETY: the record lives until this thread pops it.
+        unsafe { _pthread_cleanup_push(record, on_exit, null_mut()) };
+    }
+    CALLS.set((count + 1, record));
+    let _counted = Counted;
+    body()
+}
+
+/// Other systems end a thread without unwinding its stack.
+#[cfg(not(all(target_os = "linux", target_env = "gnu")))]
+fn freezing_at_exit<R>(body: impl FnOnce() -> R) -> R {
+    body()
 }
 
 fn freeze() -> ! {

@@ -15,7 +15,7 @@ use libraft::process_local::ProcessLocal;
 use libraft::{Code, Error, GroupOptions, NodeOptions, Store};
 use pyo3::prelude::*;
 
-use crate::interpreter::{self, Process};
+use crate::interpreter::{self, Detached, Process};
 use crate::log;
 use crate::started::{Started, StartedGroup};
 
@@ -176,7 +176,7 @@ fn on_closed(_: Result<(), Error>) {
 /// Closes all open nodes and stores. Called by `atexit`.
 #[pyfunction]
 pub fn close_all_at_exit(py: Python<'_>) {
-    py.detach(|| {
+    py.detached(|| {
         let deadline = Instant::now() + GRACE_AT_EXIT;
         let mut nodes = lock();
         nodes.ended = true;

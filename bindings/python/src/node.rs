@@ -17,7 +17,7 @@ use crate::future::{Future, Ready};
 use crate::group::{timeout_of, Group};
 use crate::interface::{self, group_options, node_options};
 use crate::interface::{open_options, open_signature, start_group_options, start_group_signature};
-use crate::interpreter::exclusively;
+use crate::interpreter::{exclusively, Detached};
 use crate::lifecycle::{OpenNode, OpenStore};
 use crate::log;
 use crate::machine::{running_loop, Checked};
@@ -71,7 +71,7 @@ impl Node {
     ) -> PyResult<Node> {
         let options = node_options(py, options)?;
         log::start();
-        let open = py.detach(|| OpenNode::open(options)).or_raise(py)?;
+        let open = py.detached(|| OpenNode::open(options)).or_raise(py)?;
         Ok(Node { open })
     }
 
@@ -299,7 +299,7 @@ impl Node {
         );
         self.open.process.check().or_raise(py)?;
         let node = &self.open.node;
-        py.detach(|| made.and_then(|made| node.set_credentials(&made))).or_raise(py)
+        py.detached(|| made.and_then(|made| node.set_credentials(&made))).or_raise(py)
     }
 
     /// Takes over a connection from another node that the program has accepted.

@@ -15,7 +15,7 @@ use crate::arguments::{number, type_name};
 use crate::awaited::AwaitedCalls;
 use crate::entry;
 use crate::error::{of_callback, wrong_type};
-use crate::interpreter::{call, try_attach};
+use crate::interpreter::{call, try_attach, Detached};
 use crate::machine::{Prepared, Program};
 
 /// A request that the program has not answered yet.
@@ -239,7 +239,7 @@ impl Drop for Pending {
             let error = PyRuntimeError::new_err("the event loop was closed");
             let answer = request.take().map(|it| it.interrupted(py, &self.program, error));
             // The answer may end the use of a snapshot, which is then removed from the storage.
-            py.detach(|| answer.map(Answer::send));
+            py.detached(|| answer.map(Answer::send));
         });
         // If the interpreter is already ending, the storage cannot be called.
         std::mem::forget(request);
@@ -272,6 +272,6 @@ impl Pending {
             }
             returned => request.answer(py, &self.program, returned),
         };
-        py.detach(|| answer.send());
+        py.detached(|| answer.send());
     }
 }

@@ -13,6 +13,7 @@ use pyo3::types::PyBytes;
 
 use crate::arguments::{bytes, path};
 use crate::awaited::{AwaitedCalls, Guarded};
+use crate::interpreter::Detached;
 
 /// How much memory a read reserves before it is known how many bytes there are.
 const READ_BYTES: usize = 1 << 20;
@@ -44,7 +45,7 @@ impl NativeWriter {
         let data = bytes(data, "data")?;
         let data = data.as_bytes();
         // Release the interpreter meanwhile, because this may wait for the disk.
-        py.detach(|| self.writer.lock().write_all(data))
+        py.detached(|| self.writer.lock().write_all(data))
             .map_err(|error| raised(error, &self.cancellation))?;
         Ok(data.len())
     }
@@ -62,7 +63,7 @@ impl NativeWriter {
     /// Writes all files and folders in a folder.
     fn write_folder(&self, py: Python<'_>, folder: &Bound<'_, PyAny>) -> PyResult<()> {
         let folder = path(folder, "`path`")?;
-        py.detach(|| folder::write_folder(&mut *self.writer.lock(), &folder))
+        py.detached(|| folder::write_folder(&mut *self.writer.lock(), &folder))
             .map_err(|error| raised(error, &self.cancellation))
     }
 }
@@ -89,7 +90,7 @@ impl NativeReader {
 impl NativeReader {
     /// Reads up to `size` bytes. Fewer are returned only at the end of the snapshot.
     fn read<'py>(&self, py: Python<'py>, size: usize) -> PyResult<Bound<'py, PyBytes>> {
-        let read = py.detach(|| {
+        let read = py.detached(|| {
             let mut reader = self.reader.lock();
             // Do not reserve `size` bytes: it may be more than there is to read, or than there is
             // memory.
@@ -102,7 +103,7 @@ impl NativeReader {
     /// Creates a folder with what `write_folder` wrote.
     fn read_folder(&self, py: Python<'_>, folder: &Bound<'_, PyAny>) -> PyResult<()> {
         let folder = path(folder, "`path`")?;
-        py.detach(|| folder::read_folder(&mut *self.reader.lock(), &folder))
+        py.detached(|| folder::read_folder(&mut *self.reader.lock(), &folder))
             .map_err(|error| raised(error, &self.cancellation))
     }
 

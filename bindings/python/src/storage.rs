@@ -17,7 +17,7 @@ use pyo3::types::{PyBytes, PyList, PyString, PyTuple};
 
 use crate::arguments::{bytes, object_name, path, text, type_name};
 use crate::error::{describe, invalid, wrong_type, OrRaise};
-use crate::interpreter::{call, try_attach, Process};
+use crate::interpreter::{call, try_attach, Detached, Process};
 use crate::request::is_awaitable;
 
 /// The methods of `libraft.Storage`.
@@ -231,7 +231,7 @@ impl NativeStorage {
     #[staticmethod]
     fn open_directory(py: Python<'_>, directory: &Bound<'_, PyAny>) -> PyResult<NativeStorage> {
         let directory = path(directory, "`path`")?;
-        let opened = py.detach(|| DirectoryStorage::at(&directory));
+        let opened = py.detached(|| DirectoryStorage::at(&directory));
         let storage: Arc<dyn Storage> = Arc::new(opened.or_raise(py)?);
         let directory = std::path::absolute(directory)?;
         Ok(NativeStorage { directory, opened: Mutex::new((Process::default(), storage)) })
@@ -248,32 +248,32 @@ impl NativeStorage {
         let storage = self.storage(py)?;
         let data = bytes(data, "data")?;
         let data = data.as_bytes();
-        py.detach(|| storage.put(name, data)).or_raise(py)
+        py.detached(|| storage.put(name, data)).or_raise(py)
     }
 
     /// Returns an object, or None.
     fn get<'py>(&self, py: Python<'py>, name: &str) -> PyResult<Option<Bound<'py, PyBytes>>> {
         let storage = self.storage(py)?;
         let mut content = Vec::new();
-        let is_found = py.detach(|| storage.get(name, &mut content)).or_raise(py)?;
+        let is_found = py.detached(|| storage.get(name, &mut content)).or_raise(py)?;
         Ok(is_found.then(|| PyBytes::new(py, &content)))
     }
 
     /// Removes an object.
     fn remove(&self, py: Python<'_>, name: &str) -> PyResult<()> {
         let storage = self.storage(py)?;
-        py.detach(|| storage.remove(name)).or_raise(py)
+        py.detached(|| storage.remove(name)).or_raise(py)
     }
 
     /// The names that begin with `prefix`.
     fn list(&self, py: Python<'_>, prefix: &str) -> PyResult<Vec<String>> {
         let storage = self.storage(py)?;
-        py.detach(|| storage.list(prefix)).or_raise(py)
+        py.detached(|| storage.list(prefix)).or_raise(py)
     }
 
     /// Makes all earlier puts and removals durable.
     fn sync(&self, py: Python<'_>) -> PyResult<()> {
         let storage = self.storage(py)?;
-        py.detach(|| storage.sync()).or_raise(py)
+        py.detached(|| storage.sync()).or_raise(py)
     }
 }

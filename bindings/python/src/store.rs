@@ -16,7 +16,7 @@ use crate::event::EventHub;
 use crate::future::{duration, seconds, Future};
 use crate::group::Group;
 use crate::interface::{group_options, node_options};
-use crate::interpreter::Process;
+use crate::interpreter::{Detached, Process};
 use crate::item::ToPython;
 use crate::lease::{NativeLease, NativeLock};
 use crate::lifecycle::OpenStore;
@@ -48,7 +48,7 @@ impl NativeStore {
         let (node, group_id) = (node_options(py, Some(node))?, number(group_id, "`group_id`")?);
         let group = GroupOptions { group_id, ..group_options(py, Some(group))? };
         log::start();
-        py.detach(|| OpenStore::new(Store::open(node, group)?)).map(NativeStore::new).or_raise(py)
+        py.detached(|| OpenStore::new(Store::open(node, group)?)).map(NativeStore::new).or_raise(py)
     }
 
     /// See `Store.attach`. Blocks.
@@ -61,7 +61,7 @@ impl NativeStore {
         let (directory, id) = (path(directory, "`directory`")?, number(group_id, "`group_id`")?);
         log::start();
         let attach = || OpenStore::new(Store::attach(directory, id)?);
-        py.detach(attach).map(NativeStore::new).or_raise(py)
+        py.detached(attach).map(NativeStore::new).or_raise(py)
     }
 
     /// See `Store.wait_ready`.
