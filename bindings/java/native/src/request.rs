@@ -19,7 +19,7 @@ pub static REQUESTS: Requests<Unanswered> = Requests::new();
 pub struct Unanswered {
     pub reply: AnyReply,
     /// The stream of a snapshot, which Java uses until it answers.
-    pub stream: Option<Box<SharedStream>>,
+    pub _stream: Option<Box<SharedStream>>,
     /// For a request to prepare a snapshot, the bridge that will save it.
     pub bridge: Option<Arc<Bridge>>,
 }
@@ -76,21 +76,10 @@ pub extern "system" fn Java_io_libraft_MachineBridge_answer<'local>(
     boundary::run(env, |env| {
         let answer = boundary::read_array(env, &answer);
         let Some(request) = REQUESTS.take(request as u64) else { return Ok(()) };
-        let is_of_snapshot = request.bridge.is_some() || request.stream.is_some();
-        let is_late = is_of_snapshot && request.reply.cancellation().is_cancelled();
-        match answer {
-            // This may call `destroy`, which may wait for the program's thread that has answered.
-            // Without a thread the request is dropped, which answers it too.
-            Ok(answer) if is_late => {
-                let thread = std::thread::Builder::new().name("libraft-answer".into());
-                let _ = thread.spawn(move || request.answer(&answer));
-            }
-            Ok(answer) => request.answer(&answer),
-            Err(error) => {
-                request.fail(format!("the answer could not be read: {error}"));
-                return Err(error);
-            }
+        match &answer {
+            Ok(answer) => request.answer(answer),
+            Err(error) => request.fail(format!("the answer could not be read: {error}")),
         }
-        Ok(())
+        answer.map(|_| ())
     });
 }

@@ -250,6 +250,17 @@ final class MachineBridge {
         return DONE;
     }
 
+    /** This answer may call {@code destroy}, which may wait for the thread that has answered. */
+    private static void answerOnOwnThread(long request, byte[] reply) {
+        try {
+            Thread thread = OpenNodes.thread(() -> answer(request, reply), "libraft-answer");
+            thread.setDaemon(false);
+            thread.start();
+        } catch (OutOfMemoryError e) {
+            answer(request, reply);
+        }
+    }
+
     private byte[] destroy() {
         StateMachine last = machine;
         machine = null;
@@ -297,7 +308,14 @@ final class MachineBridge {
                     (value, error) -> {
                         if (answered.compareAndSet(false, true)) {
                             addUnfinished(-1);
-                            answer(request, reply(code, ending, value, error, encode));
+                            // After `destroy`, a failure stops no group.
+                            ErrorCode reported = isDestroyed() ? ErrorCode.SAVE_FAILED : code;
+                            byte[] reply = reply(reported, ending, value, error, encode);
+                            if (code == ErrorCode.SAVE_FAILED) {
+                                answerOnOwnThread(request, reply);
+                            } else {
+                                answer(request, reply);
+                            }
                         }
                     });
         } catch (Throwable error) {

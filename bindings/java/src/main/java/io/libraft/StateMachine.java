@@ -113,6 +113,9 @@ public interface StateMachine {
      * same, even exceptionally, once it no longer changes the state. Until then the group cannot be
      * deleted or forgotten. If the state is on disk, it is not opened again either, and no other
      * process can open the node's directory.
+     *
+     * <p>The stage of {@code prepareSnapshotAsync} differs: this is called only after it has
+     * completed, on a thread for which {@code close} does not wait.
      */
     default void destroy() {}
 }
