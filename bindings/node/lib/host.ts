@@ -34,9 +34,9 @@ export interface Failure {
 
 const destroying = new Map<MachineHost, Promise<unknown>>();
 
-/** The calls of `destroy` that are running: all of them, or those for one state. */
-export function destructions(key?: string): Promise<unknown>[] {
-  const meant = [...destroying].filter(([host]) => key === undefined || host.key === key);
+/** The calls of `destroy` that are running for one state. */
+export function destructions(key: string): Promise<unknown>[] {
+  const meant = [...destroying].filter(([host]) => host.key === key);
   return meant.map(([, ended]) => ended);
 }
 
@@ -51,6 +51,8 @@ export class MachineHost {
   onDropped: () => void = () => undefined;
   /** Called before the first callback of the state machine. */
   onFirstRequest: (() => void) | undefined;
+  /** Called when `destroy` has ended. */
+  onDestroyed: () => void = () => undefined;
   /** Identifies its state, if a factory has made it. */
   key: string | undefined;
 
@@ -289,6 +291,10 @@ export class MachineHost {
     this.#destroyIfDone();
   }
 
+  get isOnDisk(): boolean {
+    return this.#machine.kind === 'on-disk';
+  }
+
   get isListening(): boolean {
     return this.#listener !== 0;
   }
@@ -318,7 +324,10 @@ export class MachineHost {
     if (isInUse || this.#destroyed) return;
     this.#destroyed = true;
     this.#forgetIfOver();
-    const ended = cleanUp('destroy', () => this.#machine.destroy?.(), () => bridge.destroyed(this.id));
+    const ended = cleanUp('destroy', () => this.#machine.destroy?.(), () => {
+      bridge.destroyed(this.id);
+      this.onDestroyed();
+    });
     destroying.set(this, ended.then(() => destroying.delete(this)));
   }
 

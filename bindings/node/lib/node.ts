@@ -72,6 +72,11 @@ export class Node implements AsyncDisposable {
     };
   }
 
+  /** @internal Whether an on-disk state machine of the node is not destroyed yet. */
+  static usesFiles(node: Node): boolean {
+    return node.#groups.machines > 0;
+  }
+
   /**
    * Opens the data directory, recovers the log, and listens. No group runs yet.
    *

@@ -23,6 +23,8 @@ export class RunningGroups {
   readonly #announced = new Map<bigint, { host: MachineHost; archives: Archives }>();
   /** The failures that have stopped groups, oldest first. */
   readonly #failures = new Map<bigint, Failure>();
+  /** How many on-disk state machines have started, and are not destroyed yet. */
+  machines = 0;
 
   constructor(node: NativeNode, incarnation: string) {
     this.#node = node;
@@ -34,6 +36,10 @@ export class RunningGroups {
     const group = new Group(groupId, native, host, archives, () => this.#onStopped(group, host));
     this.#announced.delete(groupId);
     this.#groups.add(group);
+    if (host.isOnDisk) {
+      this.machines++;
+      host.onDestroyed = () => void this.machines--;
+    }
     this.#newest.set(groupId, group);
     return group;
   }

@@ -15,7 +15,6 @@ import type { Catalog, GroupFactory } from './catalog';
 import { generateClusterKey } from './credentials';
 import { invalidArgument, LibraftError } from './error';
 import type { Group } from './group';
-import { destructions } from './host';
 import type { GroupOptions, InitialMember, NodeOptions } from './interface/options';
 import type { Awaitable, StateMachine } from './machine';
 import { Node } from './node';
@@ -234,11 +233,13 @@ export class Cluster<T> implements AsyncDisposable {
         errors.push(error);
       }
     }
-    // The folders may be deleted next. A `destroy` that never ends must not hang the test.
-    const deadline = performance.now() + this.#timeoutMs;
-    while (destructions().length > 0 && performance.now() < deadline) await sleep(1);
     if (errors.length > 0) throw errors[0];
     throwIfAborted(signal, 'unknown');
+    // The folders may be deleted next.
+    const haveEnded = () => !nodes.some(({ node }) => Node.usesFiles(node)) || undefined;
+    const deadline = performance.now() + this.#timeoutMs;
+    const what = '`destroy` of the on-disk state machines';
+    await untilAborted(this.#wait(what, deadline, signal, haveEnded), signal);
   }
 
   /** Deletes all data of nodes, as if their disks were lost. Stops those that run. */
