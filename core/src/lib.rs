@@ -105,7 +105,7 @@ pub use {
     api::control,
     diagnostics::printable,
     machine::folder,
-    os::{fork, lock, process_local, stream},
+    os::{fork, lock, process_local, stream, thread_exit},
     types::{cancellation, chain, error, ids, message, storage},
 };
 

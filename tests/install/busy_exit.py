@@ -20,3 +20,11 @@ class Busy(libraft.StateMachine):
 node = libraft.Node.open(cluster="exit", node_id=1, directory="exit-data")
 node.start_group(1, Busy(), initial_members={1: "127.0.0.1:0"}).propose(b"x")
 assert entered.wait(60)
+
+
+def watch():
+    while True:
+        node.health()
+
+
+threading.Thread(target=watch, daemon=True).start()

@@ -30,7 +30,8 @@ pub fn try_attach<R>(body: impl FnOnce(Python<'_>) -> R) -> Option<R> {
     if ENDED.load(Ordering::Acquire) {
         return None;
     }
-    freezing_at_exit(|| Python::try_attach(body))
+    freeze_at_exit();
+    Python::try_attach(body)
 }
 
 /// Runs `body` while no other thread runs one. As under the global interpreter lock, which this
@@ -50,7 +51,8 @@ pub fn call<'py>(
     callable: &Bound<'py, PyAny>,
     arguments: &Bound<'py, PyTuple>,
 ) -> PyResult<Bound<'py, PyAny>> {
-    freezing_at_exit(|| callable.call1(arguments))
+    freeze_at_exit();
+    callable.call1(arguments)
 }
 
 pub trait Detached {
@@ -60,63 +62,21 @@ pub trait Detached {
 
 impl Detached for Python<'_> {
     fn detached<R: Send>(self, body: impl FnOnce() -> R + Send) -> R {
-        freezing_at_exit(|| self.detach(body))
+        freeze_at_exit();
+        self.detach(body)
     }
 }
 
 /// Up to version 3.13, an interpreter that is ending stops threads that return to it, for example
-/// from `time.sleep`. It calls `pthread_exit`, with which glibc unwinds the stack. That must reach
-/// no Rust frame: an optimised one aborts the process, and in the wheels, which have an unwinder of
-/// their own, any may crash it. So a cleanup handler stops the thread permanently. glibc runs a
-/// handler whose record is not on the stack before it unwinds a frame (`nptl/unwind.c`).
-#[cfg(all(target_os = "linux", target_env = "gnu"))]
-fn freezing_at_exit<R>(body: impl FnOnce() -> R) -> R {
-    use std::cell::Cell;
-    use std::ptr::null_mut;
-
-    /// Has the size of `struct _pthread_cleanup_buffer`.
-    type Record = [usize; 4];
-    extern "C" {
-        fn _pthread_cleanup_push(record: *mut Record, run: extern "C" fn(*mut ()), data: *mut ());
-        fn _pthread_cleanup_pop(record: *mut Record, execute: std::ffi::c_int);
-    }
+/// from `time.sleep`. It calls `pthread_exit`, which would unwind Rust frames. So each thread that
+/// uses the library is made to sleep forever instead, as it does from version 3.14 on.
+pub fn freeze_at_exit() {
     extern "C" fn on_exit(_: *mut ()) {
-        freeze()
-    }
-    thread_local! {
-        /// The number of this thread's calls, and the record that they share: with greenlets they
-        /// end in any order.
-        static CALLS: Cell<(usize, *mut Record)> = const { Cell::new((0, null_mut())) };
-    }
-    struct Counted;
-    impl Drop for Counted {
-        fn drop(&mut self) {
-            let (count, record) = CALLS.get();
-            CALLS.set((count - 1, record));
-            if count == 1 {
-                // SAFETY: this thread has pushed the record, which is from `Box::into_raw`.
-                unsafe {
-                    _pthread_cleanup_pop(record, 0);
-                    drop(Box::from_raw(record));
-                }
-            }
+        if ENDED.load(Ordering::Acquire) {
+            freeze()
         }
     }
-    let (count, mut record) = CALLS.get();
-    if count == 0 {
-        record = Box::into_raw(Box::default());
-        // SAFETY: the record lives until this thread pops it.
-        unsafe { _pthread_cleanup_push(record, on_exit, null_mut()) };
-    }
-    CALLS.set((count + 1, record));
-    let _counted = Counted;
-    body()
-}
-
-/// Other systems end a thread without unwinding its stack.
-#[cfg(not(all(target_os = "linux", target_env = "gnu")))]
-fn freezing_at_exit<R>(body: impl FnOnce() -> R) -> R {
-    body()
+    libraft::thread_exit::before_unwinding(on_exit);
 }
 
 fn freeze() -> ! {
@@ -143,6 +103,8 @@ impl Process {
 
     /// Fails with `Forked` in any other process.
     pub fn check(self) -> Result<(), Error> {
+        // Every method of an object begins here.
+        freeze_at_exit();
         if self.is_current() {
             return Ok(());
         }

@@ -111,6 +111,7 @@ impl OpenStore {
     /// The store, for a call. A forked child gets threads of its own with its first call, so from
     /// then on it must deliver their log records, and close the store at its end.
     pub fn store(self: &Arc<OpenStore>) -> Result<&Store, Error> {
+        interpreter::freeze_at_exit();
         if let Some((node, _)) = &self.node {
             node.process.check()?;
         } else if !self.is_registered() {

@@ -181,7 +181,6 @@ def test_coroutines_run_on_the_event_loop_and_close_waits_for_delete(open_node: 
     async def main() -> None:
         deleting, may_delete = asyncio.Event(), asyncio.Event()
         applying, may_apply = asyncio.Event(), asyncio.Event()
-        own_tasks = asyncio.all_tasks()
         starting, cancelled = asyncio.Event(), asyncio.Event()
 
         class Suspended(Counter):
@@ -225,8 +224,6 @@ def test_coroutines_run_on_the_event_loop_and_close_waits_for_delete(open_node: 
         with fails(Code.WOULD_DEADLOCK):
             closed.result(TIMEOUT_S)
         await cancelled.wait()
-        for task in asyncio.all_tasks() - own_tasks:
-            task.cancel()
         # Two of the periods in which a callback's thread looks whether to cancel it.
         assert not (await asyncio.wait([asyncio.ensure_future(closed)], timeout=0.2))[0]
         may_delete.set()

@@ -371,3 +371,22 @@ with eval(OPEN) as node:
 assert not open_elsewhere()
 """
     run(SUSPENDED + program, tmp_path)
+
+
+def test_an_apply_whose_own_tasks_were_cancelled_is_not_acknowledged(tmp_path: Path) -> None:
+    program = """
+import asyncio
+
+class Parallel(Counter):
+    async def apply(self, entries):
+        entered.set()
+        await asyncio.wait([asyncio.create_task(asyncio.Event().wait())])
+
+async def main():
+    proposal = node.start_group(2, Parallel(), initial_members={1: "127.0.0.1:0"}).propose(b"x")
+    await asyncio.to_thread(entered.wait)
+    return proposal
+
+assert asyncio.run(main()).exception(60), "it was acknowledged"
+"""
+    run(program, tmp_path)

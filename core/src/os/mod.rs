@@ -8,6 +8,7 @@ pub mod lock;
 pub mod process_local;
 pub(crate) mod spin;
 pub mod stream;
+pub mod thread_exit;
 #[cfg(unix)]
 mod unix;
 #[cfg(windows)]

@@ -30,52 +30,55 @@ _current: contextvars.ContextVar[object] = contextvars.ContextVar("libraft_callb
 _running: "dict[asyncio.Future[object], _Request]" = {}
 
 
-class _CallbackTask(asyncio.Task[object]):
+class CallbackTask(asyncio.Task[object]):
     """Programs cancel all tasks at shutdown, but an interrupted callback ends its group."""
 
     def __init__(self, awaitable: Awaitable[object]) -> None:
         self._mark = _current.get()
+        self.is_interrupted = False
+        """Whether the program has cancelled it, even if that has not taken effect."""
         super().__init__(awaitable if inspect.iscoroutine(awaitable) else _await(awaitable))
 
     def cancel(self, msg: Any = None) -> bool:
         # `asyncio.timeout` and task groups cancel the task from the callback's own context.
         if self.done() or _current.get(None) is self._mark:
             return super().cancel(msg)
-        self._cancel_at(self.get_loop().time() + GRACE_S, msg)
+        self.is_interrupted = True
+        # A task group ignores cancelled tasks, so the callback would succeed without their work.
+        grace_s = 0 if self._awaits_tasks() else GRACE_S
+        self._cancel_at(self.get_loop().time() + grace_s, msg)
         return True
+
+    def _awaits_tasks(self) -> bool:
+        """Whatever waits for a task gives it a done callback, with the waiter's context."""
+        return any(
+            context.get(_current) is self._mark
+            for task in asyncio.all_tasks(self.get_loop())
+            for _, context in task._callbacks or ()
+        )
 
     def _cancel_at(self, deadline: float, msg: Any) -> None:
         """The callback may wait for a task that was cancelled, and the shutdown waits for it."""
         loop = self.get_loop()
-        if self.done() or _running[self].is_cancelled() or loop.time() >= deadline:
+        is_ignored = self in _running and _running[self].is_cancelled()
+        if self.done() or is_ignored or loop.time() >= deadline:
             super().cancel(msg)
         else:
             loop.call_later(_CHECK_EVERY_S, self._cancel_at, deadline, msg)
 
 
-class _DeletionTask(_CallbackTask):
-    """Only it can cancel itself: a thread that it awaits would go on, and delete a new state."""
-
-    def _cancel_at(self, deadline: float, msg: Any) -> None:
-        pass
-
-
-def start_deletion(awaitable: Awaitable[object]) -> "asyncio.Task[object]":
-    """Awaits a factory's `delete` on the running event loop."""
-    return _start(_DeletionTask, awaitable)
-
-
-def _start(kind: type[_CallbackTask], awaitable: Awaitable[object]) -> _CallbackTask:
+def start(awaitable: Awaitable[object]) -> CallbackTask:
+    """Awaits a callback on the running event loop."""
     token = _current.set(object())
     try:
-        return kind(awaitable)
+        return CallbackTask(awaitable)
     finally:
         _current.reset(token)
 
 
 def start_task(awaitable: Awaitable[object], request: _Request) -> None:
     """Awaits a callback on the running event loop, and then answers its request."""
-    task = _start(_CallbackTask, awaitable)
+    task = start(awaitable)
     _running[task] = request
     task.add_done_callback(_running.pop)
     task.add_done_callback(request)

@@ -8,7 +8,7 @@ from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass, field
 from typing import Any, TypeAlias
 
-from libraft._tasks import start_deletion
+from libraft._tasks import CallbackTask, start
 from libraft.machine import ConcurrentStateMachine, StateMachine
 
 AnyMachine: TypeAlias = StateMachine | ConcurrentStateMachine[Any]
@@ -52,7 +52,8 @@ class GroupFactory(abc.ABC):
 
     The methods may be `async def`. They then run on the event loop on which `Node.start_catalog`
     was called, and closing the node cancels `start`. It waits for both while that loop runs.
-    Cancelling all tasks does not cancel `delete`.
+    Close the node before you cancel all tasks: a cancelled `delete` is repeated only by the next
+    process.
 
     An exception fails the node's health, and the call is repeated.
     """
@@ -78,7 +79,7 @@ class GroupFactory(abc.ABC):
         """
 
 
-# The deletions whose event loops stopped before they had ended.
+# The deletions that were cancelled, or whose event loops stopped before they had ended.
 _left_behind: "dict[object, concurrent.futures.Future[Any]]" = {}
 
 
@@ -86,8 +87,8 @@ def check_not_deleting(deleted: object) -> None:
     """Raises while an earlier `delete` of this state may still take effect."""
     if deleted in _left_behind and not _left_behind[deleted].done():
         raise RuntimeError(
-            "an earlier `delete` of the group has not ended, because its event loop has stopped: "
-            "run that loop, or restart the process"
+            "an earlier `delete` of the group may still take effect, because it was cancelled or "
+            "its event loop had stopped: if this lasts, restart the process"
         )
     _left_behind.pop(deleted, None)
 
@@ -116,7 +117,7 @@ def settle(
 
     def begin() -> None:
         if ended.set_running_or_notify_cancel():
-            tasks.append(start_deletion(coroutine) if deleted else loop.create_task(coroutine))
+            tasks.append(start(coroutine) if deleted else loop.create_task(coroutine))
             tasks[0].add_done_callback(ended.set_result)
 
     coroutine = returned if inspect.iscoroutine(returned) else _await(returned)
@@ -135,7 +136,12 @@ def settle(
     if ended.cancel():
         coroutine.close()
     elif ended.done():
-        return ended.result().result()
+        task = ended.result()
+        is_interrupted = isinstance(task, CallbackTask) and task.is_interrupted
+        if is_interrupted and (task.cancelled() or task.exception()):
+            # Nothing tells when a thread that it awaited has ended.
+            _left_behind[deleted] = concurrent.futures.Future()
+        return task.result()
     elif deleted:
         _left_behind[deleted] = ended
     raise RuntimeError("the callback was cancelled, because its node or event loop is closed")
