@@ -346,6 +346,21 @@ fn a_save_that_returns_early_when_it_is_cancelled_is_no_snapshot() {
 }
 
 #[test]
+fn a_group_is_forgotten_only_after_its_prepared_snapshot_was_released() {
+    let folder = Folder::new();
+    let ((node, members), token) = (open(&folder), Arc::default());
+    let (group, requests) = start_with_entries(&node, &members, 1, MachineKind::Concurrent);
+    group.take_snapshot().on_complete(drop).unwrap();
+    let saving = next_save(&requests, &token);
+    group.stop().wait().unwrap();
+    let refusal = node.forget_group(1).wait().unwrap_err();
+    assert!(refusal.message.contains("a callback of its state machine"), "{refusal}");
+    drop(saving);
+    eventually("the deletion", || node.forget_group(1).wait().ok());
+    assert_eq!(Arc::strong_count(&token), 1);
+}
+
+#[test]
 fn unanswered_saves_of_stopped_groups_block_neither_other_groups_nor_the_close() {
     let folder = Folder::new();
     let ((node, members), token) = (open(&folder), Arc::default());

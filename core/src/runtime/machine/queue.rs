@@ -9,7 +9,7 @@
 use std::collections::VecDeque;
 use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
-use std::sync::{Arc, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 
 use super::super::calls::group_handle::GroupHandle;
 use super::super::calls::inbox::{Command, Inbox, MachineAnswer, NewMachine};
@@ -63,6 +63,8 @@ struct Prepared {
 struct View {
     saver: Option<Box<dyn SnapshotSaver>>,
     queue: Arc<MachineQueue>,
+    /// Set when the group stops, because a view that is being saved still uses the state's files.
+    _guard: Arc<OnceLock<StateGuard>>,
 }
 
 impl SnapshotSaver for Prepared {
@@ -159,6 +161,8 @@ struct State {
     closed: bool,
     /// The state machine was dropped with an unanswered request: see [`lingering`].
     unanswered: Option<StateGuard>,
+    /// The guard that all views share.
+    guard_of_views: Weak<OnceLock<StateGuard>>,
     /// What is discarded when the state machine is dropped.
     until_stopped: Vec<Weak<dyn Discard>>,
     on_dropped: Option<Box<dyn FnOnce() + Send>>,
@@ -237,7 +241,11 @@ impl MachineQueue {
         self: &Arc<MachineQueue>,
         saver: Box<dyn SnapshotSaver>,
     ) -> Box<dyn SnapshotSaver> {
-        let unsaved = self.until_stopped(View { saver: Some(saver), queue: self.clone() });
+        let mut state = self.state.lock();
+        let _guard = state.guard_of_views.upgrade().unwrap_or_default();
+        state.guard_of_views = Arc::downgrade(&_guard);
+        drop(state);
+        let unsaved = self.until_stopped(View { saver: Some(saver), queue: self.clone(), _guard });
         Box::new(Prepared { unsaved, view: None, queue: self.clone() })
     }
 
@@ -310,7 +318,11 @@ impl MachineQueue {
         if self.has_open_request.load(Ordering::Relaxed) {
             state.unanswered.get_or_insert_with(|| lingering::guard(self.state_id, self.kind));
         }
+        let guard_of_views = state.guard_of_views.upgrade();
         drop(state);
+        if let Some(guard) = guard_of_views {
+            guard.get_or_init(|| lingering::guard(self.state_id, self.kind));
+        }
         until_stopped.iter().filter_map(Weak::upgrade).for_each(|held| held.discard());
         releases.into_iter().for_each(|release| drop_quietly(self.group_id, release));
         let mut machine = self.machine.lock().take();
