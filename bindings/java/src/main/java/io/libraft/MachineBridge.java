@@ -2,14 +2,12 @@ package io.libraft;
 
 import java.lang.System.Logger.Level;
 import java.nio.charset.StandardCharsets;
-import java.time.Duration;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.CompletionStage;
 import java.util.concurrent.ExecutionException;
-import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Function;
 
@@ -47,9 +45,6 @@ final class MachineBridge {
     /** Null when it was destroyed. */
     private volatile StateMachine machine;
 
-    /** Counts the stages that have not completed, and 1 until {@code destroy} has returned. */
-    private int unfinished = 1;
-
     private final Map<Long, Object> views = new HashMap<>();
     private long lastView;
 
@@ -82,22 +77,6 @@ final class MachineBridge {
 
     boolean isDestroyed() {
         return machine == null;
-    }
-
-    /** Waits until the state machine is destroyed, and all its stages have completed. */
-    synchronized boolean awaitEnd(Duration timeout) throws InterruptedException {
-        long deadline = System.nanoTime() + timeout.toNanos();
-        while (unfinished > 0 && deadline - System.nanoTime() > 0) {
-            TimeUnit.NANOSECONDS.timedWait(this, deadline - System.nanoTime());
-        }
-        return unfinished == 0;
-    }
-
-    private synchronized void addUnfinished(int count) {
-        unfinished += count;
-        if (unfinished == 0) {
-            notifyAll();
-        }
     }
 
     /** The exception that a callback threw, if errors with this code come from it; or null. */
@@ -268,8 +247,6 @@ final class MachineBridge {
             last.destroy();
         } catch (Throwable error) {
             LogThread.log(Level.WARNING, "destroy of group " + groupId + " failed", error);
-        } finally {
-            addUnfinished(-1);
         }
         return DONE;
     }
@@ -302,15 +279,11 @@ final class MachineBridge {
             }
         }
         AtomicBoolean answered = new AtomicBoolean();
-        addUnfinished(1);
         try {
             stage.whenComplete(
                     (value, error) -> {
                         if (answered.compareAndSet(false, true)) {
-                            addUnfinished(-1);
-                            // After `destroy`, a failure stops no group.
-                            ErrorCode reported = isDestroyed() ? ErrorCode.SAVE_FAILED : code;
-                            byte[] reply = reply(reported, ending, value, error, encode);
+                            byte[] reply = reply(code, ending, value, error, encode);
                             if (code == ErrorCode.SAVE_FAILED) {
                                 answerOnOwnThread(request, reply);
                             } else {
@@ -320,7 +293,6 @@ final class MachineBridge {
                     });
         } catch (Throwable error) {
             if (answered.compareAndSet(false, true)) {
-                addUnfinished(-1);
                 return reply(code, ending, null, error, encode);
             }
         }
@@ -359,7 +331,8 @@ final class MachineBridge {
         String text = StackTrace.of(cause);
         synchronized (this) {
             thrown.put(code, cause);
-            if (code != ErrorCode.SAVE_FAILED && failure == null) {
+            boolean stopsGroup = code != ErrorCode.SAVE_FAILED && !isDestroyed();
+            if (stopsGroup && failure == null) {
                 String message = "the state machine of group " + groupId + " failed: " + text;
                 failure =
                         code.exception(

@@ -1,6 +1,5 @@
 package io.libraft;
 
-import java.time.Duration;
 import java.util.LinkedHashSet;
 import java.util.Map;
 import java.util.Set;
@@ -9,9 +8,6 @@ import java.util.function.BiFunction;
 
 /** The groups of a node, whether the program or the catalog has started them. */
 final class RunningGroups {
-    /** How long one attempt to delete a group waits for the end of its state machine. */
-    private static final Duration DESTROY_WAIT = Duration.ofSeconds(1);
-
     private final Map<Long, Group> groups = new ConcurrentHashMap<>();
 
     /**
@@ -66,24 +62,12 @@ final class RunningGroups {
         return group;
     }
 
-    /**
-     * Forgets a group that the catalog deletes. Fails if its state machine has not ended in time:
-     * an asynchronous callback may outlive its group, and still write to its files.
-     */
-    void release(long groupId) throws InterruptedException {
-        CallLimit limit = announced.get(groupId);
-        if (limit == null) {
-            return;
-        }
-        if (!limit.machine().awaitEnd(DESTROY_WAIT)) {
-            throw new IllegalStateException("a callback of the group's state machine still runs");
-        }
-        synchronized (this) {
-            Group group = groups.get(groupId);
-            if (group != null && group.machine() == limit.machine()) {
-                group.forget();
-            }
-            announced.remove(groupId);
+    /** Forgets a group that the catalog deletes. Its state machine has ended. */
+    synchronized void release(long groupId) {
+        CallLimit limit = announced.remove(groupId);
+        Group group = groups.get(groupId);
+        if (limit != null && group != null && group.machine() == limit.machine()) {
+            group.forget();
         }
     }
 

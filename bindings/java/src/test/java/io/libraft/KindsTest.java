@@ -3,6 +3,7 @@ package io.libraft;
 import static io.libraft.OneNode.assertFails;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertNotSame;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import org.junit.jupiter.api.Test;
@@ -14,6 +15,8 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionStage;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.atomic.AtomicInteger;
 
@@ -53,6 +56,34 @@ class KindsTest {
             entries.clear();
             entries.addAll(List.of(OneNode.text(in.readAllBytes()).split("\n")));
         }
+    }
+
+    /** A program's {@code destroy} often waits for the executor that completes its stages. */
+    @Test
+    void aLateSnapshotDoesNotDestroyTheMachineOnTheThreadThatPreparedIt() throws Exception {
+        CompletableFuture<Void> preparing = new CompletableFuture<>();
+        CompletableFuture<List<String>> prepared = new CompletableFuture<>();
+        CompletableFuture<Thread> destroyer = new CompletableFuture<>();
+        Concurrent machine =
+                new Concurrent() {
+                    @Override
+                    public CompletionStage<List<String>> prepareSnapshotAsync() {
+                        preparing.complete(null);
+                        return prepared;
+                    }
+
+                    @Override
+                    public void destroy() {
+                        destroyer.complete(Thread.currentThread());
+                    }
+                };
+        try (OneNode one = new OneNode(machine).ready()) {
+            one.propose("a");
+            one.group.takeSnapshot();
+            OneNode.await(preparing);
+        }
+        prepared.complete(List.of());
+        assertNotSame(Thread.currentThread(), OneNode.await(destroyer));
     }
 
     @Test
