@@ -66,7 +66,7 @@ export interface MachineWithOptions {
  *
  * Closing the node does not wait for a call: it aborts `signal`, and ignores the result. The call
  * is repeated when the node is opened again. This thread waits for the first call to end before
- * that, but another thread or process does not.
+ * that. Another thread waits only for `delete`, during which no other process opens the directory.
  */
 export interface GroupFactory {
   /**

@@ -47,6 +47,7 @@ export class FactoryHost {
     const call = this.#call(request, previous).then(() => previous);
     lastCalls.set(key, call);
     await call;
+    if (request.guard) bridge.done(request.guard);
     if (lastCalls.get(key) === call) lastCalls.delete(key);
   }
 

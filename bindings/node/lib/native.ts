@@ -106,6 +106,8 @@ export interface FactoryRequest {
   kind: Kind.FactoryStart | Kind.FactoryDelete;
   factory: number;
   request: number;
+  /** A second request, to answer when `delete` has ended. */
+  guard: number | null;
   group: CatalogGroup;
 }
 

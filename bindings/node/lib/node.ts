@@ -74,7 +74,7 @@ export class Node implements AsyncDisposable {
 
   /** @internal Whether an on-disk state machine of the node is not destroyed yet. */
   static usesFiles(node: Node): boolean {
-    return node.#groups.machines > 0;
+    return node.#groups.usesFiles;
   }
 
   /**

@@ -24,11 +24,15 @@ export class RunningGroups {
   /** The failures that have stopped groups, oldest first. */
   readonly #failures = new Map<bigint, Failure>();
   /** How many on-disk state machines have started, and are not destroyed yet. */
-  machines = 0;
+  #onDiskMachines = 0;
 
   constructor(node: NativeNode, incarnation: string) {
     this.#node = node;
     this.#incarnation = incarnation;
+  }
+
+  get usesFiles(): boolean {
+    return this.#onDiskMachines > 0;
   }
 
   /** Adds a group that runs. */
@@ -37,8 +41,8 @@ export class RunningGroups {
     this.#announced.delete(groupId);
     this.#groups.add(group);
     if (host.isOnDisk) {
-      this.machines++;
-      host.onDestroyed = () => void this.machines--;
+      this.#onDiskMachines++;
+      host.onDestroyed = () => void this.#onDiskMachines--;
     }
     this.#newest.set(groupId, group);
     return group;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use libraft::catalog::{CatalogGroup, GroupFactory, GroupSpec};
-use libraft::machine::{MachineError, MachineResult};
+use libraft::machine::{MachineError, MachineResult, StateGuard};
 use libraft::{Catalog, GroupOptions, Machine, NodeId, Result};
 use napi::bindgen_prelude::BigInt;
 use napi_derive::napi;
@@ -145,20 +145,25 @@ impl JsFactory {
         &self,
         group: &CatalogGroup,
         wrap: fn(SyncSender<MachineResult<T>>) -> FactoryReply,
+        guard: Option<StateGuard>,
     ) -> MachineResult<T> {
         let (reply, answer) = mpsc::sync_channel(1);
-        self.mailbox.post(Item::FactoryCalled(self.id, group.clone(), wrap(reply)));
+        self.mailbox.post(Item::FactoryCalled(self.id, group.clone(), wrap(reply), guard));
         answer.recv().unwrap_or_else(|_| Err(MachineError::new("the node is closing")))
     }
 }
 
 impl GroupFactory for JsFactory {
     fn start(&self, group: &CatalogGroup) -> MachineResult<(GroupOptions, Machine)> {
-        self.ask(group, FactoryReply::Start)
+        self.ask(group, FactoryReply::Start, None)
     }
 
     fn delete(&self, group: &CatalogGroup) -> MachineResult<()> {
-        self.ask(group, FactoryReply::Delete)
+        self.ask(group, FactoryReply::Delete, None)
+    }
+
+    fn delete_guarded(&self, group: &CatalogGroup, guard: StateGuard) -> MachineResult<()> {
+        self.ask(group, FactoryReply::Delete, Some(guard))
     }
 }
 

@@ -90,13 +90,15 @@ pub fn deliver<'env>(env: &'env Env, shared: &Shared, item: Item) -> Result<Obje
             with(with(object, "address", address)?, "request", request)
         }
         Item::ConnectorDropped(id) => numbered(env, CONNECTOR_DROPPED, "connector", id),
-        Item::FactoryCalled(factory, group, reply) => {
+        Item::FactoryCalled(factory, group, reply, guard) => {
             let kind = match reply {
                 FactoryReply::Start(_) => FACTORY_START,
                 FactoryReply::Delete(_) => FACTORY_DELETE,
             };
             let object = numbered(env, kind, "factory", factory)?;
             let object = with(object, "group", NativeCatalogGroup::from(group))?;
+            let guard = guard.map(|guard| shared.keep_request(Unanswered::Guard(guard)));
+            let object = with(object, "guard", guard)?;
             with(object, "request", shared.keep_request(Unanswered::Factory(reply)))
         }
         Item::FactoryDropped(id) => numbered(env, FACTORY_DROPPED, "factory", id),

@@ -53,7 +53,7 @@ pub enum Item {
         reply: ConnectorReply,
     },
     ConnectorDropped(ConnectorId),
-    FactoryCalled(FactoryId, CatalogGroup, FactoryReply),
+    FactoryCalled(FactoryId, CatalogGroup, FactoryReply, Option<StateGuard>),
     FactoryDropped(FactoryId),
     GroupEvent(HostId, GroupEvent),
     /// The listener with this number gets no more events.

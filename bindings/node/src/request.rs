@@ -2,7 +2,7 @@
 
 use std::io;
 
-use libraft::machine::{AnyReply, MachineError, MachineResult, Request, SnapshotInfo};
+use libraft::machine::{AnyReply, MachineError, MachineResult, Request, SnapshotInfo, StateGuard};
 use libraft::{Code, Error, Result};
 
 use crate::catalog::FactoryReply;
@@ -37,6 +37,8 @@ pub enum Unanswered {
     Storage(StorageReply),
     Connector(ConnectorReply),
     Factory(FactoryReply),
+    /// Answered when a factory's `delete` has ended, even if its call was abandoned.
+    Guard(StateGuard),
 }
 
 impl Unanswered {
@@ -47,6 +49,7 @@ impl Unanswered {
             Unanswered::Stream(commands) => finish(&commands, Ok(())),
             Unanswered::Storage(reply) => answer(&reply, Ok(Answer::Done)),
             Unanswered::Factory(FactoryReply::Delete(reply)) => drop(reply.send(Ok(()))),
+            Unanswered::Guard(guard) => drop(guard),
             other => other.fail("the callback did not return what it must"),
         }
     }
@@ -58,6 +61,7 @@ impl Unanswered {
             Unanswered::Stream(commands) => finish(&commands, Err(error)),
             Unanswered::Storage(reply) => answer(&reply, Err(Error::rejected(Code::Io, message))),
             Unanswered::Factory(reply) => reply.fail(error),
+            Unanswered::Guard(guard) => drop(guard),
             Unanswered::Connector(reply) => drop(reply.send(Err(io::Error::other(message)))),
         }
     }

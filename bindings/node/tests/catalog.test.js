@@ -3,6 +3,7 @@
 // Groups that a catalog creates, moves and deletes.
 
 const assert = require('node:assert/strict');
+const { spawnSync } = require('node:child_process');
 const { once } = require('node:events');
 const test = require('node:test');
 const { Cluster } = require('libraft/testing');
@@ -206,9 +207,14 @@ test('a delete that outlives its node ends before it is repeated', async (t) => 
   const failed = errorOf(catalog.deleteGroup(ROOM));
   await deleting;
   await Promise.all([first.close(), failed]);
+  const options = JSON.stringify({ cluster: 'tests', nodeId: 1, directory: `${directory}/node-1` });
+  const program = `require(process.argv[1]).Node.open(${options})
+    .then((node) => node.close(), (error) => console.log(error.code))`;
+  const other = spawnSync(process.execPath, ['-e', program, require.resolve('libraft')]);
+  assert.equal(String(other.stdout).trim(), 'DIRECTORY_IN_USE');
   const [node, rooms] = [await openNode(directory), new Rooms()];
   await startCatalog(node, rooms);
-  await problemOn(node, 'a callback of the program hangs');
+  await problemOn(node, 'an earlier `delete`');
   assert.deepEqual(rooms.deleted, []);
   mayDelete.open();
   await eventually('it is repeated', () => rooms.deleted.length === 1);
@@ -259,6 +265,28 @@ test('wrong arguments are explained', async (t) => {
   await assert.rejects(node.startCatalog({ groupId: 2 }, new Rooms()), { code: 'GROUP_EXISTS' });
   await assert.rejects(catalog.createGroup({ groupId: 7, members: 1 }), /must be an array/);
   await assert.rejects(catalog.createGroup({ groupId: 7, members: [9] }), { code: 'UNKNOWN_MEMBER' });
+});
+
+test('the test cluster stops a node only when its state machine has closed its files', async (t) => {
+  const mayClose = gate();
+  const methods = { kind: 'on-disk', sync() {}, prepareSnapshot() {}, open: () => 0 };
+  const start = (node) => {
+    const destroy = () => (Number(node.nodeId) === 1 ? mayClose : undefined);
+    return node.startGroup({ groupId: 1 }, Object.assign(new Recorder(), methods, { destroy }));
+  };
+  const cluster = await Cluster.open(start, { directory: folder(t) });
+  try {
+    const { node } = cluster.node(1);
+    const first = cluster.stop(1).then(() => 'stopped');
+    await node.close();
+    await cluster.stop(2);
+    assert.equal(await Promise.race([first, 'waits']), 'waits');
+    mayClose.open();
+    await first;
+  } finally {
+    mayClose.open();
+    await cluster.close();
+  }
 });
 
 test('the test cluster waits for the groups of a catalog', async (t) => {

@@ -3,7 +3,7 @@
 use std::sync::{Arc, Weak};
 
 use libraft::catalog::{CatalogGroup, GroupFactory};
-use libraft::machine::MachineResult;
+use libraft::machine::{MachineResult, StateGuard};
 use libraft::{GroupOptions, Machine};
 use pyo3::prelude::*;
 use pyo3::sync::PyOnceLock;
@@ -11,7 +11,7 @@ use pyo3::types::{PyCFunction, PyDict, PyMapping, PyTuple};
 
 use crate::arguments::{object_name, type_name};
 use crate::catalog;
-use crate::error::{invalid, of_callback, wrong_type, OrRaise};
+use crate::error::{invalid, of_callback, wrong_type};
 use crate::interface::group_options;
 use crate::interpreter::{attach, call, exclusively};
 use crate::lifecycle::OpenNode;
@@ -28,7 +28,12 @@ pub struct Factory {
     /// Weak, because the node owns the factory.
     open: Weak<OpenNode>,
     started: Arc<Started>,
-    incarnation: String,
+}
+
+/// Python's share in the guard of a `delete`.
+#[pyclass(frozen)]
+struct SharedGuard {
+    _guard: Option<Arc<StateGuard>>,
 }
 
 impl Factory {
@@ -57,15 +62,7 @@ impl Factory {
             }
         };
         let (factory, started) = (factory.clone().unbind(), open.started.clone());
-        let incarnation = open.node.status().or_raise(py)?.incarnation.to_string();
-        Ok(Factory {
-            factory,
-            event_loop,
-            callback_loop,
-            open: Arc::downgrade(open),
-            started,
-            incarnation,
-        })
+        Ok(Factory { factory, event_loop, callback_loop, open: Arc::downgrade(open), started })
     }
 
     /// Calls a method of the factory, and waits for its result.
@@ -74,14 +71,9 @@ impl Factory {
         py: Python<'py>,
         name: &str,
         group: &CatalogGroup,
+        guard: Option<Weak<StateGuard>>,
     ) -> PyResult<Bound<'py, PyAny>> {
         static SETTLE: PyOnceLock<Py<PyAny>> = PyOnceLock::new();
-        static CHECK: PyOnceLock<Py<PyAny>> = PyOnceLock::new();
-        let deleted = (name == "delete").then_some((&self.incarnation, group.group_id));
-        call(
-            CHECK.import(py, "libraft.catalog", "check_not_deleting")?,
-            &(deleted,).into_pyobject(py)?,
-        )?;
         let arguments = PyTuple::new(py, [catalog::to_python(py, group)?])?;
         let returned = call(&self.factory.bind(py).getattr(name)?, &arguments)?;
         if let Some(event_loop) = self.event_loop.as_ref().filter(|_| is_awaitable(&returned)) {
@@ -90,12 +82,20 @@ impl Factory {
         let started = self.started.clone();
         let is_closing =
             PyCFunction::new_closure(py, None, None, move |_, _| started.is_closing())?;
-        let arguments = (returned, &self.event_loop, is_closing, deleted).into_pyobject(py)?;
+        // Weak, because a traceback may keep the function.
+        let share_guard = guard
+            .map(|guard| {
+                PyCFunction::new_closure(py, None, None, move |_, _| SharedGuard {
+                    _guard: guard.upgrade(),
+                })
+            })
+            .transpose()?;
+        let arguments = (returned, &self.event_loop, is_closing, share_guard).into_pyobject(py)?;
         call(SETTLE.import(py, "libraft.catalog", "settle")?, &arguments)
     }
 
     fn prepare(&self, py: Python<'_>, group: &CatalogGroup) -> PyResult<(GroupOptions, Machine)> {
-        let returned = self.ask(py, "start", group)?;
+        let returned = self.ask(py, "start", group, None)?;
         let (machine, options) = match returned.cast::<PyTuple>() {
             Ok(pair) if pair.len() == 2 => (pair.get_item(0)?, Some(pair.get_item(1)?)),
             _ => (returned, None),
@@ -116,6 +116,15 @@ impl Factory {
         });
         Ok((options, machine))
     }
+
+    fn remove(&self, group: &CatalogGroup, guard: Weak<StateGuard>) -> MachineResult<()> {
+        self.started.release(group.group_id);
+        attach(|py| {
+            let returned = self.ask(py, "delete", group, Some(guard));
+            let done = returned.and_then(|it| check_done("delete", &it));
+            done.map_err(|error| of_callback(py, &error))
+        })
+    }
 }
 
 impl GroupFactory for Factory {
@@ -124,11 +133,12 @@ impl GroupFactory for Factory {
     }
 
     fn delete(&self, group: &CatalogGroup) -> MachineResult<()> {
-        self.started.release(group.group_id);
-        attach(|py| {
-            let done = self.ask(py, "delete", group).and_then(|it| check_done("delete", &it));
-            done.map_err(|error| of_callback(py, &error))
-        })
+        self.remove(group, Weak::new())
+    }
+
+    fn delete_guarded(&self, group: &CatalogGroup, guard: StateGuard) -> MachineResult<()> {
+        let guard = Arc::new(guard);
+        self.remove(group, Arc::downgrade(&guard))
     }
 }
 

@@ -1,5 +1,6 @@
 //! Passes the core's requests to the program's state machine.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 
 use libraft::cancellation::Cancellation;
@@ -31,6 +32,8 @@ pub struct Program {
     kind: MachineKind,
     /// Makes the next `open` and a deletion wait for `destroy`.
     guard: OnceLock<StateGuard>,
+    /// See [`Program::guard_until_exit`].
+    is_guarded_until_exit: AtomicBool,
     /// Weak, because the node owns the state machine.
     open: Weak<OpenNode>,
     group_id: GroupId,
@@ -93,6 +96,7 @@ impl Checked {
             event_loop: self.event_loop,
             kind: self.kind,
             guard: OnceLock::new(),
+            is_guarded_until_exit: AtomicBool::new(false),
             open,
             group_id,
         };
@@ -148,6 +152,12 @@ fn kind_of(machine: &Bound<'_, PyAny>) -> PyResult<MachineKind> {
 impl Program {
     pub fn is_on_disk(&self) -> bool {
         self.kind == MachineKind::OnDisk
+    }
+
+    /// Keeps every other state machine from this one's files. A thread that an interrupted callback
+    /// awaited may still change them, and nothing tells when it has ended.
+    pub fn guard_until_exit(&self) {
+        self.is_guarded_until_exit.store(true, Ordering::Relaxed);
     }
 
     /// Stops the group instead of answering a request, whose callback the event loop will not
@@ -228,6 +238,9 @@ fn arguments<'py>(
 
 impl Drop for Program {
     fn drop(&mut self) {
+        if *self.is_guarded_until_exit.get_mut() {
+            std::mem::forget(self.guard.take());
+        }
         let machine = self.machine.take();
         let event_loop = self.event_loop.take();
         // The interpreter's own thread may get here while it ends, and must not sleep forever.

@@ -262,14 +262,17 @@ impl Pending {
 
     fn __call__(&self, task: &Bound<'_, PyAny>) {
         let py = task.py();
+        let changes_files = self.changes_files();
         let Some(request) = self.take() else { return };
         // `result` raises what the callback raised, or that the task was cancelled.
         let returned = task.call_method0(pyo3::intern!(py, "result"));
-        let is_cancelled = || task.call_method0("cancelled").and_then(|it| it.is_truthy());
+        let holds =
+            |method| task.call_method0(method).and_then(|it| it.is_truthy()).unwrap_or(false);
+        if changes_files && returned.is_err() && holds("was_interrupted") {
+            self.program.guard_until_exit();
+        }
         let answer = match returned {
-            Err(error) if is_cancelled().unwrap_or(false) => {
-                request.interrupted(py, &self.program, error)
-            }
+            Err(error) if holds("cancelled") => request.interrupted(py, &self.program, error),
             returned => request.answer(py, &self.program, returned),
         };
         py.detached(|| answer.send());

@@ -2,6 +2,8 @@
 
 import asyncio
 import gc
+import subprocess
+import sys
 import threading
 import weakref
 from pathlib import Path
@@ -328,6 +330,59 @@ def test_a_machine_that_outlives_its_group_is_destroyed_before_its_files_are_use
         assert seen == [0, 0]
 
     asyncio.run(asyncio.wait_for(main(), TIMEOUT_S))
+
+
+@pytest.mark.parametrize("callback", ["apply", "delete"])
+def test_nothing_uses_the_files_that_the_thread_of_a_cancelled_callback_may_change(
+    open_node: OpenNode, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, callback: str
+) -> None:
+    monkeypatch.setattr("libraft._tasks.GRACE_S", 0)
+    calls: list[str] = []
+    may_write = threading.Event()
+
+    async def write(name: str) -> None:
+        calls.append(name)
+        await asyncio.to_thread(may_write.wait, TIMEOUT_S)
+
+    class Ledger(libraft.OnDiskStateMachine[None]):
+        def open(self) -> int:
+            calls.append("open")
+            return 0
+
+        async def apply(self, entries: list[libraft.Entry]) -> None:
+            await write("apply")
+
+        def sync(self, *_: Any, **__: Any) -> None: ...
+
+        prepare_snapshot = save_snapshot = restore_snapshot = sync
+
+    class Ledgers(libraft.GroupFactory):
+        def start(self, group: CatalogGroup) -> Ledger:
+            return Ledger()
+
+        async def delete(self, group: CatalogGroup) -> None:
+            await write("delete")
+
+    async def main() -> None:
+        async with open_node() as node:
+            catalog = start_alone(node, Ledgers())
+            await catalog.create_group(ROOM, [1])
+            _ = room_on(node).propose(b"x") if callback == "apply" else catalog.delete_group(ROOM)
+            await asyncio.to_thread(wait_for, lambda: calls[1:])
+            (task,) = asyncio.all_tasks() - {asyncio.current_task()}
+            task.cancel()
+            await asyncio.wait([task])
+        options = {"cluster": "tests", "node_id": 1, "directory": str(tmp_path / "node-1")}
+        command = [sys.executable, "-c", f"import libraft; libraft.Node.open(**{options})"]
+        other = await asyncio.to_thread(subprocess.run, command, capture_output=True, check=False)
+        async with open_node() as node:
+            start_alone(node, Ledgers())
+            await asyncio.to_thread(wait_for, lambda: calls[2:] or "restart the" in problems(node))
+            may_write.set()
+        assert calls == ["open", callback]
+        assert b"in use" in other.stderr
+
+    asyncio.run(main())
 
 
 def test_a_catalog_restarts_while_a_callback_of_the_previous_one_runs(open_node: OpenNode) -> None:

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::machine::MachineResult;
+use crate::machine::{MachineResult, StateGuard};
 use crate::{Bytes, GroupId, GroupOptions, Machine, NodeId};
 
 /// The longest `data` of a group.
@@ -31,6 +31,14 @@ pub trait GroupFactory: Send + Sync + 'static {
     /// It is repeated after a crash, and also called if the group never started here. So a state
     /// that does not exist is no error.
     fn delete(&self, group: &CatalogGroup) -> MachineResult<()>;
+
+    /// Calls [`delete`](GroupFactory::delete). Override it if a deletion may continue after it has
+    /// returned an error, for example on an event loop, and keep `guard` until it has ended. Until
+    /// then the call is not repeated, and no other process opens the directory.
+    fn delete_guarded(&self, group: &CatalogGroup, guard: StateGuard) -> MachineResult<()> {
+        let _guard = guard;
+        self.delete(group)
+    }
 }
 
 /// A group that is to be created.

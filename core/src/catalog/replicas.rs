@@ -16,7 +16,6 @@
 use std::collections::BTreeSet;
 use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::pin::pin;
-use std::sync::atomic::Ordering;
 use std::sync::Arc;
 
 use super::agent::{Agent, Work};
@@ -113,7 +112,7 @@ impl Replicas {
             let (begun, is_idle) = self.admit(&mut due);
             if is_idle && agent.applied.ended.is_set() {
                 if !agent.work.lock().awaits_predecessor {
-                    agent.node.has_factory.store(false, Ordering::SeqCst);
+                    agent.node.release_factory();
                 }
                 return;
             }
@@ -190,8 +189,7 @@ impl Replicas {
     fn admit(&self, due: &mut Due) -> (Vec<GroupId>, bool) {
         let Work { busy, has_due, awaits_predecessor, .. } = &mut *self.agent.work.lock();
         // The callbacks of two catalogs must not overlap.
-        *awaits_predecessor =
-            *awaits_predecessor && self.agent.node.has_factory.swap(true, Ordering::SeqCst);
+        *awaits_predecessor = *awaits_predecessor && !self.agent.node.claim_factory();
         let room = if *awaits_predecessor { 0 } else { BUSY_MAX - busy.len() };
         let begun = due.take(room, |group_id| !busy.contains_key(group_id));
         busy.extend(begun.iter().map(|group_id| (*group_id, self.agent.scheduler.now())));
@@ -323,8 +321,8 @@ impl Replicas {
         match forgotten {
             Ok(()) => {
                 let group = CatalogGroup { group_id, generation, data, ..CatalogGroup::default() };
-                let factory = self.factory.clone();
-                let delete = move || call("delete", || factory.delete(&group));
+                let (factory, guard) = (self.factory.clone(), agent.node.guard_files(group_id));
+                let delete = move || call("delete", || factory.delete_guarded(&group, guard));
                 agent.scheduler.spawn_blocking(delete).await?;
                 tracing::info!(group = group_id, generation, "the replica was deleted");
             }

@@ -35,19 +35,23 @@ class CallbackTask(asyncio.Task[object]):
 
     def __init__(self, awaitable: Awaitable[object]) -> None:
         self._mark = _current.get()
-        self.is_interrupted = False
-        """Whether the program has cancelled it, even if that has not taken effect."""
+        # Whether the program has cancelled it, even if that has not taken effect.
+        self._was_cancelled = False
         super().__init__(awaitable if inspect.iscoroutine(awaitable) else _await(awaitable))
 
     def cancel(self, msg: Any = None) -> bool:
         # `asyncio.timeout` and task groups cancel the task from the callback's own context.
         if self.done() or _current.get(None) is self._mark:
             return super().cancel(msg)
-        self.is_interrupted = True
+        self._was_cancelled = True
         # A task group ignores cancelled tasks, so the callback would succeed without their work.
         grace_s = 0 if self._awaits_tasks() else GRACE_S
         self._cancel_at(self.get_loop().time() + grace_s, msg)
         return True
+
+    def was_interrupted(self) -> bool:
+        """Whether a cancellation has ended it. A thread that it awaited may then still run."""
+        return self.cancelled() or (self._was_cancelled and self.exception() is not None)
 
     def _awaits_tasks(self) -> bool:
         """Whatever waits for a task gives it a done callback, with the waiter's context."""
@@ -60,7 +64,8 @@ class CallbackTask(asyncio.Task[object]):
     def _cancel_at(self, deadline: float, msg: Any) -> None:
         """The callback may wait for a task that was cancelled, and the shutdown waits for it."""
         loop = self.get_loop()
-        is_ignored = self in _running and _running[self].is_cancelled()
+        request = _running.get(self)
+        is_ignored = request and request.is_cancelled() and not request.changes_files()
         if self.done() or is_ignored or loop.time() >= deadline:
             super().cancel(msg)
         else:

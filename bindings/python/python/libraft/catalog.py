@@ -8,7 +8,7 @@ from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass, field
 from typing import Any, TypeAlias
 
-from libraft._tasks import CallbackTask, start
+from libraft._tasks import start
 from libraft.machine import ConcurrentStateMachine, StateMachine
 
 AnyMachine: TypeAlias = StateMachine | ConcurrentStateMachine[Any]
@@ -79,29 +79,25 @@ class GroupFactory(abc.ABC):
         """
 
 
-# The deletions that were cancelled, or whose event loops stopped before they had ended.
-_left_behind: "dict[object, concurrent.futures.Future[Any]]" = {}
+# The guards of the deletions that may still take effect.
+_guards: "dict[concurrent.futures.Future[Any], object]" = {}
 
 
-def check_not_deleting(deleted: object) -> None:
-    """Raises while an earlier `delete` of this state may still take effect."""
-    if deleted in _left_behind and not _left_behind[deleted].done():
-        raise RuntimeError(
-            "an earlier `delete` of the group may still take effect, because it was cancelled or "
-            "its event loop had stopped: if this lasts, restart the process"
-        )
-    _left_behind.pop(deleted, None)
+def _release_guard(ended: "concurrent.futures.Future[Any]") -> None:
+    # Nothing tells when a thread that an interrupted task awaited has ended.
+    if not ended.result().was_interrupted():
+        del _guards[ended]
 
 
 def settle(
     returned: object,
     loop: asyncio.AbstractEventLoop | None,
     is_closing: Callable[[], bool],
-    deleted: object | None,
+    share_guard: Callable[[], object] | None,
 ) -> object:
     """The result of a factory's callback. Blocks while `loop` awaits it, if it is awaitable.
 
-    `deleted` identifies the state for a `delete`, and is None for a `start`.
+    `share_guard` is None for a `start`. While its result exists, a `delete` is not repeated.
     """
     if not inspect.isawaitable(returned):
         return returned
@@ -117,12 +113,12 @@ def settle(
 
     def begin() -> None:
         if ended.set_running_or_notify_cancel():
-            tasks.append(start(coroutine) if deleted else loop.create_task(coroutine))
+            tasks.append(start(coroutine) if share_guard else loop.create_task(coroutine))
             tasks[0].add_done_callback(ended.set_result)
 
     coroutine = returned if inspect.iscoroutine(returned) else _await(returned)
     loop.call_soon_threadsafe(begin)
-    may_cancel = not deleted
+    may_cancel = not share_guard
     while not concurrent.futures.wait([ended], _CHECK_EVERY_S).done and not loop.is_closed():
         if not is_closing():
             continue
@@ -135,15 +131,12 @@ def settle(
             break
     if ended.cancel():
         coroutine.close()
-    elif ended.done():
-        task = ended.result()
-        is_interrupted = isinstance(task, CallbackTask) and task.is_interrupted
-        if is_interrupted and (task.cancelled() or task.exception()):
-            # Nothing tells when a thread that it awaited has ended.
-            _left_behind[deleted] = concurrent.futures.Future()
-        return task.result()
-    elif deleted:
-        _left_behind[deleted] = ended
+    else:
+        if share_guard:
+            _guards[ended] = share_guard()
+            ended.add_done_callback(_release_guard)
+        if ended.done():
+            return ended.result().result()
     raise RuntimeError("the callback was cancelled, because its node or event loop is closed")
 
 

@@ -123,7 +123,8 @@ impl EventLoop {
         if lingering::is_guarded(StateId { process, incarnation, group_id }) {
             return refuse(
                 Code::Busy,
-                "has stopped, but a callback of its state machine still runs",
+                "has stopped, but a callback of its state machine, or an earlier `delete`, still \
+                 runs or was interrupted: if this lasts, restart the process",
             );
         }
         match (self.deletions.0.get(&group_id), stopped.zip(held)) {

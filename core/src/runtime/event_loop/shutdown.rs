@@ -97,7 +97,7 @@ impl EventLoop {
         for state in lingering::on_disk(self.node.system.process(), self.node.identity.incarnation)
         {
             let group = state.group_id;
-            tracing::info!(group, "the directory stays locked until the state machine has ended");
+            tracing::info!(group, "the directory stays locked until the last callback has ended");
             let kept = directory.keep_locked();
             lingering::wait(state, move || drop(kept));
         }

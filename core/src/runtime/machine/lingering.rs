@@ -5,6 +5,8 @@
 //! to change, and the entries would be applied twice. If it were deleted, its state would return.
 //! So both wait. The node may be closed and opened again in between, which is why the table belongs
 //! to the process. Other processes are kept out of the directory meanwhile.
+//!
+//! A factory's `delete` is guarded in the same way: a late one would erase the id's next group.
 
 use std::collections::BTreeMap;
 
@@ -46,7 +48,7 @@ impl Drop for Guard {
 }
 
 /// Records that the program may use the state until the result is dropped.
-pub(super) fn guard(state: StateId, kind: MachineKind) -> StateGuard {
+pub(in crate::runtime) fn guard(state: StateId, kind: MachineKind) -> StateGuard {
     let mut table = GUARDED.get().lock();
     let guarded = table.entry(state).or_default();
     guarded.guards += 1;

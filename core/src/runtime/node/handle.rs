@@ -17,7 +17,7 @@ use super::super::calls::{closed, Done};
 use super::super::connections::BlockingConnections;
 use super::super::control::Control;
 use super::super::handlers::Handlers;
-use super::super::machine::lingering;
+use super::super::machine::lingering::{self, StateId};
 use super::super::machine::threads::MachineThreads;
 use super::super::memory::Budget;
 use super::super::request_slots::RequestSlots;
@@ -37,7 +37,7 @@ use crate::diagnostics::overview::Overview;
 use crate::directory::Identity;
 use crate::disk::Disk;
 use crate::log::FinishedMaintenance;
-use crate::machine::Machine;
+use crate::machine::{Machine, MachineKind, StateGuard};
 use crate::options::{GroupOptions, NodeOptions};
 use crate::os::fork::fork_generation;
 use crate::os::lock::{Condvar, Mutex};
@@ -76,7 +76,7 @@ pub(crate) struct NodeHandle {
     pub(in crate::runtime) backups: Arc<Backups>,
     backup_schedule: Arc<BackupSchedule>,
     /// Held by the catalog that may call its factory. The last callbacks outlast a catalog's stop.
-    pub(crate) has_factory: AtomicBool,
+    has_factory: AtomicBool,
     /// The sums of the metrics of all groups.
     counters: Arc<Counters>,
     /// Time to write and sync the log.
@@ -490,6 +490,22 @@ impl NodeHandle {
             peers: self.reachable_nodes.lock().iter().map(|(peer, _)| *peer).collect(),
         };
         health::of_node(&facts, &groups)
+    }
+
+    /// Makes the caller the only catalog that calls a factory. False while another one does.
+    pub(crate) fn claim_factory(&self) -> bool {
+        !self.has_factory.swap(true, Ordering::SeqCst)
+    }
+
+    pub(crate) fn release_factory(&self) {
+        let was_claimed = self.has_factory.swap(false, Ordering::SeqCst);
+        debug_assert!(was_claimed, "a catalog has released a factory that it had not claimed");
+    }
+
+    /// Records that the program may change its files of a group until the result is dropped.
+    pub(crate) fn guard_files(&self, group_id: GroupId) -> StateGuard {
+        let (process, incarnation) = (self.system.process(), self.identity.incarnation);
+        lingering::guard(StateId { process, incarnation, group_id }, MachineKind::OnDisk)
     }
 
     pub(in crate::runtime) fn record_rollback_claim(&self, by: NodeId) {

@@ -86,7 +86,10 @@ pub(super) fn of_node(facts: &NodeFacts<'_>, groups: &[Arc<GroupHandle>]) -> Hea
         }
         let group_id = group.options.group_id;
         if !of_group.is_empty() && facts.lingering_groups.contains(&group_id) {
-            of_group.push("a callback of its previous state machine still runs".to_string());
+            of_group.push(String::from(
+                "a callback of its previous state machine still runs, or was interrupted: if this \
+                 lasts, restart the process",
+            ));
         }
         problems.extend(of_group.iter().map(|problem| format!("group {group_id}: {problem}")));
         can_stop &= group_can_stop;
