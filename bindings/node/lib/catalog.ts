@@ -65,8 +65,8 @@ export interface MachineWithOptions {
  * throws or rejects, the node's health fails, and the call is repeated.
  *
  * Closing the node does not wait for a call: it aborts `signal`, and ignores the result. The call
- * is repeated when the node is opened again. This thread waits for the first call to end before
- * that. Another thread waits only for `delete`, during which no other process opens the directory.
+ * is repeated when the node is opened again. An unfinished `delete` delays that, and keeps other
+ * processes out of the directory. An unfinished `start` delays it only on the same thread.
  */
 export interface GroupFactory {
   /**

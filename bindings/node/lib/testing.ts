@@ -52,7 +52,7 @@ export class ClusterNode {
   readonly nodeId: bigint;
   /** The open node. The cluster closes it. */
   readonly node: Node;
-  /** A folder for the program's own files. It survives a restart, but not `empty`. */
+  /** A folder for the program's own files. It survives a restart, but `empty` replaces it. */
   readonly directory: string;
   /** All nodes of the cluster, with their addresses. */
   readonly initialMembers: readonly InitialMember[];
@@ -144,6 +144,8 @@ export class Cluster<T> implements AsyncDisposable {
   readonly #portHolders: Socket[] = [];
   readonly #nodes = new Map<bigint, ClusterNode>();
   readonly #programs = new Map<bigint, T>();
+  /** How often each node was emptied. */
+  readonly #emptied = new Map<bigint, number>();
   #closed = false;
 
   private constructor(
@@ -214,6 +216,9 @@ export class Cluster<T> implements AsyncDisposable {
   /**
    * Closes running nodes. They keep their data and their addresses. Rejects with the failure of a
    * state machine that no call has reported, as `Node.close` does.
+   *
+   * Then waits until their on-disk state machines are destroyed. If a callback hangs, it rejects
+   * with `TIMEOUT`; the nodes are stopped nevertheless.
    */
   async stop(nodeIds: Id | readonly Id[], options?: CallOptions): Promise<void> {
     const signal = signalOf('stop', options);
@@ -238,8 +243,8 @@ export class Cluster<T> implements AsyncDisposable {
     // The folders may be deleted next.
     const haveEnded = () => !nodes.some(({ node }) => Node.usesFiles(node)) || undefined;
     const deadline = performance.now() + this.#timeoutMs;
-    const what = '`destroy` of the on-disk state machines';
-    await untilAborted(this.#wait(what, deadline, signal, haveEnded), signal);
+    const what = `the last callbacks of the on-disk state machines on nodes [${ids.join(', ')}]`;
+    await untilAborted(this.#wait(what, deadline, signal, haveEnded, 'unknown'), signal);
   }
 
   /** Deletes all data of nodes, as if their disks were lost. Stops those that run. */
@@ -247,7 +252,12 @@ export class Cluster<T> implements AsyncDisposable {
     throwIfAborted(signalOf('empty', options));
     const ids = this.#checked(nodeIds);
     await this.stop(ids.filter((id) => this.#nodes.has(id)), options);
-    for (const id of ids) await rm(this.#folderOf(id), { recursive: true, force: true });
+    for (const id of ids) {
+      const lost = this.#folderOf(id);
+      // A callback that has outlasted its node must not find the next files.
+      this.#emptied.set(id, (this.#emptied.get(id) ?? 0) + 1);
+      await rm(lost, { recursive: true, force: true });
+    }
   }
 
   /**
@@ -369,6 +379,7 @@ export class Cluster<T> implements AsyncDisposable {
     deadline: number,
     signal: AbortSignal | undefined,
     find: () => Awaitable<Found | undefined>,
+    outcome: LibraftError['outcome'] = 'rejected',
   ): Promise<Found> {
     for (;;) {
       throwIfAborted(signal);
@@ -381,11 +392,12 @@ export class Cluster<T> implements AsyncDisposable {
       this.node(id).node.health().problems.map((problem) => `\nnode ${id}: ${problem}`),
     );
     const running = `the running nodes are [${this.running.join(', ')}]${problems.join('')}`;
-    throw new LibraftError('TIMEOUT', `waited ${this.#timeoutMs} ms for ${what}; ${running}`);
+    const message = `waited ${this.#timeoutMs} ms for ${what}; ${running}`;
+    throw new LibraftError('TIMEOUT', message, { outcome });
   }
 
   #folderOf(nodeId: bigint): string {
-    return join(this.#folder, `node-${nodeId}`);
+    return join(this.#folder, `node-${nodeId}-disk-${this.#emptied.get(nodeId) ?? 0}`);
   }
 
   #checked(nodeIds: Id | readonly Id[], running?: boolean): bigint[] {

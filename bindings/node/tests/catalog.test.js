@@ -5,6 +5,7 @@
 const assert = require('node:assert/strict');
 const { spawnSync } = require('node:child_process');
 const { once } = require('node:events');
+const { existsSync } = require('node:fs');
 const test = require('node:test');
 const { Cluster } = require('libraft/testing');
 const {
@@ -295,8 +296,10 @@ test('the test cluster waits for the groups of a catalog', async (t) => {
   try {
     await cluster.get(1).createGroup({ groupId: ROOM, members: [1, 2, 3] });
     for (const nodeId of [2, 3]) {
+      const { directory } = cluster.node(nodeId);
       await cluster.empty(nodeId);
       await cluster.start(nodeId);
+      assert.ok(!existsSync(directory), 'a late callback could change the new files');
     }
     await cluster.node(await cluster.leader(ROOM)).node.group(ROOM).propose('entry');
   } finally {

@@ -130,6 +130,7 @@ class Cluster(Generic[_T]):
         self._programs: dict[int, _T] = {}
         self._is_closed = False
         self._resources = contextlib.ExitStack()
+        self._emptied: dict[int, int] = {}
         self._directory = Path(tempfile.mkdtemp(prefix="libraft-", dir=directory))
         self._resources.callback(shutil.rmtree, self._directory)
         try:
@@ -188,6 +189,8 @@ class Cluster(Generic[_T]):
         for node_id in node_ids:
             with contextlib.suppress(FileNotFoundError):
                 shutil.rmtree(self._folder(node_id))
+            # A callback that has outlasted its node must not find the next files.
+            self._emptied[node_id] = self._emptied.get(node_id, 0) + 1
 
     def start(self, *node_ids: int, wait: bool = True) -> None:
         """Starts stopped nodes. If a majority then runs, calls `wait_ready`, unless not `wait`.
@@ -328,7 +331,7 @@ class Cluster(Generic[_T]):
         return holder
 
     def _folder(self, node_id: int) -> Path:
-        return self._directory / f"node-{node_id}"
+        return self._directory / f"node-{node_id}-disk-{self._emptied.get(node_id, 0)}"
 
     def _check(self, node_id: int, is_running: bool | None = None) -> None:
         if self._is_closed:

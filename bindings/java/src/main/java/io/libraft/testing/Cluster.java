@@ -62,6 +62,7 @@ public final class Cluster<T> implements AutoCloseable {
     private final String clusterKey = Libraft.generateClusterKey();
 
     private final Path folder;
+    private final Map<Long, Integer> emptied = new TreeMap<>();
     private final Map<Long, String> addresses = new TreeMap<>();
     private final List<SocketChannel> portHolders = new ArrayList<>();
     private final Map<Long, ClusterNode> nodes = new TreeMap<>();
@@ -180,7 +181,11 @@ public final class Cluster<T> implements AutoCloseable {
     public void empty(long... nodeIds) {
         checkIds(nodeIds);
         stop(LongStream.of(nodeIds).filter(nodes::containsKey).toArray());
-        LongStream.of(nodeIds).forEach(id -> delete(folderOf(id)));
+        for (long id : nodeIds) {
+            delete(folderOf(id));
+            // A callback that has outlasted its node must not find the next files.
+            emptied.merge(id, 1, Integer::sum);
+        }
     }
 
     /**
@@ -395,7 +400,7 @@ public final class Cluster<T> implements AutoCloseable {
     }
 
     private Path folderOf(long nodeId) {
-        return folder.resolve("node-" + nodeId);
+        return folder.resolve("node-" + nodeId + "-disk-" + emptied.getOrDefault(nodeId, 0));
     }
 
     private void checkIds(long... nodeIds) {
