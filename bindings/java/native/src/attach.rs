@@ -9,8 +9,9 @@ use std::ptr;
 use std::sync::OnceLock;
 
 use jni::errors::{Error, JniError, Result};
+use jni::objects::JClass;
 use jni::sys::{jint, JavaVM as RawVm, JavaVMAttachArgs, JNI_OK, JNI_VERSION_1_8};
-use jni::{Env, JavaVM};
+use jni::{Env, EnvUnowned, JavaVM};
 
 static VM: OnceLock<JavaVM> = OnceLock::new();
 
@@ -58,6 +59,15 @@ fn attach(vm: &JavaVM) -> Result<()> {
     }
     ATTACHED.with(|attached| attached.0.set(true));
     Ok(())
+}
+
+/// 1 if the current thread is one of the library's, and 0 if Java has started it.
+#[no_mangle]
+pub extern "system" fn Java_io_libraft_CallbackThread_belongsToLibrary<'local>(
+    _env: EnvUnowned<'local>,
+    _class: JClass<'local>,
+) -> i32 {
+    ATTACHED.try_with(|attached| attached.0.get()).unwrap_or(false).into()
 }
 
 thread_local! {

@@ -65,6 +65,19 @@ fn read_opened(data: &[u8]) -> MachineResult<Opened> {
     }
 }
 
+/// 1 if the request's group has stopped, so that the answer is ignored.
+#[no_mangle]
+pub extern "system" fn Java_io_libraft_MachineBridge_isCancelled<'local>(
+    _env: EnvUnowned<'local>,
+    _class: JClass<'local>,
+    request: i64,
+) -> i32 {
+    REQUESTS
+        .with(request as u64, |it| it.reply.cancellation().is_cancelled())
+        .unwrap_or(true)
+        .into()
+}
+
 /// Answers a request that the bridge did not answer at once.
 #[no_mangle]
 pub extern "system" fn Java_io_libraft_MachineBridge_answer<'local>(

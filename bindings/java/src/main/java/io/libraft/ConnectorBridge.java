@@ -39,9 +39,7 @@ final class ConnectorBridge {
 
     /** Called by the native half. Returns a zero and a descriptor, or a one and a text. */
     private byte[] call(long nodeId, byte[] address) {
-        Thread thread = Thread.currentThread();
-        ClassLoader before = thread.getContextClassLoader();
-        thread.setContextClassLoader(contextClassLoader);
+        ClassLoader before = CallbackThread.enter(contextClassLoader);
         FlatWriter answer = new FlatWriter(16);
         try {
             String text = new String(address, StandardCharsets.UTF_8);
@@ -52,7 +50,7 @@ final class ConnectorBridge {
             byte[] text = error.toString().getBytes(StandardCharsets.UTF_8);
             return answer.writeByte(1).writeBytes(text).finish();
         } finally {
-            thread.setContextClassLoader(before);
+            CallbackThread.leave(before);
         }
     }
 }

@@ -108,6 +108,10 @@ final class DeliveryThreads {
      */
     boolean finish(Delivery delivery, Runnable remainder) {
         boolean isWatched = isActive() && enter(remainder);
+        if (isWatched) {
+            // An earlier continuation may have left its interrupt.
+            Thread.interrupted();
+        }
         try {
             delivery.finish();
         } catch (Throwable e) {

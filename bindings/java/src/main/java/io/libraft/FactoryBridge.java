@@ -23,9 +23,7 @@ final class FactoryBridge {
 
     /** Called by the native half. {@code slot} is 0 for {@code delete}. */
     private byte[] call(byte[] input, long slot) {
-        Thread thread = Thread.currentThread();
-        ClassLoader before = thread.getContextClassLoader();
-        thread.setContextClassLoader(contextClassLoader);
+        ClassLoader before = CallbackThread.enter(contextClassLoader);
         try {
             CatalogGroup group = CatalogGroup.read(new FlatReader(input));
             if (slot != 0) {
@@ -38,7 +36,7 @@ final class FactoryBridge {
         } catch (Throwable error) {
             return failed(error);
         } finally {
-            thread.setContextClassLoader(before);
+            CallbackThread.leave(before);
         }
     }
 

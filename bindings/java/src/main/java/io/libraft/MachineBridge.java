@@ -99,13 +99,11 @@ final class MachineBridge {
      * Never throws after it has passed on the request.
      */
     private byte[] call(int what, byte[] input, long request, long stream) {
-        Thread thread = Thread.currentThread();
-        ClassLoader before = thread.getContextClassLoader();
-        thread.setContextClassLoader(contextClassLoader);
+        ClassLoader before = CallbackThread.enter(contextClassLoader);
         try {
             return callMachine(what, input, request, stream);
         } finally {
-            thread.setContextClassLoader(before);
+            CallbackThread.leave(before);
         }
     }
 
@@ -149,7 +147,7 @@ final class MachineBridge {
                 default -> throw new AssertionError("there is no request of kind " + what);
             };
         } catch (Throwable error) {
-            return failed(codeOf(what), error);
+            return failed(codeOf(what), request, error);
         }
     }
 
@@ -184,6 +182,10 @@ final class MachineBridge {
     }
 
     private byte[] restoring(SnapshotReader in, long request) throws Exception {
+        synchronized (this) {
+            // A restore whose storage has failed is repeated, and has not stopped the group.
+            failure = null;
+        }
         CompletionStage<?> stage;
         try {
             stage = machine.restoreSnapshotAsync(in);
@@ -266,6 +268,7 @@ final class MachineBridge {
         if (stage == null) {
             return reply(
                     code,
+                    request,
                     ending,
                     null,
                     new NullPointerException("the callback returned null, not a stage"),
@@ -273,9 +276,9 @@ final class MachineBridge {
         }
         if (stage instanceof CompletableFuture<T> future && future.isDone()) {
             try {
-                return reply(code, ending, future.get(), null, encode);
+                return reply(code, request, ending, future.get(), null, encode);
             } catch (Throwable error) {
-                return reply(code, ending, null, error, encode);
+                return reply(code, request, ending, null, error, encode);
             }
         }
         AtomicBoolean answered = new AtomicBoolean();
@@ -283,7 +286,7 @@ final class MachineBridge {
             stage.whenComplete(
                     (value, error) -> {
                         if (answered.compareAndSet(false, true)) {
-                            byte[] reply = reply(code, ending, value, error, encode);
+                            byte[] reply = reply(code, request, ending, value, error, encode);
                             if (code == ErrorCode.SAVE_FAILED) {
                                 answerOnOwnThread(request, reply);
                             } else {
@@ -293,45 +296,50 @@ final class MachineBridge {
                     });
         } catch (Throwable error) {
             if (answered.compareAndSet(false, true)) {
-                return reply(code, ending, null, error, encode);
+                return reply(code, request, ending, null, error, encode);
             }
         }
         return null;
     }
 
     private <T> byte[] reply(
-            ErrorCode code, Ending ending, T value, Throwable error, Function<T, byte[]> encode) {
+            ErrorCode code,
+            long request,
+            Ending ending,
+            T value,
+            Throwable error,
+            Function<T, byte[]> encode) {
         try {
             if (ending != null) {
                 ending.run();
             }
-            return error == null ? encode.apply(value) : failed(code, error);
+            return error == null ? encode.apply(value) : failed(code, request, error);
         } catch (Throwable other) {
-            return failed(code, error == null ? other : error);
+            return failed(code, request, error == null ? other : error);
         }
     }
 
     /**
      * Describes a failure to the native half. Every request needs an answer, so this never throws.
      */
-    private byte[] failed(ErrorCode code, Throwable error) {
+    private byte[] failed(ErrorCode code, long request, Throwable error) {
         try {
-            return describe(code, error);
+            return describe(code, request, error);
         } catch (Throwable worse) {
             return NO_MEMORY;
         }
     }
 
-    private byte[] describe(ErrorCode code, Throwable error) {
+    private byte[] describe(ErrorCode code, long request, Throwable error) {
         Throwable cause = error;
         while ((cause instanceof CompletionException || cause instanceof ExecutionException)
                 && cause.getCause() != null) {
             cause = cause.getCause();
         }
         String text = StackTrace.of(cause);
+        boolean stopsGroup = code != ErrorCode.SAVE_FAILED && isCancelled(request) == 0;
         synchronized (this) {
             thrown.put(code, cause);
-            boolean stopsGroup = code != ErrorCode.SAVE_FAILED && !isDestroyed();
             if (stopsGroup && failure == null) {
                 String message = "the state machine of group " + groupId + " failed: " + text;
                 failure =
@@ -379,6 +387,8 @@ final class MachineBridge {
     private OnDiskStateMachine<Object> onDisk() {
         return (OnDiskStateMachine<Object>) machine;
     }
+
+    private static native int isCancelled(long request);
 
     private static native void answer(long request, byte[] answer);
 }

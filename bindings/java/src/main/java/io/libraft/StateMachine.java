@@ -16,7 +16,9 @@ import java.util.concurrent.CompletionStage;
  *
  * <p><b>Asynchronous answers.</b> Each callback has an {@code ...Async} form, which by default
  * calls the plain one. To answer later, from any thread, override the {@code ...Async} form
- * instead. The next callback comes after the answer.
+ * instead. The next callback comes after the answer. The exception is the view of a {@link
+ * ConcurrentStateMachine} or an {@link OnDiskStateMachine}: it is saved by a blocking call on a
+ * thread of its own, and their {@code saveSnapshotAsync} is never called.
  *
  * <p><b>Exceptions.</b> If a callback throws, or its stage fails, the group stops on this node,
  * because continuing would make the replicas diverge. Only a failed save does not stop the group:

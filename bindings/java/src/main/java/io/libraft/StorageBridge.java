@@ -37,13 +37,11 @@ final class StorageBridge {
 
     /** Called by the native half. Returns null on success without data. */
     private byte[] call(int what, byte[] name, byte[] content) {
-        Thread thread = Thread.currentThread();
-        ClassLoader before = thread.getContextClassLoader();
-        thread.setContextClassLoader(contextClassLoader);
+        ClassLoader before = CallbackThread.enter(contextClassLoader);
         try {
             return callStorage(what, new String(name, StandardCharsets.UTF_8), content);
         } finally {
-            thread.setContextClassLoader(before);
+            CallbackThread.leave(before);
         }
     }
 

@@ -58,6 +58,47 @@ class KindsTest {
         }
     }
 
+    @Test
+    void anInterruptDoesNotReachTheNextCallback() throws Exception {
+        Ledger machine =
+                new Ledger() {
+                    @Override
+                    byte[] one(String entry) {
+                        boolean wasInterrupted = Thread.interrupted();
+                        Thread.currentThread().interrupt();
+                        return OneNode.bytes("" + wasInterrupted);
+                    }
+                };
+        try (OneNode one = new OneNode(machine).ready()) {
+            for (int i = 0; i < 50; i++) {
+                assertEquals("false", one.propose("a"));
+            }
+        }
+    }
+
+    @Test
+    void aRestoreThatCloseHasCancelledIsNoFailure() throws Exception {
+        OneNode one = new OneNode(new Ledger()).ready();
+        one.propose("a");
+        OneNode.await(one.group.takeSnapshot());
+        one.close();
+        CompletableFuture<Void> restoring = new CompletableFuture<>();
+        Ledger machine =
+                new Ledger() {
+                    @Override
+                    public void restoreSnapshot(InputStream in) throws IOException {
+                        restoring.complete(null);
+                        while (!((SnapshotReader) in).isCancelled()) {
+                            Thread.yield();
+                        }
+                        in.readAllBytes();
+                    }
+                };
+        OneNode again = new OneNode(one.directory, machine);
+        OneNode.await(restoring);
+        again.node.close();
+    }
+
     /** A program's {@code destroy} often waits for the executor that completes its stages. */
     @Test
     void aLateSnapshotDoesNotDestroyTheMachineOnTheThreadThatPreparedIt() throws Exception {
