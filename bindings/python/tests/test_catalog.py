@@ -1,6 +1,7 @@
 """Groups that a catalog creates, moves and deletes."""
 
 import asyncio
+import contextlib
 import gc
 import subprocess
 import sys
@@ -332,17 +333,25 @@ def test_a_machine_that_outlives_its_group_is_destroyed_before_its_files_are_use
     asyncio.run(asyncio.wait_for(main(), TIMEOUT_S))
 
 
+@pytest.mark.parametrize("times_out", [False, True])
 @pytest.mark.parametrize("callback", ["apply", "delete"])
 def test_nothing_uses_the_files_that_the_thread_of_a_cancelled_callback_may_change(
-    open_node: OpenNode, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, callback: str
+    open_node: OpenNode,
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    callback: str,
+    times_out: bool,
 ) -> None:
     monkeypatch.setattr("libraft._tasks.GRACE_S", 0)
     calls: list[str] = []
+    tasks: list[Any] = []
     may_write = threading.Event()
 
     async def write(name: str) -> None:
         calls.append(name)
-        await asyncio.to_thread(may_write.wait, TIMEOUT_S)
+        tasks.append(asyncio.current_task())
+        writing = asyncio.to_thread(may_write.wait, TIMEOUT_S)
+        await asyncio.wait_for(writing, 0.01 if times_out else None)
 
     class Ledger(libraft.OnDiskStateMachine[None]):
         def open(self) -> int:
@@ -364,14 +373,16 @@ def test_nothing_uses_the_files_that_the_thread_of_a_cancelled_callback_may_chan
             await write("delete")
 
     async def main() -> None:
-        async with open_node() as node:
-            catalog = start_alone(node, Ledgers())
-            await catalog.create_group(ROOM, [1])
-            _ = room_on(node).propose(b"x") if callback == "apply" else catalog.delete_group(ROOM)
-            await asyncio.to_thread(wait_for, lambda: calls[1:])
-            (task,) = asyncio.all_tasks() - {asyncio.current_task()}
-            task.cancel()
-            await asyncio.wait([task])
+        node = open_node()
+        catalog = start_alone(node, Ledgers())
+        await catalog.create_group(ROOM, [1])
+        _ = room_on(node).propose(b"x") if callback == "apply" else catalog.delete_group(ROOM)
+        await asyncio.to_thread(wait_for, lambda: tasks)
+        if not times_out:
+            tasks[0].cancel()
+        await asyncio.wait(tasks)
+        with contextlib.suppress(libraft.StateMachineError):
+            await node.aclose()
         options = {"cluster": "tests", "node_id": 1, "directory": str(tmp_path / "node-1")}
         command = [sys.executable, "-c", f"import libraft; libraft.Node.open(**{options})"]
         other = await asyncio.to_thread(subprocess.run, command, capture_output=True, check=False)

@@ -333,10 +333,12 @@ class Files(libraft.OnDiskStateMachine):
         pass
     sync = prepare_snapshot = save_snapshot = restore_snapshot = apply = open
 
+may_return = asyncio.Event()
+
 class Suspended(Files):
     async def apply(self, entries):
         entered.set()
-        await asyncio.Event().wait()
+        await may_return.wait()
 
 async def main():
     node.start_group(2, Suspended(), initial_members={1: "127.0.0.1:0"}).propose(b"x")
@@ -352,7 +354,7 @@ def test_the_program_ends_after_its_event_loop_has_closed_during_a_callback(tmp_
     run(SUSPENDED + "loop.close()", tmp_path)
 
 
-def test_a_suspended_callback_keeps_other_processes_out_until_it_is_ended(tmp_path: Path) -> None:
+def test_a_suspended_callback_keeps_other_processes_out_until_it_has_ended(tmp_path: Path) -> None:
     program = """
 OPEN = "libraft.Node.open(cluster='tests', node_id=1, directory=sys.argv[1])"
 def open_elsewhere():
@@ -362,9 +364,8 @@ def open_elsewhere():
 assert "is in use by" in open_elsewhere()
 eval(OPEN).close()
 assert "is in use by" in open_elsewhere()
-for task in asyncio.all_tasks(loop):
-    task.cancel()
-    loop.run_until_complete(asyncio.wait([task]))
+may_return.set()
+loop.run_until_complete(asyncio.wait(asyncio.all_tasks(loop)))
 with eval(OPEN) as node:
     node.start_group(2, Files()).wait_ready(60).result()
     assert "is in use by" in open_elsewhere()

@@ -1,6 +1,7 @@
 """State machines of the three kinds, their callbacks, and the handling of their exceptions."""
 
 import asyncio
+import contextlib
 import gc
 import io
 import itertools
@@ -282,6 +283,42 @@ def test_cancelling_all_tasks_lets_a_callback_finish(
             await machine.entered.wait()
             cancelled = cancel_other_tasks()
         await asyncio.wait_for(cancelled, TIMEOUT_S)
+
+    asyncio.run(program())
+
+
+@pytest.mark.parametrize("cancelled", ["all", "only its own"])
+@pytest.mark.parametrize("grace_s", [0, math.inf])
+def test_a_callback_is_acknowledged_only_if_its_own_tasks_have_finished(
+    open_node: OpenNode, monkeypatch: pytest.MonkeyPatch, cancelled: str, grace_s: float
+) -> None:
+    monkeypatch.setattr("libraft._tasks.GRACE_S", grace_s)
+    own: list[asyncio.Task[Any]] = []
+
+    class Parallel(Suspended):
+        async def apply(self, entries: list[libraft.Entry]) -> "list[bytes]":
+            background, work = asyncio.Event().wait(), super().apply(entries)
+            own.extend(map(asyncio.create_task, (background, work)))
+            with contextlib.suppress(asyncio.CancelledError):
+                await self.may_return.wait()
+            await asyncio.wait(own[1:])
+            return [b""]
+
+    async def program() -> None:
+        async with open_node() as node:
+            machine = Parallel()
+            group = node.start_group(1, machine, initial_members=ALONE)
+            await group.wait_ready(TIMEOUT_S)
+            pending = group.propose(b"x")
+            await machine.entered.wait()
+            assert asyncio.get_running_loop().get_task_factory() is None
+            _ = cancel_other_tasks() if cancelled == "all" else [task.cancel() for task in own]
+            machine.may_return.set()
+            with contextlib.nullcontext() if grace_s else fails(libraft.Code.STOPPED):
+                await pending
+            await asyncio.wait(own, timeout=TIMEOUT_S)
+            assert machine.count == (1 if grace_s else 0)
+            assert own[0].cancelled()
 
     asyncio.run(program())
 
