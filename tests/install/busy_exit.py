@@ -1,5 +1,7 @@
 """Exits while a callback runs. Whether that crashes depends on how the wheel was built."""
 
+import ctypes
+import platform
 import threading
 import time
 
@@ -10,6 +12,10 @@ entered = threading.Event()
 
 class Busy(libraft.StateMachine):
     def apply(self, entries):
+        if platform.libc_ver()[0] == "glibc":
+            # Empties the thread's cleanup handlers, as `longjmp` does. The next call restores them.
+            ctypes.CDLL(None)._pthread_cleanup_pop((ctypes.c_size_t * 4)(), 0)
+            node.status()
         entered.set()
         while True:
             time.sleep(0.001)
