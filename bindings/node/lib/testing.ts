@@ -5,7 +5,7 @@
 /** @internal First, so that under a bundler its error comes before any other. */
 import './native';
 import { once } from 'node:events';
-import { mkdir, mkdtemp, rm } from 'node:fs/promises';
+import { mkdir, mkdtemp, rename, rm } from 'node:fs/promises';
 import { connect, createServer, type AddressInfo, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -52,7 +52,7 @@ export class ClusterNode {
   readonly nodeId: bigint;
   /** The open node. The cluster closes it. */
   readonly node: Node;
-  /** A folder for the program's own files. It survives a restart, but `empty` replaces it. */
+  /** A folder for the program's own files. It survives a restart. `empty` gives it a new path. */
   readonly directory: string;
   /** All nodes of the cluster, with their addresses. */
   readonly initialMembers: readonly InitialMember[];
@@ -247,7 +247,10 @@ export class Cluster<T> implements AsyncDisposable {
     await untilAborted(this.#wait(what, deadline, signal, haveEnded, 'unknown'), signal);
   }
 
-  /** Deletes all data of nodes, as if their disks were lost. Stops those that run. */
+  /**
+   * Deletes all data of nodes, as if their disks were lost. Stops those that run. If `stop`
+   * rejects, so does this call, and the data stays until you repeat it.
+   */
   async empty(nodeIds: Id | readonly Id[], options?: CallOptions): Promise<void> {
     throwIfAborted(signalOf('empty', options));
     const ids = this.#checked(nodeIds);
@@ -256,7 +259,7 @@ export class Cluster<T> implements AsyncDisposable {
       const lost = this.#folderOf(id);
       // A callback that has outlasted its node must not find the next files.
       this.#emptied.set(id, (this.#emptied.get(id) ?? 0) + 1);
-      await rm(lost, { recursive: true, force: true });
+      await remove(lost);
     }
   }
 
@@ -276,7 +279,11 @@ export class Cluster<T> implements AsyncDisposable {
       throwIfAborted(signal, 'unknown');
     }
     if (wait && 2 * this.#nodes.size > this.nodeIds.length) {
-      await untilAborted(this.waitReady({ signal }), signal);
+      await untilAborted(this.waitReady({ signal }), signal).catch((error: unknown) => {
+        if (!(error instanceof LibraftError) || error.outcome !== 'rejected') throw error;
+        // The nodes run nevertheless.
+        throw new LibraftError(error.code, error.message, { outcome: 'unknown', cause: error.cause });
+      });
     }
   }
 
@@ -345,7 +352,7 @@ export class Cluster<T> implements AsyncDisposable {
     } finally {
       this.#closed = true;
       for (const socket of this.#portHolders) socket.destroy();
-      await rm(this.#folder, { recursive: true, force: true });
+      await remove(this.#folder);
     }
   }
 
@@ -466,4 +473,11 @@ function timeLeftMs(deadline: number): number {
 /** Whether the test has stopped or removed a group. */
 function hasEnded(error: unknown): boolean {
   return error instanceof LibraftError && ['CLOSED', 'REMOVED', 'STOPPED'].includes(error.code);
+}
+
+/** Renames the folder first, because a callback that has outlasted its node may still add files. */
+async function remove(folder: string): Promise<void> {
+  const removed = `${folder}-removed`;
+  const path = await rename(folder, removed).then(() => removed, () => folder);
+  await rm(path, { recursive: true, force: true, maxRetries: 3 });
 }

@@ -118,7 +118,7 @@ test('the leader of a registered group is found among several groups', async (t)
 test('a wait that cannot end says what it waits for, and which nodes run', async (t) => {
   const start = (node) => (node.nodeId === 3n ? undefined : startRecorder(node));
   const error = await errorOf(Cluster.open(start, { directory: folder(t), timeoutMs: 200 }));
-  assert.equal(error.code, 'TIMEOUT');
+  assert.deepEqual([error.code, error.outcome], ['TIMEOUT', 'unknown']);
   assert.match(error.message, /for group 1 on node 1; the running nodes are \[1, 2, 3\]\nnode 1: /);
 });
 
