@@ -64,7 +64,7 @@ impl Bridge {
         let pointer = stream.as_deref().map_or(0, |stream| (&raw const *stream) as u64);
         let bridge = (kind == RequestKind::PrepareSnapshot).then(|| self.clone());
         // If the table is full it drops the request, which reports a failure.
-        let Some(number) = REQUESTS.insert(Unanswered { reply, _stream: stream, bridge }) else {
+        let Some(number) = REQUESTS.insert(Unanswered { reply, stream, bridge }) else {
             return;
         };
         let answer = match self.call(kind as i32, &input, number, pointer) {

@@ -19,7 +19,7 @@ pub static REQUESTS: Requests<Unanswered> = Requests::new();
 pub struct Unanswered {
     pub reply: AnyReply,
     /// The stream of a snapshot, which Java uses until it answers.
-    pub _stream: Option<Box<SharedStream>>,
+    pub stream: Option<Box<SharedStream>>,
     /// For a request to prepare a snapshot, the bridge that will save it.
     pub bridge: Option<Arc<Bridge>>,
 }
@@ -30,6 +30,11 @@ impl Unanswered {
             Ok(data) => self.succeed(data),
             Err(error) => self.fail(error.message),
         }
+    }
+
+    fn is_ignored(&self) -> bool {
+        self.reply.cancellation().is_cancelled()
+            || self.stream.as_ref().is_some_and(|it| it.has_failed_to_read())
     }
 
     pub fn fail(self, message: String) {
@@ -65,17 +70,14 @@ fn read_opened(data: &[u8]) -> MachineResult<Opened> {
     }
 }
 
-/// 1 if the request's group has stopped, so that the answer is ignored.
+/// 1 if the request's answer is ignored: its group has stopped, or its snapshot is unreadable.
 #[no_mangle]
-pub extern "system" fn Java_io_libraft_MachineBridge_isCancelled<'local>(
+pub extern "system" fn Java_io_libraft_MachineBridge_isIgnored<'local>(
     _env: EnvUnowned<'local>,
     _class: JClass<'local>,
     request: i64,
 ) -> i32 {
-    REQUESTS
-        .with(request as u64, |it| it.reply.cancellation().is_cancelled())
-        .unwrap_or(true)
-        .into()
+    REQUESTS.with(request as u64, |it| it.is_ignored()).unwrap_or(true).into()
 }
 
 /// Answers a request that the bridge did not answer at once.

@@ -23,6 +23,7 @@ pub enum Stream {
         /// What Java had read ahead, and gave back.
         given_back: VecDeque<u8>,
         snapshot: SnapshotReader,
+        has_failed: bool,
     },
 }
 
@@ -32,9 +33,16 @@ pub struct SharedStream {
     stream: Arc<Mutex<Stream>>,
 }
 
+impl SharedStream {
+    /// Whether the snapshot could not be read. The core then repeats the restore, or fetches it.
+    pub fn has_failed_to_read(&self) -> bool {
+        matches!(self.stream.try_lock().as_deref(), Some(Stream::Reader { has_failed: true, .. }))
+    }
+}
+
 impl Stream {
     pub fn reader(snapshot: SnapshotReader) -> Stream {
-        Stream::Reader { given_back: VecDeque::new(), snapshot }
+        Stream::Reader { given_back: VecDeque::new(), snapshot, has_failed: false }
     }
 
     pub fn shared(self, cancellation: Cancellation) -> Box<SharedStream> {
@@ -68,7 +76,9 @@ impl Read for Stream {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         match self {
             Stream::Reader { given_back, .. } if !given_back.is_empty() => given_back.read(buffer),
-            Stream::Reader { snapshot, .. } => snapshot.read(buffer),
+            Stream::Reader { snapshot, has_failed, .. } => {
+                snapshot.read(buffer).inspect_err(|_| *has_failed = true)
+            }
             Stream::Writer(_) => Err(io::ErrorKind::Unsupported.into()),
         }
     }

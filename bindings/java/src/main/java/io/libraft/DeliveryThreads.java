@@ -78,6 +78,13 @@ final class DeliveryThreads {
         return Thread.currentThread() instanceof Worker;
     }
 
+    /** Keeps an interrupt that the program has left on a delivery thread from its next code. */
+    static void clearInterrupt() {
+        if (isOnAny()) {
+            Thread.interrupted();
+        }
+    }
+
     /** Notes a future whose dependents this thread runs, so that a successor can run the others. */
     static void beginCompleting(CompletableFuture<?> future) {
         if (Thread.currentThread() instanceof Worker worker) {
@@ -108,10 +115,7 @@ final class DeliveryThreads {
      */
     boolean finish(Delivery delivery, Runnable remainder) {
         boolean isWatched = isActive() && enter(remainder);
-        if (isWatched) {
-            // An earlier continuation may have left its interrupt.
-            Thread.interrupted();
-        }
+        clearInterrupt();
         try {
             delivery.finish();
         } catch (Throwable e) {

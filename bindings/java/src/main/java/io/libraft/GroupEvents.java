@@ -95,6 +95,7 @@ final class GroupEvents implements DeliveryThreads.Delivery {
     }
 
     private static void call(Event event, GroupListener listener) {
+        DeliveryThreads.clearInterrupt();
         try {
             event.call(listener);
         } catch (Throwable e) {

@@ -92,6 +92,8 @@ final class LogThread implements Runnable {
         while (records.hasMore()) {
             Level level = LEVELS[records.readInt()];
             String part = records.readText();
+            // A handler may have left an interrupt.
+            Thread.interrupted();
             log(level, part + ": " + records.readText(), null);
         }
     }

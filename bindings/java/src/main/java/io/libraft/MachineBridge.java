@@ -182,10 +182,6 @@ final class MachineBridge {
     }
 
     private byte[] restoring(SnapshotReader in, long request) throws Exception {
-        synchronized (this) {
-            // A restore whose storage has failed is repeated, and has not stopped the group.
-            failure = null;
-        }
         CompletionStage<?> stage;
         try {
             stage = machine.restoreSnapshotAsync(in);
@@ -337,7 +333,12 @@ final class MachineBridge {
             cause = cause.getCause();
         }
         String text = StackTrace.of(cause);
-        boolean stopsGroup = code != ErrorCode.SAVE_FAILED && isCancelled(request) == 0;
+        boolean stopsGroup = code != ErrorCode.SAVE_FAILED && isIgnored(request) == 0;
+        // The callbacks of snapshots pass on the errors of their cancelled streams.
+        if (!stopsGroup && code != ErrorCode.SAVE_FAILED && code != ErrorCode.RESTORE_FAILED) {
+            String message = "a callback of group " + groupId + " failed after the group's stop";
+            LogThread.log(Level.WARNING, message, cause);
+        }
         synchronized (this) {
             thrown.put(code, cause);
             if (stopsGroup && failure == null) {
@@ -388,7 +389,7 @@ final class MachineBridge {
         return (OnDiskStateMachine<Object>) machine;
     }
 
-    private static native int isCancelled(long request);
+    private static native int isIgnored(long request);
 
     private static native void answer(long request, byte[] answer);
 }

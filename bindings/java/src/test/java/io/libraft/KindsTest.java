@@ -15,6 +15,8 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Optional;
+import java.util.Random;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
 import java.util.concurrent.CountDownLatch;
@@ -97,6 +99,46 @@ class KindsTest {
         OneNode again = new OneNode(one.directory, machine);
         OneNode.await(restoring);
         again.node.close();
+    }
+
+    @Test
+    void aRestoreThatWaitsForItsStorageIsNoFailure() throws Exception {
+        CompletableFuture<Void> restoring = new CompletableFuture<>();
+        Storage storage =
+                new MemoryStorage() {
+                    @Override
+                    public Optional<byte[]> get(String name) throws Exception {
+                        if (restoring.isDone()) {
+                            throw new IOException("the bucket is down");
+                        }
+                        return super.get(name);
+                    }
+                };
+        Ledger machine =
+                new Ledger() {
+                    @Override
+                    public void saveSnapshot(OutputStream out) throws IOException {
+                        byte[] state = new byte[32 << 20];
+                        new Random(1).nextBytes(state);
+                        out.write(state);
+                    }
+
+                    @Override
+                    public void restoreSnapshot(InputStream in) throws IOException {
+                        restoring.complete(null);
+                        in.readAllBytes();
+                    }
+                };
+        NodeOptions options = OneNode.options(OneNode.folder()).snapshotStorage(storage);
+        try (Node node = Node.open(options)) {
+            Group group = node.startGroup(OneNode.groupOptions(), machine);
+            OneNode.await(group.propose(OneNode.bytes("a")));
+            OneNode.await(group.takeSnapshot());
+        }
+        try (Node node = Node.open(options)) {
+            node.startGroup(OneNode.groupOptions(), machine);
+            CatalogTest.waitForProblem(node, "the bucket is down");
+        }
     }
 
     /** A program's {@code destroy} often waits for the executor that completes its stages. */
