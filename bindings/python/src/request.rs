@@ -268,7 +268,7 @@ impl Pending {
         let returned = task.call_method0(pyo3::intern!(py, "result"));
         let holds =
             |method| task.call_method0(method).and_then(|it| it.is_truthy()).unwrap_or(false);
-        if changes_files && returned.is_err() && holds("was_interrupted") {
+        if changes_files && returned.is_err() && holds("may_have_thread") {
             self.program.guard_until_exit();
         }
         let answer = match returned {

@@ -396,6 +396,25 @@ def test_nothing_uses_the_files_that_the_thread_of_a_cancelled_callback_may_chan
     asyncio.run(main())
 
 
+def test_a_delete_that_times_out_without_a_thread_is_repeated(open_node: OpenNode) -> None:
+    delays_s = [0, TIMEOUT_S]
+
+    class Remote(Rooms):
+        async def delete(self, group: CatalogGroup) -> None:  # type: ignore[override]
+            await asyncio.to_thread(super().delete, group)
+            if delay_s := delays_s.pop():
+                await asyncio.wait_for(asyncio.sleep(delay_s), 0.01)
+
+    async def main() -> None:
+        async with open_node() as node:
+            catalog = start_alone(node, Remote())
+            await catalog.create_group(ROOM, [1])
+            await catalog.delete_group(ROOM)
+        assert not delays_s
+
+    asyncio.run(main())
+
+
 def test_a_catalog_restarts_while_a_callback_of_the_previous_one_runs(open_node: OpenNode) -> None:
     starting, may_return = threading.Event(), threading.Event()
 

@@ -287,38 +287,77 @@ def test_cancelling_all_tasks_lets_a_callback_finish(
     asyncio.run(program())
 
 
-@pytest.mark.parametrize("cancelled", ["all", "only its own"])
-@pytest.mark.parametrize("grace_s", [0, math.inf])
+@pytest.mark.skipif(not hasattr(asyncio, "TaskGroup"), reason="Python 3.10 has no task groups")
+@pytest.mark.parametrize(
+    ("cancelled", "grace_s", "is_applied"),
+    [
+        ("all", math.inf, True),
+        ("all", 0, False),
+        ("work", math.inf, True),
+        ("work", 0, False),
+        ("background", 0, True),
+        ("background", math.inf, True),
+        ("awaited", math.inf, False),
+    ],
+)
 def test_a_callback_is_acknowledged_only_if_its_own_tasks_have_finished(
-    open_node: OpenNode, monkeypatch: pytest.MonkeyPatch, cancelled: str, grace_s: float
+    open_node: OpenNode,
+    monkeypatch: pytest.MonkeyPatch,
+    cancelled: str,
+    grace_s: float,
+    is_applied: bool,
 ) -> None:
     monkeypatch.setattr("libraft._tasks.GRACE_S", grace_s)
-    own: list[asyncio.Task[Any]] = []
+    futures: dict[str, asyncio.Future[Any]] = {}
 
     class Parallel(Suspended):
+        async def write(self, entries: list[libraft.Entry]) -> None:
+            self.entered.set()
+            await futures["awaited"]
+            await Coroutines.apply(self, entries)
+
         async def apply(self, entries: list[libraft.Entry]) -> "list[bytes]":
-            background, work = asyncio.Event().wait(), super().apply(entries)
-            own.extend(map(asyncio.create_task, (background, work)))
+            futures["background"] = asyncio.create_task(self.may_return.wait())
             with contextlib.suppress(asyncio.CancelledError):
-                await self.may_return.wait()
-            await asyncio.wait(own[1:])
+                async with vars(asyncio)["TaskGroup"]() as tasks:
+                    futures["work"] = tasks.create_task(self.write(entries))
             return [b""]
 
     async def program() -> None:
         async with open_node() as node:
-            machine = Parallel()
+            machine, loop = Parallel(), asyncio.get_running_loop()
+            awaited = futures["awaited"] = loop.create_future()
             group = node.start_group(1, machine, initial_members=ALONE)
             await group.wait_ready(TIMEOUT_S)
             pending = group.propose(b"x")
             await machine.entered.wait()
-            assert asyncio.get_running_loop().get_task_factory() is None
-            _ = cancel_other_tasks() if cancelled == "all" else [task.cancel() for task in own]
-            machine.may_return.set()
-            with contextlib.nullcontext() if grace_s else fails(libraft.Code.STOPPED):
+            assert (loop.get_task_factory(), vars(loop).get("run_in_executor")) == (None, None)
+            if cancelled == "background":
+                # It is about to continue, but must not.
+                machine.may_return.set()
+            _ = cancel_other_tasks() if cancelled == "all" else futures[cancelled].cancel()
+            if not awaited.done():
+                awaited.set_result(None)
+            with contextlib.nullcontext() if is_applied else fails(libraft.Code.STOPPED):
                 await pending
-            await asyncio.wait(own, timeout=TIMEOUT_S)
-            assert machine.count == (1 if grace_s else 0)
-            assert own[0].cancelled()
+            assert machine.count == is_applied
+        assert futures["background"].cancelled() == (cancelled in ("all", "background"))
+
+    asyncio.run(program())
+
+
+def test_an_error_that_the_shutdown_causes_does_not_fail_the_group(open_node: OpenNode) -> None:
+    async def program() -> None:
+        async with open_node() as node:
+            machine = Suspended()
+            group = node.start_group(1, machine, initial_members=ALONE)
+            await group.wait_ready(TIMEOUT_S)
+            pending = group.propose(b"raise")
+            await machine.entered.wait()
+            machine.may_return.set()
+            await cancel_other_tasks()
+            with fails(libraft.Code.STOPPED):
+                await pending
 
     asyncio.run(program())
 

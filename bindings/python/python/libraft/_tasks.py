@@ -8,13 +8,16 @@ cancelled tasks, so the callback would succeed without their work.
 import asyncio
 import contextlib
 import contextvars
+import functools
 import inspect
+import logging
 from collections.abc import Awaitable, Callable, Coroutine, Generator
-from typing import Any, Protocol
+from typing import Any, Protocol, cast
 
 # How long a callback may continue after the program has cancelled one of its tasks.
 GRACE_S = 3.0
 _CHECK_EVERY_S = 0.05
+_LOGGER = logging.getLogger("libraft")
 
 
 class _Request(Protocol):
@@ -35,63 +38,164 @@ _current: contextvars.ContextVar[object] = contextvars.ContextVar("libraft_callb
 _running: "dict[asyncio.Future[object], _Request]" = {}
 
 
-class _Callback:
-    """What the tasks of one callback share."""
+class Callback:
+    """Awaits a callback on the running event loop, and tracks its tasks and executor jobs."""
 
     def __init__(self) -> None:
-        self.main: CallbackTask | None = None
-        """The task that awaits the callback, while cancellations are deferred."""
-        self.was_cancelled = False
-        """Whether the program has cancelled one of its tasks, even if that has not taken effect."""
+        # The task that awaits the callback, until that has ended or is interrupted.
+        self._main: CallbackTask | None = None
+        self._others: set[CallbackTask] = set()
         self._deferred: dict[CallbackTask, Any] = {}
+        # Whether the program has cancelled the main task, even if that has not taken effect.
+        self._was_cancelled = False
+        self._has_deadline = self._has_cancelled_own_task = False
+        # The executor's jobs that have not ended, or whose futures were cancelled.
+        self._jobs = 0
 
-    def create_task(self, loop: Any, coroutine: Any, /, **options: Any) -> "asyncio.Task[Any]":
-        """The event loop's task factory while one of the tasks runs."""
-        if not asyncio.iscoroutine(coroutine):
-            raise TypeError(f"a coroutine was expected, got {coroutine!r}")
-        return CallbackTask(_Steps(self, coroutine, is_main=False), loop=loop, **options)
+    def start(self, awaitable: Awaitable[object]) -> "CallbackTask":
+        coroutine = awaitable if inspect.iscoroutine(awaitable) else _await(awaitable)
+        self._main = CallbackTask(self, _Steps(coroutine, self._step_main))
+        self._main.add_done_callback(lambda _: self._stop_deferring())
+        return self._main
+
+    def is_current(self) -> bool:
+        """`asyncio.timeout` and task groups cancel from the callback's own context."""
+        return _current.get(None) is self
 
     def defer(self, task: "CallbackTask", msg: Any) -> bool:
         """Returns False if the task's cancellation is to take effect at once."""
-        # `asyncio.timeout` and task groups cancel from the callback's own context.
-        if self.main is None or _current.get(None) is self:
+        if self._main is None:
             return False
+        if self.is_current():
+            self._has_cancelled_own_task = True
+            return False
+        self._was_cancelled |= task is self._main
         self._deferred.setdefault(task, msg)
-        if not self.was_cancelled:
-            self.was_cancelled = True
+        if self._is_due(task):
+            # Whoever cancels all tasks may not have reached the main task yet.
+            task.get_loop().call_soon(self._cancel_if_due, task)
+        elif not self._has_deadline:
+            self._has_deadline = True
             self._interrupt_at(task.get_loop().time() + GRACE_S)
         return True
 
-    def stop_deferring(self) -> None:
-        self.main = None
+    def may_have_thread(self, is_repeated: bool) -> bool:
+        """Whether a thread may continue the work of this callback, which has failed.
+
+        Libraries have threads beside the executor's, so any cancellation may leave one behind. But
+        a callback that `is_repeated` must survive a timeout of the network.
+        """
+        has_timed_out = self._has_cancelled_own_task and not is_repeated
+        return self._jobs > 0 or has_timed_out
+
+    def _is_due(self, task: "CallbackTask") -> bool:
+        """Whether the program has cancelled this task alone, and the callback would notice."""
+        return task in self._deferred and not self._was_cancelled and not task.is_relied_on()
+
+    def _cancel_if_due(self, task: "CallbackTask") -> None:
+        if self._is_due(task):
+            asyncio.Task.cancel(task, self._deferred.pop(task))
+
+    def _interrupt_at(self, deadline: float) -> None:
+        """The callback may wait for a task that was cancelled, and the shutdown waits for it."""
+        if self._main is None or all(task.done() for task in self._deferred):
+            self._has_deadline = False
+            return
+        loop, request = self._main.get_loop(), _running.get(self._main)
+        is_ignored = request and request.is_cancelled() and not request.changes_files()
+        if is_ignored or loop.time() >= deadline:
+            self._interrupt()
+        else:
+            loop.call_later(_CHECK_EVERY_S, self._interrupt_at, deadline)
+
+    def _interrupt(self) -> None:
+        if self._main is not None:
+            # All at once, or a nested task group could end before it is cancelled.
+            for task in (*filter(CallbackTask.is_relied_on, self._others), self._main):
+                self._deferred.setdefault(task, None)
+            self._stop_deferring()
+
+    def _stop_deferring(self) -> None:
+        self._main = None
         while self._deferred:
             task, msg = self._deferred.popitem()
             task.cancel(msg)
 
-    def _interrupt_at(self, deadline: float) -> None:
-        """The callback may wait for a task that was cancelled, and the shutdown waits for it."""
-        if self.main is None:
-            return
-        loop, request = self.main.get_loop(), _running.get(self.main)
-        is_ignored = request and request.is_cancelled() and not request.changes_files()
-        if is_ignored or loop.time() >= deadline:
-            self._deferred.setdefault(self.main, None)
-            self.stop_deferring()
-        else:
-            loop.call_later(_CHECK_EVERY_S, self._interrupt_at, deadline)
+    def _step_main(self, coroutine: Any, error: tuple[Any, ...]) -> Any:
+        try:
+            return self._step(coroutine, error)
+        except Exception as end:
+            has_failed = not isinstance(end, StopIteration)
+            if self._main is not None and not (has_failed and self._was_cancelled):
+                raise
+            # An interrupted callback neither succeeds nor fails.
+            if has_failed:
+                _LOGGER.warning("a callback failed after its task was cancelled", exc_info=True)
+            raise asyncio.CancelledError from end
+
+    def _step_other(self, coroutine: Any, error: tuple[Any, ...]) -> Any:
+        task = cast(CallbackTask, asyncio.current_task())
+        if self._is_due(task):
+            error = (asyncio.CancelledError(self._deferred.pop(task)),)
+        try:
+            return self._step(coroutine, error)
+        except asyncio.CancelledError:
+            # It may have awaited a future that the program has cancelled.
+            if self._was_cancelled or task.is_relied_on():
+                self._interrupt()
+            raise
+
+    def _step(self, coroutine: Any, error: tuple[Any, ...]) -> Any:
+        """Hooks into the event loop for one step, so no other task of the program is affected."""
+        resume, arguments = (coroutine.throw, error) if error else (coroutine.send, (None,))
+        if self._main is None:
+            return resume(*arguments)
+        _current.set(self)
+        loop: Any = self._main.get_loop()
+        factory, own_factory = loop.get_task_factory(), self._create_task
+        loop.set_task_factory(own_factory)
+        attributes = getattr(loop, "__dict__", {})
+        replaced = attributes.get("run_in_executor")
+        attributes["run_in_executor"] = functools.partial(self._begin_job, loop.run_in_executor)
+        try:
+            return resume(*arguments)
+        finally:
+            del attributes["run_in_executor"]
+            if replaced:
+                attributes["run_in_executor"] = replaced
+            if loop.get_task_factory() is own_factory:
+                loop.set_task_factory(factory)
+
+    def _create_task(self, loop: Any, coroutine: Any, /, **options: Any) -> "CallbackTask":
+        if not asyncio.iscoroutine(coroutine):
+            raise TypeError(f"a coroutine was expected, got {coroutine!r}")
+        task = CallbackTask(self, _Steps(coroutine, self._step_other), loop=loop, **options)
+        self._others.add(task)
+        task.add_done_callback(self._others.discard)
+        return task
+
+    def _begin_job(self, run: Callable[..., Any], /, *arguments: Any, **keywords: Any) -> Any:
+        job = asyncio.ensure_future(run(*arguments, **keywords))
+        self._jobs += 1
+        job.add_done_callback(self._end_job)
+        return job
+
+    def _end_job(self, job: "asyncio.Future[Any]") -> None:
+        if not job.cancelled():
+            self._jobs -= 1
 
 
 class _Steps(Coroutine[Any, Any, Any]):
-    """Runs a coroutine, and adds the tasks that it creates to a callback."""
+    """Passes each resumption of a coroutine through `step`, with the error to throw, if any."""
 
-    def __init__(self, callback: _Callback, coroutine: Any, *, is_main: bool) -> None:
-        self.callback, self._coroutine, self._is_main = callback, coroutine, is_main
+    def __init__(self, coroutine: Any, step: Callable[..., Any]) -> None:
+        self._coroutine, self._step = coroutine, step
 
-    def send(self, value: Any, /) -> Any:
-        return self._step(self._coroutine.send, value)
+    def send(self, _: None, /) -> Any:
+        return self._step(self._coroutine, ())
 
     def throw(self, *error: Any) -> Any:
-        return self._step(self._coroutine.throw, *error)
+        return self._step(self._coroutine, error)
 
     def close(self) -> None:
         self._coroutine.close()
@@ -103,67 +207,42 @@ class _Steps(Coroutine[Any, Any, Any]):
         """Debuggers and libraries inspect the coroutine of a task."""
         return getattr(self._coroutine, name)
 
-    def _step(self, resume: Callable[..., Any], *arguments: Any) -> Any:
-        callback = self.callback
-        if callback.main is None:
-            try:
-                return resume(*arguments)
-            except Exception as end:
-                # An interrupted callback neither succeeds nor fails.
-                if self._is_main:
-                    raise asyncio.CancelledError from end
-                raise
-        _current.set(callback)
-        loop, own = callback.main.get_loop(), callback.create_task
-        previous = loop.get_task_factory()
-        loop.set_task_factory(own)
-        try:
-            return resume(*arguments)
-        finally:
-            if loop.get_task_factory() is own:
-                loop.set_task_factory(previous)
-
 
 class CallbackTask(asyncio.Task[object]):
     """The task of a callback, or one that it has created."""
 
-    def __init__(self, steps: _Steps, **options: Any) -> None:
-        self._owner = steps.callback
+    def __init__(self, owner: Callback, steps: _Steps, **options: Any) -> None:
+        self._owner = owner
+        self._is_in_task_group = self._was_cancelled_by_owner = False
         super().__init__(steps, **options)
 
+    def add_done_callback(self, callback: Any, /, **options: Any) -> None:
+        # This recognises the task groups of asyncio and anyio.
+        self._is_in_task_group |= "TaskGroup." in getattr(callback, "__qualname__", "")
+        super().add_done_callback(callback, **options)
+
     def cancel(self, msg: Any = None) -> bool:
-        return (not self.done() and self._owner.defer(self, msg)) or super().cancel(msg)
+        if self.done():
+            return super().cancel(msg)
+        self._was_cancelled_by_owner |= self._owner.is_current()
+        return self._owner.defer(self, msg) or super().cancel(msg)
 
-    def was_interrupted(self) -> bool:
-        """Whether a cancellation or a timeout has ended it. A thread that it awaited may run on."""
-        if self.cancelled():
-            return True
-        error = self.exception()
-        return error is not None and (self._owner.was_cancelled or _follows_cancellation(error))
+    def is_relied_on(self) -> bool:
+        """Whether the callback would take its cancellation for a success."""
+        # A timeout takes its cancellation back. Python 3.10 does not count them.
+        is_cancelling = getattr(self, "cancelling", lambda: True)()
+        return self._is_in_task_group and not (self._was_cancelled_by_owner and is_cancelling)
 
-
-def _follows_cancellation(error: BaseException) -> bool:
-    """The timeouts of asyncio raise their errors from a CancelledError."""
-    errors = [error]
-    for it in errors:
-        members = getattr(it, "exceptions", None)
-        causes = (it.__cause__, it.__context__, *(members if type(members) is tuple else ()))
-        errors.extend(new for new in causes if isinstance(new, BaseException) and new not in errors)
-    return any(isinstance(it, asyncio.CancelledError) for it in errors)
-
-
-def start(awaitable: Awaitable[object]) -> CallbackTask:
-    """Awaits a callback on the running event loop."""
-    callback = _Callback()
-    coroutine = awaitable if inspect.iscoroutine(awaitable) else _await(awaitable)
-    callback.main = task = CallbackTask(_Steps(callback, coroutine, is_main=True))
-    task.add_done_callback(lambda _: callback.stop_deferring())
-    return task
+    def may_have_thread(self, is_repeated: bool = False) -> bool:
+        """Whether a thread may continue the work of the callback, which this task has ended."""
+        return self.cancelled() or (
+            self.exception() is not None and self._owner.may_have_thread(is_repeated)
+        )
 
 
 def start_task(awaitable: Awaitable[object], request: _Request) -> None:
     """Awaits a callback on the running event loop, and then answers its request."""
-    task = start(awaitable)
+    task = Callback().start(awaitable)
     _running[task] = request
     task.add_done_callback(_running.pop)
     task.add_done_callback(request)

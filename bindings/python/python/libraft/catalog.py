@@ -8,7 +8,7 @@ from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass, field
 from typing import Any, TypeAlias
 
-from libraft._tasks import start
+from libraft._tasks import Callback
 from libraft.machine import ConcurrentStateMachine, StateMachine
 
 AnyMachine: TypeAlias = StateMachine | ConcurrentStateMachine[Any]
@@ -52,8 +52,8 @@ class GroupFactory(abc.ABC):
 
     The methods may be `async def`. They then run on the event loop on which `Node.start_catalog`
     was called, and closing the node cancels `start`. It waits for both while that loop runs.
-    Close the node before you cancel all tasks: a `delete` that is cancelled, even by its own
-    `asyncio.timeout`, is repeated only by the next process.
+    Close the node before you cancel all tasks: a `delete` that is cancelled, or fails while its
+    `asyncio.to_thread` runs, is repeated only by the next process.
 
     An exception fails the node's health, and the call is repeated.
     """
@@ -85,7 +85,7 @@ _guards: "dict[concurrent.futures.Future[Any], object]" = {}
 
 def _release_guard(ended: "concurrent.futures.Future[Any]") -> None:
     # Nothing tells when a thread that an interrupted task awaited has ended.
-    if not ended.exception() and not ended.result().was_interrupted():
+    if not ended.exception() and not ended.result().may_have_thread(is_repeated=True):
         del _guards[ended]
 
 
@@ -115,7 +115,7 @@ def settle(
         try:
             if ended.set_running_or_notify_cancel():
                 # Not with the loop's task factory, which may begin the callback right here.
-                tasks.append(start(coroutine) if share_guard else asyncio.Task(coroutine))
+                tasks.append((Callback().start if share_guard else asyncio.Task)(coroutine))
                 tasks[0].add_done_callback(ended.set_result)
         except BaseException as error:
             # A signal handler has raised it, and `close` waits for this call.
