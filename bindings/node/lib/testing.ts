@@ -132,6 +132,9 @@ export class ClusterNode {
  *
  * An aborted `signal` ends the wait for groups at once. A node that is starting or stopping does so
  * first, so that the next call finds it running or stopped.
+ *
+ * An error of the `start` function is passed on unchanged, so its `outcome` says nothing about the
+ * cluster: see `running`. A callback that outlasts `close` can create its folder again.
  */
 export class Cluster<T> implements AsyncDisposable {
   /** The ids of all nodes. */
