@@ -312,6 +312,8 @@ def test_a_callback_is_acknowledged_only_if_its_own_tasks_have_finished(
 
     class Parallel(Suspended):
         async def write(self, entries: list[libraft.Entry]) -> None:
+            with contextlib.suppress(asyncio.TimeoutError):
+                await asyncio.wait_for(self.may_return.wait(), 0.001)
             self.entered.set()
             await futures["awaited"]
             await Coroutines.apply(self, entries)
@@ -341,7 +343,27 @@ def test_a_callback_is_acknowledged_only_if_its_own_tasks_have_finished(
             with contextlib.nullcontext() if is_applied else fails(libraft.Code.STOPPED):
                 await pending
             assert machine.count == is_applied
-        assert futures["background"].cancelled() == (cancelled in ("all", "background"))
+        assert futures["background"].cancelled() == (cancelled != "work" or not is_applied)
+
+    asyncio.run(program())
+
+
+@pytest.mark.skipif(not hasattr(asyncio, "TaskGroup"), reason="Python 3.10 has no task groups")
+def test_a_callback_may_cancel_a_task_that_its_task_group_awaits(open_node: OpenNode) -> None:
+    class Impatient(Coroutines):
+        async def apply(self, entries: list[libraft.Entry]) -> "list[bytes]":
+            helper = asyncio.create_task(asyncio.Event().wait())
+            async with vars(asyncio)["TaskGroup"]() as tasks:
+                tasks.create_task(asyncio.wait_for(helper, None))
+                await asyncio.sleep(0)
+                helper.cancel()
+            return await super().apply(entries)
+
+    async def program() -> None:
+        async with open_node() as node:
+            group = node.start_group(1, Impatient(), initial_members=ALONE)
+            await group.wait_ready(TIMEOUT_S)
+            assert (await group.propose(b"x")).result == b"x"
 
     asyncio.run(program())
 

@@ -48,7 +48,9 @@ class Callback:
         self._deferred: dict[CallbackTask, Any] = {}
         # Whether the program has cancelled the main task, even if that has not taken effect.
         self._was_cancelled = False
-        self._has_deadline = self._has_cancelled_own_task = False
+        self._has_deadline = False
+        # How often the callback has cancelled one of its own tasks.
+        self._own_cancellations = 0
         # The executor's jobs that have not ended, or whose futures were cancelled.
         self._jobs = 0
 
@@ -58,16 +60,13 @@ class Callback:
         self._main.add_done_callback(lambda _: self._stop_deferring())
         return self._main
 
-    def is_current(self) -> bool:
-        """`asyncio.timeout` and task groups cancel from the callback's own context."""
-        return _current.get(None) is self
-
     def defer(self, task: "CallbackTask", msg: Any) -> bool:
         """Returns False if the task's cancellation is to take effect at once."""
         if self._main is None:
             return False
-        if self.is_current():
-            self._has_cancelled_own_task = True
+        # `asyncio.timeout` and task groups cancel from the callback's own context.
+        if _current.get(None) is self:
+            self._own_cancellations += 1
             return False
         self._was_cancelled |= task is self._main
         self._deferred.setdefault(task, msg)
@@ -79,18 +78,12 @@ class Callback:
             self._interrupt_at(task.get_loop().time() + GRACE_S)
         return True
 
-    def may_have_thread(self, is_repeated: bool) -> bool:
-        """Whether a thread may continue the work of this callback, which has failed.
-
-        Libraries have threads beside the executor's, so any cancellation may leave one behind. But
-        a callback that `is_repeated` must survive a timeout of the network.
-        """
-        has_timed_out = self._has_cancelled_own_task and not is_repeated
-        return self._jobs > 0 or has_timed_out
+    def has_abandoned_job(self) -> bool:
+        return self._jobs > 0
 
     def _is_due(self, task: "CallbackTask") -> bool:
         """Whether the program has cancelled this task alone, and the callback would notice."""
-        return task in self._deferred and not self._was_cancelled and not task.is_relied_on()
+        return task in self._deferred and not self._was_cancelled and not task.is_in_task_group()
 
     def _cancel_if_due(self, task: "CallbackTask") -> None:
         if self._is_due(task):
@@ -111,7 +104,7 @@ class Callback:
     def _interrupt(self) -> None:
         if self._main is not None:
             # All at once, or a nested task group could end before it is cancelled.
-            for task in (*filter(CallbackTask.is_relied_on, self._others), self._main):
+            for task in (*self._others, self._main):
                 self._deferred.setdefault(task, None)
             self._stop_deferring()
 
@@ -134,14 +127,20 @@ class Callback:
             raise asyncio.CancelledError from end
 
     def _step_other(self, coroutine: Any, error: tuple[Any, ...]) -> Any:
+        if self._main is None:
+            return self._step(coroutine, error)
         task = cast(CallbackTask, asyncio.current_task())
         if self._is_due(task):
             error = (asyncio.CancelledError(self._deferred.pop(task)),)
+        task.note_step(self._own_cancellations, error)
         try:
             return self._step(coroutine, error)
-        except asyncio.CancelledError:
+        except asyncio.CancelledError as end:
             # It may have awaited a future that the program has cancelled.
-            if self._was_cancelled or task.is_relied_on():
+            is_foreign = (
+                task in self._deferred or not self._own_cancellations or task.is_foreign(end)
+            )
+            if self._was_cancelled or (is_foreign and task.is_in_task_group()):
                 self._interrupt()
             raise
 
@@ -213,7 +212,9 @@ class CallbackTask(asyncio.Task[object]):
 
     def __init__(self, owner: Callback, steps: _Steps, **options: Any) -> None:
         self._owner = owner
-        self._is_in_task_group = self._was_cancelled_by_owner = False
+        self._is_in_task_group = False
+        self._own_cancellations = 0
+        self._foreign: BaseException | None = None
         super().__init__(steps, **options)
 
     def add_done_callback(self, callback: Any, /, **options: Any) -> None:
@@ -222,22 +223,33 @@ class CallbackTask(asyncio.Task[object]):
         super().add_done_callback(callback, **options)
 
     def cancel(self, msg: Any = None) -> bool:
-        if self.done():
-            return super().cancel(msg)
-        self._was_cancelled_by_owner |= self._owner.is_current()
-        return self._owner.defer(self, msg) or super().cancel(msg)
+        return (not self.done() and self._owner.defer(self, msg)) or super().cancel(msg)
 
-    def is_relied_on(self) -> bool:
+    def is_in_task_group(self) -> bool:
         """Whether the callback would take its cancellation for a success."""
-        # A timeout takes its cancellation back. Python 3.10 does not count them.
-        is_cancelling = getattr(self, "cancelling", lambda: True)()
-        return self._is_in_task_group and not (self._was_cancelled_by_owner and is_cancelling)
+        return self._is_in_task_group
+
+    def note_step(self, own_cancellations: int, error: tuple[Any, ...]) -> None:
+        is_cancellation = error and isinstance(error[0], asyncio.CancelledError)
+        if is_cancellation and own_cancellations == self._own_cancellations:
+            self._foreign = error[0]
+        self._own_cancellations = own_cancellations
+
+    def is_foreign(self, error: BaseException) -> bool:
+        """Whether the error has ended a wait during which the callback cancelled no task."""
+        return error is self._foreign
 
     def may_have_thread(self, is_repeated: bool = False) -> bool:
-        """Whether a thread may continue the work of the callback, which this task has ended."""
-        return self.cancelled() or (
-            self.exception() is not None and self._owner.may_have_thread(is_repeated)
-        )
+        """Whether a thread may continue the work of the callback, which this task has ended.
+
+        Libraries have threads beside the executor's, so any timeout may leave one behind. But a
+        callback that `is_repeated` must survive a timeout of the network.
+        """
+        if self.cancelled():
+            return True
+        error = self.exception()
+        has_timed_out = isinstance(error, TimeoutError | asyncio.TimeoutError) and not is_repeated
+        return has_timed_out or (error is not None and self._owner.has_abandoned_job())
 
 
 def start_task(awaitable: Awaitable[object], request: _Request) -> None:
