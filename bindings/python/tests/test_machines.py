@@ -349,14 +349,30 @@ def test_a_callback_is_acknowledged_only_if_its_own_tasks_have_finished(
 
 
 @pytest.mark.skipif(not hasattr(asyncio, "TaskGroup"), reason="Python 3.10 has no task groups")
-def test_a_callback_may_cancel_a_task_that_its_task_group_awaits(open_node: OpenNode) -> None:
+@pytest.mark.parametrize("cancels_member", [False, True])
+def test_a_callback_may_cancel_a_task_that_its_task_group_awaits(
+    open_node: OpenNode, cancels_member: bool
+) -> None:
+    async def end_slowly() -> None:
+        try:
+            await asyncio.Event().wait()
+        finally:
+            for _ in range(10):
+                await asyncio.sleep(0)
+
+    async def join(helper: "asyncio.Task[None]") -> None:
+        try:
+            await asyncio.gather(helper, asyncio.Event().wait())
+        finally:
+            await helper
+
     class Impatient(Coroutines):
         async def apply(self, entries: list[libraft.Entry]) -> "list[bytes]":
-            helper = asyncio.create_task(asyncio.Event().wait())
+            helper = asyncio.create_task(end_slowly())
             async with vars(asyncio)["TaskGroup"]() as tasks:
-                tasks.create_task(asyncio.wait_for(helper, None))
+                member = tasks.create_task(join(helper))
                 await asyncio.sleep(0)
-                helper.cancel()
+                (member if cancels_member else helper).cancel()
             return await super().apply(entries)
 
     async def program() -> None:
@@ -369,9 +385,18 @@ def test_a_callback_may_cancel_a_task_that_its_task_group_awaits(open_node: Open
 
 
 def test_an_error_that_the_shutdown_causes_does_not_fail_the_group(open_node: OpenNode) -> None:
+    late: list[asyncio.Task[Any]] = []
+
+    class Failing(Suspended):
+        async def apply(self, entries: list[libraft.Entry]) -> "list[bytes]":
+            try:
+                return await super().apply(entries)
+            finally:
+                late.append(asyncio.create_task(asyncio.Event().wait()))
+
     async def program() -> None:
         async with open_node() as node:
-            machine = Suspended()
+            machine = Failing()
             group = node.start_group(1, machine, initial_members=ALONE)
             await group.wait_ready(TIMEOUT_S)
             pending = group.propose(b"raise")
@@ -380,6 +405,7 @@ def test_an_error_that_the_shutdown_causes_does_not_fail_the_group(open_node: Op
             await cancel_other_tasks()
             with fails(libraft.Code.STOPPED):
                 await pending
+            assert late[0].cancelled()
 
     asyncio.run(program())
 

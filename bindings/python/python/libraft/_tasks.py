@@ -49,7 +49,7 @@ class Callback:
         # Whether the program has cancelled the main task, even if that has not taken effect.
         self._was_cancelled = False
         self._has_deadline = False
-        # How often the callback has cancelled one of its own tasks.
+        # How often the callback has cancelled one of its own tasks, or one has ended for that.
         self._own_cancellations = 0
         # The executor's jobs that have not ended, or whose futures were cancelled.
         self._jobs = 0
@@ -117,6 +117,9 @@ class Callback:
     def _step_main(self, coroutine: Any, error: tuple[Any, ...]) -> Any:
         try:
             return self._step(coroutine, error)
+        except asyncio.CancelledError:
+            self._interrupt()
+            raise
         except Exception as end:
             has_failed = not isinstance(end, StopIteration)
             if self._main is not None and not (has_failed and self._was_cancelled):
@@ -124,6 +127,7 @@ class Callback:
             # An interrupted callback neither succeeds nor fails.
             if has_failed:
                 _LOGGER.warning("a callback failed after its task was cancelled", exc_info=True)
+            self._interrupt()
             raise asyncio.CancelledError from end
 
     def _step_other(self, coroutine: Any, error: tuple[Any, ...]) -> Any:
@@ -142,6 +146,8 @@ class Callback:
             )
             if self._was_cancelled or (is_foreign and task.is_in_task_group()):
                 self._interrupt()
+            elif not is_foreign:
+                self._own_cancellations += 1
             raise
 
     def _step(self, coroutine: Any, error: tuple[Any, ...]) -> Any:
@@ -214,7 +220,9 @@ class CallbackTask(asyncio.Task[object]):
         self._owner = owner
         self._is_in_task_group = False
         self._own_cancellations = 0
+        # The last cancellation of each origin that was thrown into it.
         self._foreign: BaseException | None = None
+        self._own: BaseException | None = None
         super().__init__(steps, **options)
 
     def add_done_callback(self, callback: Any, /, **options: Any) -> None:
@@ -233,11 +241,19 @@ class CallbackTask(asyncio.Task[object]):
         is_cancellation = error and isinstance(error[0], asyncio.CancelledError)
         if is_cancellation and own_cancellations == self._own_cancellations:
             self._foreign = error[0]
+        elif is_cancellation:
+            self._own = error[0]
         self._own_cancellations = own_cancellations
 
     def is_foreign(self, error: BaseException) -> bool:
-        """Whether the error has ended a wait during which the callback cancelled no task."""
-        return error is self._foreign
+        """Whether the error has ended a wait during which the callback cancelled no task.
+
+        The waits of a cleanup after the callback's own cancellation do not count.
+        """
+        context = error.__context__
+        while context is not None and context is not self._own:
+            context = context.__context__
+        return error is self._foreign and context is None
 
     def may_have_thread(self, is_repeated: bool = False) -> bool:
         """Whether a thread may continue the work of the callback, which this task has ended.
@@ -248,8 +264,15 @@ class CallbackTask(asyncio.Task[object]):
         if self.cancelled():
             return True
         error = self.exception()
-        has_timed_out = isinstance(error, TimeoutError | asyncio.TimeoutError) and not is_repeated
+        has_timed_out = _is_timeout(error) and not is_repeated
         return has_timed_out or (error is not None and self._owner.has_abandoned_job())
+
+
+def _is_timeout(error: object) -> bool:
+    members = getattr(error, "exceptions", None)
+    if isinstance(members, tuple):
+        return any(map(_is_timeout, members))
+    return isinstance(error, TimeoutError | asyncio.TimeoutError)
 
 
 def start_task(awaitable: Awaitable[object], request: _Request) -> None:
