@@ -399,11 +399,19 @@ def test_nothing_uses_the_files_that_the_thread_of_a_cancelled_callback_may_chan
 def test_a_delete_that_times_out_without_a_thread_is_repeated(open_node: OpenNode) -> None:
     delays_s = [0, TIMEOUT_S]
 
+    class ApiError(Exception):
+        @property
+        def exceptions(self) -> None:
+            raise KeyError("this is no exception group")
+
     class Remote(Rooms):
         async def delete(self, group: CatalogGroup) -> None:  # type: ignore[override]
             await asyncio.to_thread(super().delete, group)
             if delay_s := delays_s.pop():
-                await asyncio.wait_for(asyncio.sleep(delay_s), 0.01)
+                try:
+                    await asyncio.wait_for(asyncio.sleep(delay_s), 0.01)
+                except asyncio.TimeoutError as error:
+                    raise ApiError from error
 
     async def main() -> None:
         async with open_node() as node:

@@ -120,7 +120,9 @@ class Callback:
         except asyncio.CancelledError:
             self._interrupt()
             raise
-        except Exception as end:
+        except (KeyboardInterrupt, SystemExit):
+            raise
+        except BaseException as end:
             has_failed = not isinstance(end, StopIteration)
             if self._main is not None and not (has_failed and self._was_cancelled):
                 raise
@@ -250,10 +252,12 @@ class CallbackTask(asyncio.Task[object]):
 
         The waits of a cleanup after the callback's own cancellation do not count.
         """
+        contexts: set[int] = set()
         context = error.__context__
-        while context is not None and context is not self._own:
+        while context is not None and id(context) not in contexts:
+            contexts.add(id(context))
             context = context.__context__
-        return error is self._foreign and context is None
+        return error is self._foreign and id(self._own) not in contexts
 
     def may_have_thread(self, is_repeated: bool = False) -> bool:
         """Whether a thread may continue the work of the callback, which this task has ended.
@@ -268,10 +272,10 @@ class CallbackTask(asyncio.Task[object]):
         return has_timed_out or (error is not None and self._owner.has_abandoned_job())
 
 
-def _is_timeout(error: object) -> bool:
-    members = getattr(error, "exceptions", None)
-    if isinstance(members, tuple):
-        return any(map(_is_timeout, members))
+def _is_timeout(error: Any) -> bool:
+    # By its name, because Python 3.10 has the class only from a backport.
+    if any(base.__name__ == "BaseExceptionGroup" for base in type(error).__mro__):
+        return any(map(_is_timeout, error.exceptions))
     return isinstance(error, TimeoutError | asyncio.TimeoutError)
 
 
