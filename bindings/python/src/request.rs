@@ -266,13 +266,14 @@ impl Pending {
         let Some(request) = self.take() else { return };
         // `result` raises what the callback raised, or that the task was cancelled.
         let returned = task.call_method0(pyo3::intern!(py, "result"));
-        let holds =
-            |method| task.call_method0(method).and_then(|it| it.is_truthy()).unwrap_or(false);
-        if changes_files && returned.is_err() && holds("may_have_thread") {
+        let holds = |method| task.call_method0(method).and_then(|it| it.is_truthy());
+        if changes_files && returned.is_err() && holds("may_have_thread").unwrap_or(true) {
             self.program.guard_until_exit();
         }
         let answer = match returned {
-            Err(error) if holds("cancelled") => request.interrupted(py, &self.program, error),
+            Err(error) if holds("cancelled").unwrap_or(false) => {
+                request.interrupted(py, &self.program, error)
+            }
             returned => request.answer(py, &self.program, returned),
         };
         py.detached(|| answer.send());

@@ -6,6 +6,7 @@ cancelled tasks, so the callback would succeed without their work.
 """
 
 import asyncio
+import concurrent.futures
 import contextlib
 import contextvars
 import functools
@@ -276,7 +277,7 @@ def _is_timeout(error: Any) -> bool:
     # By its name, because Python 3.10 has the class only from a backport.
     if any(base.__name__ == "BaseExceptionGroup" for base in type(error).__mro__):
         return any(map(_is_timeout, error.exceptions))
-    return isinstance(error, TimeoutError | asyncio.TimeoutError)
+    return isinstance(error, TimeoutError | asyncio.TimeoutError | concurrent.futures.TimeoutError)
 
 
 def start_task(awaitable: Awaitable[object], request: _Request) -> None:
