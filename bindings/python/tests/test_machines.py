@@ -6,6 +6,7 @@ import gc
 import io
 import itertools
 import math
+import sys
 import threading
 import weakref
 from collections.abc import Awaitable, Callable
@@ -15,6 +16,21 @@ from typing import Any
 import libraft
 import pytest
 from conftest import ALONE, TIMEOUT_S, Counter, OpenNode, fails
+
+if sys.version_info >= (3, 11):
+    from asyncio import TaskGroup
+else:
+
+    class TaskGroup(contextlib.AbstractAsyncContextManager["TaskGroup"]):
+        """Waits for one task, and ignores its cancellation, as later versions of asyncio do."""
+
+        def create_task(self, coroutine: Any) -> "asyncio.Task[Any]":
+            self.ended, task = asyncio.Event(), asyncio.create_task(coroutine)
+            task.add_done_callback(lambda _: self.ended.set())
+            return task
+
+        async def __aexit__(self, *_: object) -> None:
+            await self.ended.wait()
 
 
 class Shared(libraft.ConcurrentStateMachine["list[bytes]"]):
@@ -287,7 +303,6 @@ def test_cancelling_all_tasks_lets_a_callback_finish(
     asyncio.run(program())
 
 
-@pytest.mark.skipif(not hasattr(asyncio, "TaskGroup"), reason="Python 3.10 has no task groups")
 @pytest.mark.parametrize(
     ("cancelled", "grace_s", "is_applied"),
     [
@@ -321,7 +336,7 @@ def test_a_callback_is_acknowledged_only_if_its_own_tasks_have_finished(
         async def apply(self, entries: list[libraft.Entry]) -> "list[bytes]":
             futures["background"] = asyncio.create_task(self.may_return.wait())
             with contextlib.suppress(asyncio.CancelledError):
-                async with vars(asyncio)["TaskGroup"]() as tasks:
+                async with TaskGroup() as tasks:
                     futures["work"] = tasks.create_task(self.write(entries))
             return [b""]
 
@@ -348,7 +363,6 @@ def test_a_callback_is_acknowledged_only_if_its_own_tasks_have_finished(
     asyncio.run(program())
 
 
-@pytest.mark.skipif(not hasattr(asyncio, "TaskGroup"), reason="Python 3.10 has no task groups")
 @pytest.mark.parametrize("cancels_member", [False, True])
 def test_a_callback_may_cancel_a_task_that_its_task_group_awaits(
     open_node: OpenNode, cancels_member: bool
@@ -369,7 +383,7 @@ def test_a_callback_may_cancel_a_task_that_its_task_group_awaits(
     class Impatient(Coroutines):
         async def apply(self, entries: list[libraft.Entry]) -> "list[bytes]":
             helper = asyncio.create_task(end_slowly())
-            async with vars(asyncio)["TaskGroup"]() as tasks:
+            async with TaskGroup() as tasks:
                 member = tasks.create_task(join(helper))
                 await asyncio.sleep(0)
                 (member if cancels_member else helper).cancel()
