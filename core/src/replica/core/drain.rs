@@ -162,7 +162,10 @@ impl<C> Replica<C> {
                 self.changes.on_committed(&mut self.cx, &roster, entry.term);
             }
         }
-        self.phase.consensus_mut().into_iter().for_each(|raft| raft.advance_applied(last.index));
+        if let Some(consensus) = self.phase.consensus_mut() {
+            consensus.advance_applied(last.index);
+            self.members.peers_mut().on_committed(&self.cx.clock, consensus, last.term);
+        }
         Ok(())
     }
 

@@ -253,6 +253,14 @@ impl Peers {
         self.leads_since = leads.then_some(self.leads_since.unwrap_or(now));
     }
 
+    /// An entry of `term` was committed. A new leader has caught up when it has applied its first
+    /// own entry, however many proposals follow before its next tick.
+    pub fn on_committed(&mut self, clock: &Clock, consensus: &Consensus, term: Term) {
+        if consensus.leads() && term == consensus.term() {
+            self.follow(clock, consensus.commit_index());
+        }
+    }
+
     /// Called at every tick.
     pub fn sample_commit_index(&mut self, clock: &Clock, consensus: &Consensus) {
         let commit_index = consensus.commit_index().max(self.past_commit.newest);

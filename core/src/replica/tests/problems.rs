@@ -51,6 +51,20 @@ fn members_under_steady_load_are_healthy_and_each_may_stop() {
 }
 
 #[test]
+fn a_new_leader_is_not_behind_while_it_applies_its_first_proposals() {
+    for count in [1, 3] {
+        let mut world = World::of(count);
+        world.quiesce();
+        world.elect(1);
+        world.propose(1, "a");
+        world.settle_without_machines();
+        assert_eq!(problems(&world, 1), "", "before its first tick");
+        world.tick(1);
+        assert_eq!(problems(&world, 1), "", "after it");
+    }
+}
+
+#[test]
 fn a_leader_that_commits_nothing_names_the_members_that_hold_it_up_and_its_followers_know() {
     let mut world = running(5);
     world.step(3, space(Admission::Full));
