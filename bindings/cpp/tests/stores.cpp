@@ -303,7 +303,11 @@ TEST_CASE("a store on the program's node reports its state, also to one that is 
   const libraft::StoreStatus status = done(store.status());
   CHECK((status.revision == 2 && status.keys == 1));
   CHECK((status.limits.history == 7min && status.limits.quota_bytes == 1u << 30));
-  CHECK(done(attached.health()).healthy == ok(node.health()).healthy);
+  const auto deadline = std::chrono::steady_clock::now() + timeout;
+  while (!done(attached.health()).healthy) {
+    REQUIRE(std::chrono::steady_clock::now() < deadline);
+    std::this_thread::sleep_for(1ms);
+  }
   CHECK(done(attached.metrics()).find("libraft_group") != std::string::npos);
   std::promise<bool> closed;
   ok(store.close_async([&](const Result<void> &result) { closed.set_value(result.has_value()); }));

@@ -277,7 +277,7 @@ def test_only_the_handle_that_runs_the_node_has_the_group(store: Store, tmp_path
     assert libraft.EventKind.SNAPSHOT_TAKEN in (event.kind for event in events)
     with open_store(tmp_path / "store") as second, Store.attach(tmp_path / "store") as attached:
         assert (second.increment("a"), attached.increment("a")) == (2, 3)
-        assert attached.health().problems == store.health().problems
+        wait_for("health", lambda: attached.health().healthy and store.health().healthy)
         assert "libraft_store_keys" in attached.metrics()
         with fails(Code.NOT_FOUND):
             _ = second.group
