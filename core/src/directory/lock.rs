@@ -159,7 +159,8 @@ fn in_use(folder: &Path, file: &mut fs::File) -> Error {
     };
     let message = format!(
         "the directory {} is in use by {holder}: close that node first, or give this one a \
-         directory of its own. A closed node keeps it until its on-disk state machines have ended",
+         directory of its own. A closed node keeps it until its on-disk state machines have ended: \
+         if one of their callbacks was interrupted, end that process",
         folder.display()
     );
     Error::rejected(Code::DirectoryInUse, message)

@@ -368,7 +368,8 @@ impl MachineQueue {
         {
             tracing::warn!(
                 group = self.group_id,
-                "the group starts when its previous state machine has answered its last request"
+                "the group waits for a callback of its previous state machine, which still runs, \
+                 or was interrupted: if this lasts, restart the process"
             );
         } else {
             self.call(Request::Open(self.reply(MachineAnswer::Opened)));
