@@ -77,6 +77,11 @@ impl AwaitedCalls {
         .map_err(|message| invalid(py, message))
     }
 
+    /// Fails all further calls, which ends a thread that a failed callback has left behind.
+    pub fn close(&self) {
+        *self.state.lock() = State::Failed("the callback of this snapshot has failed".to_string());
+    }
+
     /// What writes the rest of the callback's buffers. It refers to the stream, which refers to
     /// this, so take it however the callback has ended.
     pub fn take_flush(&self) -> Option<Py<PyAny>> {

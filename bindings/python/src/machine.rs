@@ -6,8 +6,8 @@ use std::sync::{Arc, OnceLock, Weak};
 use libraft::cancellation::Cancellation;
 use libraft::ids::GroupId;
 use libraft::machine::{
-    Argument, MachineKind, Opened, Reply, Request, RequestHandler, Saved, SnapshotSaver,
-    SnapshotWriter, StateGuard,
+    Argument, MachineKind, Opened, Reply, Request, RequestHandler, RequestKind, Saved,
+    SnapshotSaver, SnapshotWriter, StateGuard,
 };
 use pyo3::prelude::*;
 use pyo3::sync::PyOnceLock;
@@ -156,8 +156,14 @@ impl Program {
 
     /// Keeps every other state machine from this one's files. A thread that an interrupted callback
     /// awaited may still change them, and nothing tells when it has ended.
-    pub fn guard_until_exit(&self) {
+    pub fn guard_until_exit(&self, callback: RequestKind) {
         self.is_guarded_until_exit.store(true, Ordering::Relaxed);
+        log::warn(&format!(
+            "group {} runs on this node again only after a restart of the process: its `{}` was \
+             interrupted, or has failed while a thread may still change its files",
+            self.group_id,
+            callback.name()
+        ));
     }
 
     /// Stops the group instead of answering a request, whose callback the event loop will not

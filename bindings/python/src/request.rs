@@ -9,7 +9,7 @@ use libraft::machine::{AnyReply, MachineResult, Opened, Reply, RequestKind};
 use pyo3::exceptions::PyRuntimeError;
 use pyo3::prelude::*;
 use pyo3::sync::PyOnceLock;
-use pyo3::types::{PyInt, PyList, PyTuple};
+use pyo3::types::{PyCFunction, PyInt, PyList, PyTuple};
 
 use crate::arguments::{number, type_name};
 use crate::awaited::AwaitedCalls;
@@ -50,6 +50,11 @@ impl Answer {
 }
 
 impl Unanswered {
+    /// Whether the callback only reads the state, so that the group continues after its failure.
+    fn takes_snapshot(&self) -> bool {
+        matches!(self.kind, RequestKind::PrepareSnapshot | RequestKind::SaveSnapshot)
+    }
+
     /// Converts what the callback returned or raised to an answer.
     pub fn answer(
         self,
@@ -72,7 +77,7 @@ impl Unanswered {
     /// The answer when the event loop will not finish the callback, because it has cancelled the
     /// task or was closed. That is how programs shut down, so it must not fail the group.
     fn interrupted(self, py: Python<'_>, program: &Arc<Program>, error: PyErr) -> Answer {
-        if matches!(self.kind, RequestKind::PrepareSnapshot | RequestKind::SaveSnapshot) {
+        if self.takes_snapshot() {
             // This fails only the snapshot.
             return self.answer(py, program, Err(error));
         }
@@ -227,6 +232,36 @@ impl Pending {
     fn take(&self) -> Option<Unanswered> {
         self.request.lock().take()
     }
+
+    /// Answers for a callback that has raised or was interrupted. Its executor jobs may still use
+    /// the state machine, so no other callback may run before they have ended.
+    fn fail(&self, task: &Bound<'_, PyAny>, request: Unanswered, error: PyErr) -> PyResult<()> {
+        let (py, program) = (task.py(), self.program.clone());
+        let (takes_snapshot, calls) = (request.takes_snapshot(), request.calls.clone());
+        let holds = |method| task.call_method0(method).and_then(|it| it.is_truthy());
+        if program.is_on_disk() && !takes_snapshot && holds("may_have_thread").unwrap_or(true) {
+            program.guard_until_exit(request.kind);
+        }
+        let answer = if holds("cancelled").unwrap_or(false) {
+            request.interrupted(py, &program, error)
+        } else {
+            request.answer(py, &program, Err(error))
+        };
+        let delayed = if takes_snapshot {
+            calls.inspect(|calls| calls.close());
+            Some(answer)
+        } else {
+            // This ends the group. Only `destroy` follows, which `program` delays.
+            py.detached(|| answer.send());
+            None
+        };
+        let held = Mutex::new(Some((delayed, program)));
+        let release = PyCFunction::new_closure(py, None, None, move |arguments, _| {
+            let Some((delayed, _program)) = held.lock().take() else { return };
+            arguments.py().detached(|| delayed.map(Answer::send));
+        })?;
+        task.call_method1("call_after_jobs", (release,)).map(drop)
+    }
 }
 
 impl Drop for Pending {
@@ -255,27 +290,19 @@ impl Pending {
 
     /// Whether the callback may change files that the group's next state machine uses.
     fn changes_files(&self) -> bool {
-        let reads = [RequestKind::PrepareSnapshot, RequestKind::SaveSnapshot];
-        let writes = |request: &Unanswered| !reads.contains(&request.kind);
+        let writes = |request: &Unanswered| !request.takes_snapshot();
         self.program.is_on_disk() && self.request.lock().as_ref().is_some_and(writes)
     }
 
-    fn __call__(&self, task: &Bound<'_, PyAny>) {
+    fn __call__(&self, task: &Bound<'_, PyAny>) -> PyResult<()> {
         let py = task.py();
-        let changes_files = self.changes_files();
-        let Some(request) = self.take() else { return };
+        let Some(request) = self.take() else { return Ok(()) };
         // `result` raises what the callback raised, or that the task was cancelled.
-        let returned = task.call_method0(pyo3::intern!(py, "result"));
-        let holds = |method| task.call_method0(method).and_then(|it| it.is_truthy());
-        if changes_files && returned.is_err() && holds("may_have_thread").unwrap_or(true) {
-            self.program.guard_until_exit();
-        }
-        let answer = match returned {
-            Err(error) if holds("cancelled").unwrap_or(false) => {
-                request.interrupted(py, &self.program, error)
-            }
+        let answer = match task.call_method0(pyo3::intern!(py, "result")) {
+            Err(error) => return self.fail(task, request, error),
             returned => request.answer(py, &self.program, returned),
         };
         py.detached(|| answer.send());
+        Ok(())
     }
 }

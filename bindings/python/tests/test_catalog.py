@@ -339,6 +339,7 @@ def test_nothing_uses_the_files_that_the_thread_of_a_cancelled_callback_may_chan
     open_node: OpenNode,
     tmp_path: Path,
     monkeypatch: pytest.MonkeyPatch,
+    caplog: pytest.LogCaptureFixture,
     callback: str,
     times_out: bool,
 ) -> None:
@@ -391,7 +392,8 @@ def test_nothing_uses_the_files_that_the_thread_of_a_cancelled_callback_may_chan
             await asyncio.to_thread(wait_for, lambda: calls[2:] or "restart the" in problems(node))
             may_write.set()
         assert calls == ["open", callback]
-        assert b"in use" in other.stderr
+        assert b"end that process" in other.stderr
+        assert callback == "delete" or "only after a restart of the process" in caplog.text
 
     asyncio.run(main())
 

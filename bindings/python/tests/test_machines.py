@@ -10,6 +10,7 @@ import sys
 import threading
 import weakref
 from collections.abc import Awaitable, Callable
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
@@ -507,6 +508,66 @@ def test_a_loop_that_ends_stops_the_group_without_a_failure(
         group.propose(b"y").result(TIMEOUT_S)
     assert isinstance(group.status().failure, libraft.ClosedError)
     node.close()
+
+
+@pytest.mark.parametrize("has_executor", [False, True])
+@pytest.mark.parametrize("end", ["cancelled", "timed out", "loop closed"])
+@pytest.mark.parametrize("callback", ["apply", "save_snapshot"])
+def test_nothing_is_freed_while_the_thread_of_a_callback_uses_it(
+    open_node: OpenNode, callback: str, end: str, has_executor: bool
+) -> None:
+    node, loop = open_node(), asyncio.new_event_loop()
+    executor = ThreadPoolExecutor(1) if has_executor else None
+    entered, may_return, destroyed = (threading.Event() for _ in range(3))
+    task: asyncio.Future[Any] = loop.create_future()
+    calls: list[str] = []
+
+    def job() -> None:
+        entered.set()
+        may_return.wait(TIMEOUT_S)
+        calls.append("job")
+
+    async def work(*_: Any) -> None:
+        running = loop.run_in_executor(executor, job)
+        assert entered.wait(TIMEOUT_S)
+        task.set_result(asyncio.current_task())
+        await asyncio.wait_for(running, 0 if end == "timed out" else None)
+
+    class Machine(libraft.ConcurrentStateMachine[None]):
+        def apply(self, *_: Any, **__: Any) -> None: ...
+
+        prepare_snapshot = save_snapshot = restore_snapshot = apply
+
+        def release_snapshot(self, snapshot: None) -> None:
+            calls.append("release")
+
+        def destroy(self) -> None:
+            calls.append("destroy")
+            if executor:
+                executor.shutdown(wait=may_return.is_set())
+            destroyed.set()
+
+    async def program() -> None:
+        machine = Machine()
+        setattr(machine, callback, work)
+        group = node.start_group(1, machine, initial_members=ALONE)
+        proposed = group.propose(b"x")
+        if callback == "save_snapshot":
+            await proposed
+            group.take_snapshot()
+        await task
+        with contextlib.suppress(libraft.StateMachineError):
+            await group.stop()
+        if end != "loop closed":
+            await cancel_other_tasks()
+
+    loop.run_until_complete(program())
+    loop.close()
+    # A start ends the callbacks of closed event loops.
+    node.start_group(2, Counter(), initial_members=ALONE).wait_ready(TIMEOUT_S).result()
+    may_return.set()
+    assert destroyed.wait(TIMEOUT_S)
+    assert calls == (["job", "destroy"] if callback == "apply" else ["job", "release", "destroy"])
 
 
 def test_what_apply_raises_is_reported_to_every_caller_with_its_stack_trace(

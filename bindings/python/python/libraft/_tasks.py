@@ -15,6 +15,8 @@ import logging
 from collections.abc import Awaitable, Callable, Coroutine, Generator
 from typing import Any, Protocol, cast
 
+from libraft._jobs import Jobs
+
 # How long a callback may continue after the program has cancelled one of its tasks.
 GRACE_S = 3.0
 _CHECK_EVERY_S = 0.05
@@ -36,7 +38,7 @@ class _Request(Protocol):
 # which would delay `destroy` for as long as a copy of the context exists.
 _current: contextvars.ContextVar[object] = contextvars.ContextVar("libraft_callback")
 # Event loops hold their tasks only weakly.
-_running: "dict[asyncio.Future[object], _Request]" = {}
+_running: "dict[CallbackTask, _Request]" = {}
 
 
 class Callback:
@@ -52,13 +54,15 @@ class Callback:
         self._has_deadline = False
         # How often the callback has cancelled one of its own tasks, or one has ended for that.
         self._own_cancellations = 0
-        # The executor's jobs that have not ended, or whose futures were cancelled.
-        self._jobs = 0
+        # Its event loop until it has ended, which includes the cleanup after an interruption.
+        self._loop: Any = None
+        self.jobs = Jobs()
 
     def start(self, awaitable: Awaitable[object]) -> "CallbackTask":
         coroutine = awaitable if inspect.iscoroutine(awaitable) else _await(awaitable)
         self._main = CallbackTask(self, _Steps(coroutine, self._step_main))
-        self._main.add_done_callback(lambda _: self._stop_deferring())
+        self._main.add_done_callback(self._end)
+        self._loop = self._main.get_loop()
         return self._main
 
     def defer(self, task: "CallbackTask", msg: Any) -> bool:
@@ -79,8 +83,9 @@ class Callback:
             self._interrupt_at(task.get_loop().time() + GRACE_S)
         return True
 
-    def has_abandoned_job(self) -> bool:
-        return self._jobs > 0
+    def _end(self, _: object) -> None:
+        self._loop = None
+        self._stop_deferring()
 
     def _is_due(self, task: "CallbackTask") -> bool:
         """Whether the program has cancelled this task alone, and the callback would notice."""
@@ -156,15 +161,15 @@ class Callback:
     def _step(self, coroutine: Any, error: tuple[Any, ...]) -> Any:
         """Hooks into the event loop for one step, so no other task of the program is affected."""
         resume, arguments = (coroutine.throw, error) if error else (coroutine.send, (None,))
-        if self._main is None:
+        loop = self._loop
+        if loop is None:
             return resume(*arguments)
         _current.set(self)
-        loop: Any = self._main.get_loop()
         factory, own_factory = loop.get_task_factory(), self._create_task
         loop.set_task_factory(own_factory)
         attributes = getattr(loop, "__dict__", {})
         replaced = attributes.get("run_in_executor")
-        attributes["run_in_executor"] = functools.partial(self._begin_job, loop.run_in_executor)
+        attributes["run_in_executor"] = functools.partial(self.jobs.begin, loop.run_in_executor)
         try:
             return resume(*arguments)
         finally:
@@ -181,16 +186,6 @@ class Callback:
         self._others.add(task)
         task.add_done_callback(self._others.discard)
         return task
-
-    def _begin_job(self, run: Callable[..., Any], /, *arguments: Any, **keywords: Any) -> Any:
-        job = asyncio.ensure_future(run(*arguments, **keywords))
-        self._jobs += 1
-        job.add_done_callback(self._end_job)
-        return job
-
-    def _end_job(self, job: "asyncio.Future[Any]") -> None:
-        if not job.cancelled():
-            self._jobs -= 1
 
 
 class _Steps(Coroutine[Any, Any, Any]):
@@ -270,7 +265,10 @@ class CallbackTask(asyncio.Task[object]):
             return True
         error = self.exception()
         has_timed_out = _is_timeout(error) and not is_repeated
-        return has_timed_out or (error is not None and self._owner.has_abandoned_job())
+        return has_timed_out or (error is not None and not self._owner.jobs.have_ended())
+
+    def call_after_jobs(self, action: Callable[[], object]) -> None:
+        self._owner.jobs.call_when_ended(action)
 
 
 def _is_timeout(error: Any) -> bool:
@@ -298,8 +296,8 @@ def end_orphans() -> None:
         if is_orphan and _running.pop(task, None) is not None:
             # Its `finally` blocks must precede `destroy`. They cannot await any more.
             with contextlib.suppress(BaseException):
-                task.get_coro().close()  # type: ignore[attr-defined]
-            task.remove_done_callback(request)
+                task.get_coro().close()
+            task.call_after_jobs(functools.partial(task.remove_done_callback, request))
 
 
 async def _await(awaitable: Awaitable[object]) -> object:
