@@ -24,6 +24,8 @@ fn changes_of_members_and_keys_are_logged_with_node_ids_and_without_secrets() {
     change_at_leader(&members[..3], &[add_voter(&folder, 9)]);
     wait_for(&format!("node 9 was added as a learner, at {}", folder.address(9)), 3);
     wait_for("node 9 is a voter now", 3);
+    wait_for("member=9", 6);
+    wait_for("this node was added to the group node=9", 1);
     wait_for("a snapshot was sent group=1 peer=9", 1);
     change_at_leader(&members[..3], &[Change::remove(9)]);
     wait_for("node 9 was removed", 3);

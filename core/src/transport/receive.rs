@@ -348,7 +348,7 @@ impl Transport {
         if let Some(known) = other.and_then(|peer| peer.incarnations.first()) {
             let refuse = handshake::wrong_incarnation(identity, *known);
             if self.refusal_log_limit.allows(self.now_ms, &refuse.sentence) {
-                tracing::warn!(%remote, "{}", refuse.sentence);
+                tracing::warn!(peer = identity.node_id, %remote, "{}", refuse.sentence);
             }
         }
         self.rollback.check(&hello.peer_info)?;

@@ -463,7 +463,8 @@ pub fn join<C>(cx: &mut Context<C>, peer: PeerIdentity, envelope: &Envelope) -> 
         return Ok(false);
     }
     initial_members::check_joining(&cx.options.group)?;
-    tracing::info!(group = cx.group_id(), "this node was added to the group");
+    let node = cx.options.node.node_id;
+    tracing::info!(node, group = cx.group_id(), "this node was added to the group");
     cx.options.initial_state = None;
     (cx.meta.raft_id, cx.meta.formation) = (envelope.to, envelope.formation);
     cx.meta.initial_nodes.clear();

@@ -315,14 +315,14 @@ fn log_differences(group: GroupId, index: Index, before: &Membership, next: &Mem
             Some(before) if before.address != *address => format!("has moved to {address}"),
             Some(_) => continue,
         };
-        tracing::info!(group, index, "node {node} {what}");
+        tracing::info!(group, index, member = node, "node {node} {what}");
     }
     for member in before.members.iter().filter(|member| next.get(member.raft_id()).is_none()) {
         let (node, incarnation) = (member.node_id, member.incarnation());
         if next.of_node(node).next().is_none() {
-            tracing::info!(group, index, "node {node} was removed");
+            tracing::info!(group, index, member = node, "node {node} was removed");
         } else {
-            tracing::info!(group, index, %incarnation, "one of the two members of node {node} was removed");
+            tracing::info!(group, index, member = node, %incarnation, "one of the two members of node {node} was removed");
         }
     }
     for skipped in next.skipped.iter().filter(|entry| !before.skipped.contains(entry)) {

@@ -148,6 +148,7 @@ impl<C> ChangeHandler<'_, C> {
         })?;
         tracing::info!(
             group = self.cx.group_id(),
+            member = next.node_id,
             "node {}, a learner, takes over the vote of node {}, which is unreachable",
             next.node_id,
             away.node_id

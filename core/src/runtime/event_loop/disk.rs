@@ -445,6 +445,7 @@ impl EventLoop {
         }
         self.disk.hang_is_reported = true;
         tracing::warn!(
+            node = self.node.identity.node_id,
             "{}: other members take over the leadership of its groups, and it resumes when the \
              disk answers",
             self.describe_disk()

@@ -64,6 +64,7 @@ impl EventLoop {
             // The loop is busy, not stuck.
             return self.node.note_tick(now);
         }
+        let late = now.saturating_duration_since(self.ticks.next + self.delay_max());
         if !self.ticks.take(now, Duration::from_millis(self.node.options.tick_ms)) {
             return;
         }
@@ -75,7 +76,16 @@ impl EventLoop {
         self.disk.maintenance_due();
         self.node.machine_snapshots.tick(now);
         self.check_stored_snapshots(now);
-        self.report_hanging_disk();
+        if late < self.node.options.election_timeout() || self.ticks.count == 1 {
+            self.report_hanging_disk();
+        } else {
+            // A disk that hangs does not stop the ticks, so the next one would report it.
+            tracing::info!(
+                node = self.node.identity.node_id,
+                "the event loop has not run for {:.1} s: the process may have been paused",
+                late.as_secs_f64()
+            );
+        }
         if let Some(security) = &self.node.security {
             security.warn_of_expiry(self.node.system.unix_seconds());
         }
