@@ -2,6 +2,7 @@ package io.libraft;
 
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
+import java.util.concurrent.CompletionStage;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
@@ -25,8 +26,13 @@ class CallFuture<T> extends CompletableFuture<T> {
     }
 
     @Override
-    public final <U> CompletableFuture<U> newIncompleteFuture() {
+    public <U> CompletableFuture<U> newIncompleteFuture() {
         return new CallFuture<>();
+    }
+
+    @Override
+    public final CompletionStage<T> minimalCompletionStage() {
+        return MinimalStage.of(this);
     }
 
     @Override

@@ -44,7 +44,15 @@ final class NativeLibrary {
     private static final Duration LEFT_BEHIND = Duration.ofHours(1);
 
     static {
-        find();
+        try {
+            find();
+        } catch (IllegalCallerException e) {
+            Module module = NativeLibrary.class.getModule();
+            String name = module.isNamed() ? module.getName() : "ALL-UNNAMED";
+            throw new UnsatisfiedLinkError(
+                    "libraft is denied native access: start Java with --enable-native-access="
+                            + name);
+        }
     }
 
     private NativeLibrary() {}

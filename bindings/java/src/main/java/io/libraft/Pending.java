@@ -199,6 +199,11 @@ public final class Pending<T> extends CompletableFuture<T> {
     }
 
     @Override
+    public CompletionStage<T> minimalCompletionStage() {
+        return MinimalStage.of(this);
+    }
+
+    @Override
     public boolean complete(T value) {
         return endEarly(() -> super.complete(value));
     }

@@ -76,8 +76,8 @@ public interface StateMachine {
     }
 
     /**
-     * Replaces the state with one that was saved, perhaps on another node. After a crash, this may
-     * be called again with the same snapshot.
+     * Replaces the state with one that was saved, perhaps on another node. After a crash, or an
+     * error of {@code in}, this is called again. So all of its work must end before it throws.
      *
      * @param in where to read; it is buffered, and is closed once this returns. It is a {@link
      *     SnapshotReader}, which can also read a folder, and knows the snapshot's index.
