@@ -38,7 +38,11 @@ public class Application {
             node.clusterKey(raft.clusterKey());
         }
         GroupOptions group = new GroupOptions(1);
-        raft.members().forEach(group::initialMember);
+        if (raft.members() == null) {
+            group.initialMember(raft.nodeId(), "127.0.0.1:0");
+        } else {
+            raft.members().forEach(group::initialMember);
+        }
         return Store.open(node, group);
     }
 
