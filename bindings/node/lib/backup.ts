@@ -83,7 +83,7 @@ export async function removeBackup(
   index: Id,
   options?: CallOptions,
 ): Promise<void> {
-  const signal = signalOf('removeBackup', options);
+  const signal = signalOf('removeBackup', options, arguments[4]);
   const native = toArchive(archive).native();
   const [id, checkedIndex] = [toId('groupId', groupId), toId('index', index)];
   await ask<void>((call) => native.removeBackup(call, id, checkedIndex), { signal });
@@ -91,7 +91,7 @@ export async function removeBackup(
 
 /** Lists all backups in an archive. This needs no node. Rejects with the errors of the archive. */
 export async function listBackups(archive: Storage, options?: CallOptions): Promise<BackupList> {
-  const signal = signalOf('listBackups', options);
+  const signal = signalOf('listBackups', options, arguments[2]);
   const host = toArchive(archive);
   const list = await read<BackupList>(host, (call) => host.native().listBackups(call), signal);
   for (const { backup } of list.backups) withJson(backup);
@@ -106,7 +106,7 @@ export async function listBackups(archive: Storage, options?: CallOptions): Prom
  * the archive.
  */
 export async function pruneBackups(archive: Storage, options?: CallOptions): Promise<number> {
-  const signal = signalOf('pruneBackups', options);
+  const signal = signalOf('pruneBackups', options, arguments[2]);
   const native = toArchive(archive).native();
   return ask<number>((call) => native.pruneBackups(call), { signal });
 }

@@ -137,7 +137,7 @@ export class Catalog {
    * state machine has failed to open on this node.
    */
   async createGroup(spec: GroupSpec, options?: CallOptions): Promise<CatalogGroup> {
-    const signal = signalOf('createGroup', options);
+    const signal = signalOf('createGroup', options, arguments[2]);
     const given = checked('the group to create', spec, SPEC);
     const { groupId, members } = given as { groupId: bigint; members: bigint[] };
     const { data = new Uint8Array(), machineVersion = 0 } = given as {
@@ -162,7 +162,7 @@ export class Catalog {
    * is missing; and with `OVERWRITTEN` if another call has undone the move.
    */
   async moveReplica(groupId: Id, from: Id, to: Id, options?: CallOptions): Promise<CatalogGroup> {
-    const signal = signalOf('moveReplica', options);
+    const signal = signalOf('moveReplica', options, arguments[4]);
     const ids = [toId('groupId', groupId), toId('from', from), toId('to', to)] as const;
     return askForGroup(signal, (call) => this.#native.moveReplica(call, ...ids));
   }
@@ -173,7 +173,7 @@ export class Catalog {
     members: readonly Id[],
     options?: CallOptions,
   ): Promise<CatalogGroup> {
-    const signal = signalOf('setMembers', options);
+    const signal = signalOf('setMembers', options, arguments[3]);
     const [id, nodeIds] = [toId('groupId', groupId), toIds('members', members)];
     return askForGroup(signal, (call) => this.#native.setMembers(call, id, nodeIds));
   }
@@ -185,14 +185,14 @@ export class Catalog {
    * Rejects with `GROUP_NOT_FOUND`, or with `TIMEOUT` if a member is late.
    */
   async deleteGroup(groupId: Id, options?: CallOptions): Promise<void> {
-    const signal = signalOf('deleteGroup', options);
+    const signal = signalOf('deleteGroup', options, arguments[2]);
     const id = toId('groupId', groupId);
     await ask((call) => this.#native.deleteGroup(call, id), { signal });
   }
 
   /** All groups of the cluster's catalog, sorted by id. The read is linearizable. */
   async listGroups(options?: CallOptions): Promise<CatalogGroup[]> {
-    const signal = signalOf('listGroups', options);
+    const signal = signalOf('listGroups', options, arguments[1]);
     const groups = await query<CatalogGroup[]>((call) => this.#native.listGroups(call), signal);
     return groups.map(withJson);
   }

@@ -92,7 +92,7 @@ export class Group {
    * catch errors in `apply`, and return them as results.
    */
   propose(data: Uint8Array | string, options?: CallOptions): Promise<Completion> {
-    return this.#proposals.propose(data, options);
+    return this.#proposals.propose(data, options, arguments[2]);
   }
 
   /**
@@ -106,7 +106,7 @@ export class Group {
     entries: readonly (Uint8Array | string)[],
     options?: CallOptions,
   ): Promise<(Completion | LibraftError)[]> {
-    const signal = signalOf('proposeBatch', options);
+    const signal = signalOf('proposeBatch', options, arguments[2]);
     const { data, offsets } = toBatch(entries);
     return this.#ask((call) => this.#native.proposeBatch(call, data, offsets), { signal });
   }
@@ -131,7 +131,7 @@ export class Group {
    * same errors as `propose`. A read has no effect, so you may always repeat it.
    */
   async readIndex(options?: CallOptions): Promise<bigint> {
-    const signal = signalOf('readIndex', options);
+    const signal = signalOf('readIndex', options, arguments[1]);
     return (await this.#query<Completion>((call) => this.#native.readIndex(call), signal)).index;
   }
 
@@ -149,7 +149,7 @@ export class Group {
    * catching up, this rejects with `TIMEOUT`, and the message names the members that are missing.
    */
   async changeMembership(changes: readonly Change[], options?: CallOptions): Promise<void> {
-    const signal = signalOf('changeMembership', options);
+    const signal = signalOf('changeMembership', options, arguments[2]);
     const steps = checkChanges(changes);
     await this.#ask((call) => this.#native.changeMembership(call, steps), { signal });
   }
@@ -161,7 +161,7 @@ export class Group {
    * not take over within an election timeout.
    */
   async transferLeadership(to: Id, options?: CallOptions): Promise<void> {
-    const signal = signalOf('transferLeadership', options);
+    const signal = signalOf('transferLeadership', options, arguments[2]);
     const nodeId = toId('to', to);
     await this.#ask((call) => this.#native.transferLeadership(call, nodeId), { signal });
   }
@@ -171,7 +171,7 @@ export class Group {
    * snapshot is durable. After `SAVE_FAILED` the group continues as before.
    */
   async takeSnapshot(options?: CallOptions): Promise<bigint> {
-    const signal = signalOf('takeSnapshot', options);
+    const signal = signalOf('takeSnapshot', options, arguments[1]);
     const begin = (call: number) => this.#native.takeSnapshot(call);
     return (await this.#ask<Completion>(begin, { signal })).index;
   }
@@ -188,7 +188,7 @@ export class Group {
    * has no leader, and with the errors of the archive.
    */
   async backup(archive: Storage, options?: CallOptions): Promise<Backup> {
-    const signal = signalOf('backup', options);
+    const signal = signalOf('backup', options, arguments[2]);
     const storage = new StorageHost(checkStorage('the archive', archive));
     const native = storage.native();
     throwIfAborted(signal);
@@ -216,7 +216,7 @@ export class Group {
    * `for await (const event of group.events())`. An aborted `signal` makes the loop throw.
    */
   events(options?: CallOptions): GroupEvents {
-    const signal = signalOf('events', options);
+    const signal = signalOf('events', options, arguments[1]);
     const events = new GroupEvents((ended) => this.#forget(ended), signal);
     if (this.#stopped || signal?.aborted) {
       events.end();
@@ -236,7 +236,7 @@ export class Group {
    * callback has ended.
    */
   async stop(options?: CallOptions): Promise<void> {
-    const signal = signalOf('stop', options);
+    const signal = signalOf('stop', options, arguments[1]);
     await untilAborted(Group.stopAll([this], (call) => this.#native.stop(call)), signal);
   }
 

@@ -6,7 +6,7 @@
  */
 
 /**
- * Adds `toJSON` to a plain object. The method is not enumerable, so that printing, comparing,
+ * Adds `toJSON` to an object or array. The method is not enumerable, so that printing, comparing,
  * copying and sending to a worker see only the data.
  */
 export function withJson<T extends object>(object: T): T {
@@ -14,7 +14,7 @@ export function withJson<T extends object>(object: T): T {
 }
 
 function toJSON(this: object): object {
-  return jsonOf(this);
+  return Array.isArray(this) ? this.map(exact) : jsonOf(this);
 }
 
 /** The same properties, without bigints at any depth. */

@@ -95,7 +95,8 @@ interface Base {
    * before this ends.
    *
    * This must end when `readable` fails, as it does with `pipeline` and `for await`: the group
-   * waits for it before it tries again.
+   * waits for it before it tries again. All of its work must have ended by then, which
+   * `Promise.allSettled` ensures, and `Promise.all` does not.
    */
   restoreSnapshot(readable: SnapshotReader): Awaitable<void>;
 

@@ -87,7 +87,7 @@ export class Node implements AsyncDisposable {
    * closed again.
    */
   static async open(options: NodeOptions, callOptions?: CallOptions): Promise<Node> {
-    const signal = signalOf('open', callOptions);
+    const signal = signalOf('open', callOptions, arguments[2]);
     const checked = checkNodeOptions(options);
     const { snapshotStorage } = checked;
     const storage = snapshotStorage && new StorageHost(snapshotStorage);
@@ -115,7 +115,7 @@ export class Node implements AsyncDisposable {
     machine: StateMachine,
     callOptions?: CallOptions,
   ): Promise<Group> {
-    throwIfAborted(signalOf('startGroup', callOptions));
+    throwIfAborted(signalOf('startGroup', callOptions, arguments[3]));
     const checked = checkGroupOptions(options);
     const checkedMachine = checkMachine(machine);
     const { given, archives } = withArchives(checked);
@@ -141,7 +141,7 @@ export class Node implements AsyncDisposable {
     factory: GroupFactory,
     callOptions?: CallOptions,
   ): Promise<Catalog> {
-    throwIfAborted(signalOf('startCatalog', callOptions));
+    throwIfAborted(signalOf('startCatalog', callOptions, arguments[3]));
     const checked = checkGroupOptions(options);
     const { given, archives } = withArchives(checked);
     const factoryHost = new FactoryHost(factory, this.#groups);
@@ -165,7 +165,7 @@ export class Node implements AsyncDisposable {
    * Rejects as {@link Node.startGroup} does.
    */
   async startStore(options: GroupOptions, callOptions?: CallOptions): Promise<Store> {
-    throwIfAborted(signalOf('startStore', callOptions));
+    throwIfAborted(signalOf('startStore', callOptions, arguments[2]));
     const checked = checkGroupOptions(options);
     const lifetime = new Lifetime(checked);
     const native = this.#native.startStore({ ...checked, ...lifetime.natives() });
@@ -239,7 +239,7 @@ export class Node implements AsyncDisposable {
    * its data is still in use: call again.
    */
   async forgetGroup(groupId: Id, options?: CallOptions): Promise<void> {
-    const signal = signalOf('forgetGroup', options);
+    const signal = signalOf('forgetGroup', options, arguments[2]);
     const checked = toId('groupId', groupId);
     await ask<void>((call) => this.#native.forgetGroup(call, checked), { signal });
   }
@@ -326,7 +326,7 @@ export class Node implements AsyncDisposable {
    * first `close` does, so that the failure does not go unnoticed. The node is closed anyway.
    */
   async close(options?: CallOptions): Promise<void> {
-    const signal = signalOf('close', options);
+    const signal = signalOf('close', options, arguments[1]);
     await untilAborted(this.#close(), signal);
     const failure = this.#groups.takeFailure();
     if (failure !== undefined) throw failure;

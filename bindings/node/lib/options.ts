@@ -161,7 +161,8 @@ const CALL: Shape<CallOptions> = { types: { signal: 'signal' }, required: [] };
 const WAIT: Shape<WaitOptions> = { types: { timeoutMs: 'number', signal: 'signal' }, required: [] };
 
 /** @internal Checks the options of a call that has no other option than `signal`. */
-export function signalOf(call: string, given: unknown): AbortSignal | undefined {
+export function signalOf(call: string, given: unknown, surplus?: unknown): AbortSignal | undefined {
+  refuseSurplus(call, surplus);
   if (given === undefined) return undefined;
   return (checked(`the options of ${call}`, given, CALL) as CallOptions).signal;
 }

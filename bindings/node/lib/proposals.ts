@@ -35,10 +35,10 @@ export class Proposals {
   }
 
   /** Proposes one entry. `data` is copied. */
-  propose(data: unknown, options: unknown): Promise<Completion> {
+  propose(data: unknown, options: unknown, surplus: unknown): Promise<Completion> {
     return new Promise((resolve, reject) => {
       const bytes = toBytes('a proposal', data);
-      const signal = signalOf('propose', options);
+      const signal = signalOf('propose', options, surplus);
       throwIfAborted(signal);
       const waiter = { resolve: resolve as (value: unknown) => void, reject, host: this.#host };
       const call = signal === undefined ? expect(waiter) : expectUntilAborted(waiter, { signal });

@@ -224,7 +224,7 @@ export class Cluster<T> implements AsyncDisposable {
    * with `TIMEOUT`; the nodes are stopped nevertheless.
    */
   async stop(nodeIds: Id | readonly Id[], options?: CallOptions): Promise<void> {
-    const signal = signalOf('stop', options);
+    const signal = signalOf('stop', options, arguments[2]);
     const errors: unknown[] = [];
     const ids = this.#checked(nodeIds, true);
     const nodes = ids.map((id) => this.node(id));
@@ -255,7 +255,7 @@ export class Cluster<T> implements AsyncDisposable {
    * rejects, so does this call, and the data stays until you repeat it.
    */
   async empty(nodeIds: Id | readonly Id[], options?: CallOptions): Promise<void> {
-    throwIfAborted(signalOf('empty', options));
+    throwIfAborted(signalOf('empty', options, arguments[2]));
     const ids = this.#checked(nodeIds);
     await this.stop(ids.filter((id) => this.#nodes.has(id)), options);
     for (const id of ids) {
@@ -292,7 +292,7 @@ export class Cluster<T> implements AsyncDisposable {
 
   /** Stops running nodes, and starts them again. */
   async restart(nodeIds: Id | readonly Id[], options?: CallOptions): Promise<void> {
-    const signal = signalOf('restart', options);
+    const signal = signalOf('restart', options, arguments[2]);
     throwIfAborted(signal);
     await this.stop(nodeIds, { signal });
     await this.start(nodeIds, { signal });
@@ -304,7 +304,7 @@ export class Cluster<T> implements AsyncDisposable {
    * Rejects with the failure of a group, if it has one.
    */
   async waitReady(options?: CallOptions): Promise<void> {
-    const signal = signalOf('waitReady', options);
+    const signal = signalOf('waitReady', options, arguments[1]);
     const deadline = performance.now() + this.#timeoutMs;
     for (const node of this.#nodes.values()) {
       const waitFor = (group: Group) => {
@@ -326,7 +326,7 @@ export class Cluster<T> implements AsyncDisposable {
    * omitted if there is only one group. On a busy host, the leadership can move at any time.
    */
   async leader(groupId?: Id, options?: CallOptions): Promise<bigint> {
-    const signal = signalOf('leader', options);
+    const signal = signalOf('leader', options, arguments[2]);
     const nodes = [...this.#nodes.values()];
     const known = [...new Set(nodes.flatMap((node) => [...node.knownGroups().keys()]))];
     const only = known.length === 1 ? known[0] : undefined;
@@ -348,7 +348,7 @@ export class Cluster<T> implements AsyncDisposable {
 
   /** Stops all nodes, and deletes their data. Rejects as `stop` does, but closes anyway. */
   async close(options?: CallOptions): Promise<void> {
-    const signal = signalOf('close', options);
+    const signal = signalOf('close', options, arguments[1]);
     if (this.#closed) return;
     try {
       await this.stop(this.running, { signal });

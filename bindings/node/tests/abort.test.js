@@ -275,6 +275,8 @@ test('a signal after the options of a call is refused, and not ignored', async (
   const [store, o] = [await openStore(t), { signal: AbortSignal.abort() }];
   const calls = [
     () => store.put('k', '1', {}, o),
+    () => store.get('k', {}, o),
+    () => store.group.propose('x', undefined, o),
     () => store.delete('k', {}, o),
     () => store.compareAndSet('k', null, '1', {}, o),
     () => store.increment('k', 1, {}, o),

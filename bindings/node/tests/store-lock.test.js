@@ -34,6 +34,7 @@ test('withLock runs one callback at a time, and unlocks also when it throws', as
   assert.deepEqual((await Promise.all(calls)).sort(), [1, 3, 4, 'planned']);
   assert.ok(tokens.every((token, i) => i === 0 || token > tokens[i - 1]));
   assert.deepEqual([await store.holder('l'), await store.leases()], [undefined, []]);
+  assert.equal(JSON.parse(JSON.stringify(await store.withLock('l', () => store.leases()))).length, 1);
   assert.equal(await store.withLock('l', () => store.close().then(() => 'done')), 'done');
 });
 

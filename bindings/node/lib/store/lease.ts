@@ -45,12 +45,12 @@ export class Lease implements AsyncDisposable {
 
   /** Resolves when the lease is lost or revoked. Unlike `signal`, it keeps the process alive. */
   async lost(options?: CallOptions): Promise<void> {
-    await this.#loss.wait(signalOf('lost', options));
+    await this.#loss.wait(signalOf('lost', options, arguments[1]));
   }
 
   /** Renews the lease. Rejects with `LEASE_LOST`, also if the renewal came too late. */
   async renew(options?: CallOptions): Promise<void> {
-    const signal = signalOf('renew', options);
+    const signal = signalOf('renew', options, arguments[1]);
     await ask((call) => this.#native.renew(call), { signal });
   }
 
@@ -59,7 +59,7 @@ export class Lease implements AsyncDisposable {
    * lease that has ended does nothing. After `TIMEOUT` or `CLOSED`, the lease expires.
    */
   async revoke(options?: CallOptions): Promise<void> {
-    const signal = signalOf('revoke', options);
+    const signal = signalOf('revoke', options, arguments[1]);
     this.#loss.report();
     await untilAborted(ask((call) => this.#native.revoke(call)), signal);
   }

@@ -60,7 +60,7 @@ export class Lock implements AsyncDisposable {
 
   /** Resolves when the lock is lost or unlocked. Unlike `signal`, it keeps the process alive. */
   async lost(options?: CallOptions): Promise<void> {
-    await this.#loss.wait(signalOf('lost', options));
+    await this.#loss.wait(signalOf('lost', options, arguments[1]));
   }
 
   /**
@@ -68,7 +68,7 @@ export class Lock implements AsyncDisposable {
    * the call began. After `TIMEOUT` or `CLOSED`, the lock expires.
    */
   async unlock(options?: CallOptions): Promise<boolean> {
-    const signal = signalOf('unlock', options);
+    const signal = signalOf('unlock', options, arguments[1]);
     this.#loss.report();
     return untilAborted(ask((call) => this.#native.unlock(call)), signal);
   }

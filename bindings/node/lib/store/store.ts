@@ -62,7 +62,7 @@ export class Store implements AsyncDisposable {
    * Rejects as `Node.open` and `Node.startGroup` do.
    */
   static async open(options: StoreOptions, callOptions?: CallOptions): Promise<Store> {
-    const signal = signalOf('open', callOptions);
+    const signal = signalOf('open', callOptions, arguments[2]);
     const checked = checkStoreOptions(options);
     const lifetime = new Lifetime(checked);
     const given = { ...checked, ...lifetime.natives() };
@@ -78,7 +78,7 @@ export class Store implements AsyncDisposable {
    * Rejects with `UNREACHABLE`, `GROUP_NOT_FOUND` and `PERMISSION_DENIED`.
    */
   static async attach(directory: string, groupId: Id = 1, options?: CallOptions): Promise<Store> {
-    const signal = signalOf('attach', options);
+    const signal = signalOf('attach', options, arguments[3]);
     const [path, id] = [toText('the directory', directory), toId('groupId', groupId)];
     const lifetime = new Lifetime({ groupId: id });
     const begin = (call: number) => bridge.attachStore(call, path, id);
@@ -98,7 +98,7 @@ export class Store implements AsyncDisposable {
    * lost, and expire: release them first if others should not wait. You may close a store again.
    */
   async close(options?: CallOptions): Promise<void> {
-    const signal = signalOf('close', options);
+    const signal = signalOf('close', options, arguments[1]);
     await untilAborted(this.#lifetime.close(this.#native), signal);
   }
 
@@ -121,7 +121,7 @@ export class Store implements AsyncDisposable {
 
   /** A linearizable read of one key. Resolves to `undefined` if it does not exist. */
   async get(key: Bytes, options?: CallOptions): Promise<Item | undefined> {
-    const signal = signalOf('get', options);
+    const signal = signalOf('get', options, arguments[2]);
     const keys = { key: toBytes('the key', key) };
     const [item] = (await query<Page>((call) => this.#native.range(call, keys), signal)).items;
     return item && withJson(item);
@@ -199,7 +199,7 @@ export class Store implements AsyncDisposable {
 
   /** The current revision, read linearizably. An empty store has revision 1. */
   async revision(options?: CallOptions): Promise<bigint> {
-    const signal = signalOf('revision', options);
+    const signal = signalOf('revision', options, arguments[1]);
     return query((call) => this.#native.revision(call), signal);
   }
 
@@ -236,7 +236,7 @@ export class Store implements AsyncDisposable {
    * Rejects with `COMPACTED` if it has already happened, and with `FUTURE_REVISION`.
    */
   async compact(revision: Id, options?: CallOptions): Promise<void> {
-    const signal = signalOf('compact', options);
+    const signal = signalOf('compact', options, arguments[2]);
     const checked = toId('the revision', revision);
     await ask((call) => this.#native.compact(call, checked), { signal });
   }
@@ -259,7 +259,7 @@ export class Store implements AsyncDisposable {
    * milliseconds. Rejects with `LEASE_LOST`.
    */
   async renewLease(lease: Lease | Lock | Id, options?: CallOptions): Promise<number> {
-    const signal = signalOf('renewLease', options);
+    const signal = signalOf('renewLease', options, arguments[2]);
     const id = toLeaseId(lease);
     return ask((call) => this.#native.renewLease(call, id), { signal });
   }
@@ -269,14 +269,14 @@ export class Store implements AsyncDisposable {
    * it as valid until its next renewal. Rejects with `LEASE_LOST`.
    */
   async revokeLease(lease: Lease | Lock | Id, options?: CallOptions): Promise<bigint> {
-    const signal = signalOf('revokeLease', options);
+    const signal = signalOf('revokeLease', options, arguments[2]);
     const id = toLeaseId(lease);
     return ask((call) => this.#native.revokeLease(call, id), { signal });
   }
 
   /** The status of a lease, read linearizably; `undefined` if it has ended. */
   async leaseInfo(lease: Lease | Lock | Id, options?: CallOptions): Promise<LeaseInfo | undefined> {
-    const signal = signalOf('leaseInfo', options);
+    const signal = signalOf('leaseInfo', options, arguments[2]);
     const id = toLeaseId(lease);
     const info = await query<LeaseInfo | null>((call) => this.#native.leaseInfo(call, id), signal);
     return info === null ? undefined : withJson(info);
@@ -284,8 +284,8 @@ export class Store implements AsyncDisposable {
 
   /** The ids of all leases in ascending order, read linearizably. */
   async leases(options?: CallOptions): Promise<bigint[]> {
-    const signal = signalOf('leases', options);
-    return query((call) => this.#native.leases(call), signal);
+    const signal = signalOf('leases', options, arguments[1]);
+    return withJson(await query<bigint[]>((call) => this.#native.leases(call), signal));
   }
 
   /**
@@ -342,7 +342,7 @@ export class Store implements AsyncDisposable {
    * value is the holder's option `value`, and its `createRevision` the token.
    */
   async holder(name: Bytes, options?: CallOptions): Promise<Item | undefined> {
-    const signal = signalOf('holder', options);
+    const signal = signalOf('holder', options, arguments[2]);
     const bytes = toBytes('the name', name);
     const item = await query<Item | null>((call) => this.#native.holder(call, bytes), signal);
     return item === null ? undefined : withJson(item);
@@ -358,7 +358,7 @@ export class Store implements AsyncDisposable {
 
   /** The status of the store, as this member has applied it. */
   async status(options?: CallOptions): Promise<StoreStatus> {
-    const signal = signalOf('status', options);
+    const signal = signalOf('status', options, arguments[1]);
     return withJson(await query<StoreStatus>((call) => this.#native.status(call), signal));
   }
 
@@ -367,7 +367,7 @@ export class Store implements AsyncDisposable {
    * the other limits first and writes them back, so do not make two such calls at a time.
    */
   async setLimits(limits: Partial<Limits>, options?: CallOptions): Promise<void> {
-    const signal = signalOf('setLimits', options);
+    const signal = signalOf('setLimits', options, arguments[2]);
     const changed = checkOptions('setLimits', limits, TYPES.limits);
     // After a linearizable read, the status is current.
     await this.revision({ signal });
@@ -377,13 +377,13 @@ export class Store implements AsyncDisposable {
 
   /** `Node.health`, from whichever process runs the node. */
   async health(options?: CallOptions): Promise<Health> {
-    const signal = signalOf('health', options);
+    const signal = signalOf('health', options, arguments[1]);
     return query((call) => this.#native.health(call), signal);
   }
 
   /** `Node.metrics`, from whichever process runs the node. */
   async metrics(options?: CallOptions): Promise<string> {
-    const signal = signalOf('metrics', options);
+    const signal = signalOf('metrics', options, arguments[1]);
     return query((call) => this.#native.metrics(call), signal);
   }
 
