@@ -1,6 +1,5 @@
 //! Passes the core's requests to the program's state machine.
 
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 
 use libraft::cancellation::Cancellation;
@@ -9,6 +8,7 @@ use libraft::machine::{
     Argument, MachineKind, Opened, Reply, Request, RequestHandler, RequestKind, Saved,
     SnapshotSaver, SnapshotWriter, StateGuard,
 };
+use pyo3::exceptions::PyRuntimeError;
 use pyo3::prelude::*;
 use pyo3::sync::PyOnceLock;
 use pyo3::types::PyTuple;
@@ -32,8 +32,8 @@ pub struct Program {
     kind: MachineKind,
     /// Makes the next `open` and a deletion wait for `destroy`.
     guard: OnceLock<StateGuard>,
-    /// See [`Program::guard_until_exit`].
-    is_guarded_until_exit: AtomicBool,
+    /// See [`Program::retire`].
+    retired_by: OnceLock<RequestKind>,
     /// Weak, because the node owns the state machine.
     open: Weak<OpenNode>,
     group_id: GroupId,
@@ -96,7 +96,7 @@ impl Checked {
             event_loop: self.event_loop,
             kind: self.kind,
             guard: OnceLock::new(),
-            is_guarded_until_exit: AtomicBool::new(false),
+            retired_by: OnceLock::new(),
             open,
             group_id,
         };
@@ -154,16 +154,28 @@ impl Program {
         self.kind == MachineKind::OnDisk
     }
 
-    /// Keeps every other state machine from this one's files. A thread that an interrupted callback
-    /// awaited may still change them, and nothing tells when it has ended.
-    pub fn guard_until_exit(&self, callback: RequestKind) {
-        self.is_guarded_until_exit.store(true, Ordering::Relaxed);
-        log::warn(&format!(
-            "group {} runs on this node again only after a restart of the process: its `{}` was \
-             interrupted, or has failed while a thread may still change its files",
-            self.group_id,
+    /// Refuses all further requests, and keeps every other state machine from this one's files.
+    /// Work that a callback has left behind may still change the state, and nothing tells when it
+    /// has ended.
+    pub fn retire(&self, callback: RequestKind) {
+        if self.retired_by.set(callback).is_ok() && self.is_on_disk() {
+            log::warn(&format!(
+                "group {} runs on this node again only after a restart of the process: its `{}` \
+                 was interrupted, or has failed while a task or a thread may still change its files",
+                self.group_id,
+                callback.name()
+            ));
+        }
+    }
+
+    fn check_not_retired(&self) -> PyResult<()> {
+        let Some(callback) = self.retired_by.get() else { return Ok(()) };
+        Err(PyRuntimeError::new_err(format!(
+            "an earlier `{}` has failed, and a task or a thread of it may still change the state: \
+             restart the process. To avoid this, let a callback await all of its work before it \
+             raises",
             callback.name()
-        ));
+        )))
     }
 
     /// Stops the group instead of answering a request, whose callback the event loop will not
@@ -199,6 +211,7 @@ impl Program {
         let answer = attach(|py| {
             let arguments = arguments(py, argument, snapshot, cancellation, &mut request.calls);
             let returned = arguments.and_then(|arguments| {
+                self.check_not_retired()?;
                 let machine = self.machine.as_ref().map(|machine| machine.bind(py));
                 let callback = machine.unwrap_or(py.None().bind(py)).getattr(kind.name())?;
                 call(&callback, &arguments)
@@ -244,7 +257,7 @@ fn arguments<'py>(
 
 impl Drop for Program {
     fn drop(&mut self) {
-        if *self.is_guarded_until_exit.get_mut() {
+        if self.retired_by.get().is_some() && self.is_on_disk() {
             std::mem::forget(self.guard.take());
         }
         let machine = self.machine.take();

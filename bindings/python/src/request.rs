@@ -196,7 +196,7 @@ pub fn await_on(
         );
         return Some(request.answer(py, program, Err(error)));
     };
-    let pending = Pending { request: Mutex::new(Some(request)), program: program.clone() };
+    let pending = Pending(Mutex::new(Some((request, program.clone()))));
     let started = Bound::new(py, pending).and_then(|pending| {
         let start = START.import(py, "libraft._tasks", "start_task")?;
         let arguments = (start, &awaitable, &pending);
@@ -204,7 +204,7 @@ pub fn await_on(
             Ok(_) => Ok(None),
             Err(error) => {
                 let _ = awaitable.call_method0("close");
-                Ok(pending.get().take().map(|request| request.interrupted(py, program, error)))
+                Ok(pending.get().take().map(|(request, _)| request.interrupted(py, program, error)))
             }
         }
     });
@@ -220,64 +220,24 @@ pub fn end_orphaned_tasks(py: Python<'_>) -> PyResult<()> {
 
 /// A request whose callback is being awaited. It is called with the task when the task is done. If
 /// it is dropped before, for example with its event loop, the request counts as interrupted.
+///
+/// It keeps the state machine until the callback has ended, even if the group is closed meanwhile.
 #[pyclass(frozen)]
-pub struct Pending {
-    request: Mutex<Option<Unanswered>>,
-    /// Keeps the state machine until its last callback has ended, even if the group is closed
-    /// meanwhile.
-    program: Arc<Program>,
-}
+pub struct Pending(Mutex<Option<(Unanswered, Arc<Program>)>>);
 
 impl Pending {
-    fn take(&self) -> Option<Unanswered> {
-        self.request.lock().take()
-    }
-
-    /// Answers for a callback that has raised or was interrupted. Its executor jobs may still use
-    /// the state machine, so no other callback may run before they have ended.
-    fn fail(&self, task: &Bound<'_, PyAny>, request: Unanswered, error: PyErr) -> PyResult<()> {
-        let (py, program) = (task.py(), self.program.clone());
-        let (takes_snapshot, calls) = (request.takes_snapshot(), request.calls.clone());
-        let holds = |method| task.call_method0(method).and_then(|it| it.is_truthy());
-        if program.is_on_disk() && !takes_snapshot && holds("may_have_thread").unwrap_or(true) {
-            program.guard_until_exit(request.kind);
-        }
-        let answer = if holds("cancelled").unwrap_or(false) {
-            request.interrupted(py, &program, error)
-        } else {
-            request.answer(py, &program, Err(error))
-        };
-        let delayed = if takes_snapshot {
-            calls.inspect(|calls| calls.close());
-            Some(answer)
-        } else {
-            // This ends the group. Only `destroy` follows, which `program` delays.
-            py.detached(|| answer.send());
-            None
-        };
-        let held = Mutex::new(Some((delayed, program)));
-        let release = PyCFunction::new_closure(py, None, None, move |arguments, _| {
-            let Some((delayed, _program)) = held.lock().take() else { return };
-            arguments.py().detached(|| delayed.map(Answer::send));
-        })?;
-        task.call_method1("call_after_jobs", (release,)).map(drop)
+    fn take(&self) -> Option<(Unanswered, Arc<Program>)> {
+        self.0.lock().take()
     }
 }
 
 impl Drop for Pending {
     fn drop(&mut self) {
-        let mut request = self.take();
-        if request.is_none() {
-            return;
+        if self.0.lock().is_some() {
+            try_attach(|py| self.abandon(py));
+            // If the interpreter is already ending, the storage cannot be called.
+            std::mem::forget(self.take());
         }
-        try_attach(|py| {
-            let error = PyRuntimeError::new_err("the event loop was closed");
-            let answer = request.take().map(|it| it.interrupted(py, &self.program, error));
-            // The answer may end the use of a snapshot, which is then removed from the storage.
-            py.detached(|| answer.map(Answer::send));
-        });
-        // If the interpreter is already ending, the storage cannot be called.
-        std::mem::forget(request);
     }
 }
 
@@ -285,24 +245,71 @@ impl Drop for Pending {
 impl Pending {
     /// Whether the group has stopped, so that the answer is ignored.
     fn is_cancelled(&self) -> bool {
-        self.request.lock().as_ref().is_none_or(|it| it.reply.cancellation().is_cancelled())
+        self.0.lock().as_ref().is_none_or(|(it, _)| it.reply.cancellation().is_cancelled())
     }
 
     /// Whether the callback may change files that the group's next state machine uses.
     fn changes_files(&self) -> bool {
-        let writes = |request: &Unanswered| !request.takes_snapshot();
-        self.program.is_on_disk() && self.request.lock().as_ref().is_some_and(writes)
+        let held = self.0.lock();
+        held.as_ref().is_some_and(|(it, program)| program.is_on_disk() && !it.takes_snapshot())
+    }
+
+    /// Answers for a callback whose event loop was closed.
+    fn abandon(&self, py: Python<'_>) {
+        let Some((request, program)) = self.take() else { return };
+        let error = PyRuntimeError::new_err("the event loop was closed");
+        let answer = request.interrupted(py, &program, error);
+        // The answer may end the use of a snapshot, which is then removed from the storage.
+        py.detached(|| answer.send());
     }
 
     fn __call__(&self, task: &Bound<'_, PyAny>) -> PyResult<()> {
         let py = task.py();
-        let Some(request) = self.take() else { return Ok(()) };
+        let Some((request, program)) = self.take() else { return Ok(()) };
         // `result` raises what the callback raised, or that the task was cancelled.
         let answer = match task.call_method0(pyo3::intern!(py, "result")) {
-            Err(error) => return self.fail(task, request, error),
-            returned => request.answer(py, &self.program, returned),
+            Err(error) => return fail(task, request, program, error),
+            returned => request.answer(py, &program, returned),
         };
         py.detached(|| answer.send());
         Ok(())
     }
+}
+
+/// Answers for a callback that has raised or was interrupted. Its executor jobs may still use the
+/// state machine, so no other callback may begin before they have ended.
+fn fail(
+    task: &Bound<'_, PyAny>,
+    request: Unanswered,
+    program: Arc<Program>,
+    error: PyErr,
+) -> PyResult<()> {
+    let (py, takes_snapshot, calls) = (task.py(), request.takes_snapshot(), request.calls.clone());
+    let holds = |method| task.call_method0(method).and_then(|it| it.is_truthy());
+    // The core repeats a restore whose snapshot could not be read, with the same state machine.
+    let is_repeated = request.kind == RequestKind::RestoreSnapshot;
+    if (!takes_snapshot && holds("may_have_thread").unwrap_or(true))
+        || (is_repeated && holds("has_left_tasks").unwrap_or(true))
+    {
+        program.retire(request.kind);
+    }
+    let answer = if holds("cancelled").unwrap_or(false) {
+        request.interrupted(py, &program, error)
+    } else {
+        request.answer(py, &program, Err(error))
+    };
+    let delayed = if takes_snapshot {
+        calls.inspect(AwaitedCalls::close);
+        Some(answer)
+    } else {
+        // With a job left it is retired, so only `destroy` follows, which `program` delays.
+        py.detached(|| answer.send());
+        None
+    };
+    let held = Mutex::new(Some((delayed, program)));
+    let release = PyCFunction::new_closure(py, None, None, move |arguments, _| {
+        let Some((delayed, _program)) = held.lock().take() else { return };
+        arguments.py().detached(|| delayed.map(Answer::send));
+    })?;
+    task.call_method1("call_after_jobs", (release,)).map(drop)
 }

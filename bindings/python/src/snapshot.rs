@@ -7,7 +7,7 @@ use libraft::cancellation::Cancellation;
 use libraft::folder;
 use libraft::lock::Mutex;
 use libraft::machine::{SnapshotInfo, SnapshotReader, SnapshotWriter};
-use pyo3::exceptions::PyValueError;
+use pyo3::exceptions::{PyOSError, PyValueError};
 use pyo3::prelude::*;
 use pyo3::types::PyBytes;
 
@@ -128,6 +128,8 @@ fn raised(error: io::Error, cancellation: &Cancellation) -> PyErr {
         io::ErrorKind::BrokenPipe => PyValueError::new_err(
             "the snapshot is closed: the callback that it was handed to has answered",
         ),
+        // A `TimeoutError` would suggest that the callback has abandoned a thread.
+        io::ErrorKind::TimedOut => PyOSError::new_err(error.to_string()),
         _ => error.into(),
     }
 }

@@ -329,3 +329,49 @@ def test_a_stop_ends_a_write_that_waits_for_a_slow_link(open_node: OpenNode) -> 
             assert await machine.ended
 
     asyncio.run(asyncio.wait_for(program(), TIMEOUT_S))
+
+
+@pytest.mark.parametrize("left_behind", ["nothing", "task", "job"])
+def test_a_restore_is_repeated_only_if_it_has_left_no_work_behind(
+    open_node: OpenNode, left_behind: str
+) -> None:
+    storage, may_return = Memory(), threading.Event()
+    attempts: list[object] = []
+    tasks: list[object] = []
+
+    def refuse(call: str) -> None:
+        if call == "get":
+            raise OSError("the storage is down")
+
+    async def restore(reader: libraft.SnapshotReader) -> None:
+        attempts.append(reader)
+        if attempts[1:]:
+            assert await reader.aread() == STATE
+            return
+        work: list[Awaitable[object]] = [reader.aread()]
+        if left_behind == "task":
+            tasks.append(asyncio.create_task(asyncio.sleep(TIMEOUT_S)))
+        elif left_behind == "job":
+            work.append(asyncio.get_running_loop().run_in_executor(None, may_return.wait))
+        before, storage.before = storage.before, refuse
+        try:
+            await asyncio.gather(*work)
+        finally:
+            storage.before = before
+
+    async def program() -> None:
+        saving = Machine(lambda writer: writer.awrite(STATE))
+        async with running(open_node(snapshot_storage=storage), saving) as group:
+            await group.take_snapshot()
+        try:
+            async with running(open_node(snapshot_storage=storage), Machine(restore=restore)):
+                pass
+        finally:
+            may_return.set()
+
+    if left_behind == "nothing":
+        asyncio.run(program())
+    else:
+        with pytest.raises(libraft.Error, match="may still change the state"):
+            asyncio.run(program())
+    assert len(attempts) == (2 if left_behind == "nothing" else 1)

@@ -398,6 +398,39 @@ def test_nothing_uses_the_files_that_the_thread_of_a_cancelled_callback_may_chan
     asyncio.run(main())
 
 
+@pytest.mark.parametrize("times_out", [False, True])
+def test_close_and_the_next_start_wait_for_the_thread_of_a_start(
+    open_node: OpenNode, caplog: pytest.LogCaptureFixture, times_out: bool
+) -> None:
+    calls: list[str] = []
+    entered = threading.Event()
+
+    def provision() -> None:
+        entered.set()
+        wait_for(lambda: calls[1:] or "has left behind" in caplog.text)
+        calls.append("provisioned")
+
+    class Slow(libraft.GroupFactory):
+        async def start(self, group: CatalogGroup) -> Counter:
+            calls.append("start")
+            if not entered.is_set():
+                job = asyncio.get_running_loop().run_in_executor(None, provision)
+                assert entered.wait(TIMEOUT_S)
+                await asyncio.wait_for(job, 0 if times_out else None)
+            return Counter()
+
+        def delete(self, group: CatalogGroup) -> None: ...
+
+    async def main() -> None:
+        async with open_node() as node:
+            start_alone(node, Slow()).create_group(ROOM, [1])
+            await asyncio.to_thread(wait_for, lambda: calls.count("start") > times_out)
+        calls.append("closed")
+
+    asyncio.run(main())
+    assert calls[:2] == ["start", "provisioned"]
+
+
 def test_a_delete_that_times_out_without_a_thread_is_repeated(open_node: OpenNode) -> None:
     delays_s = [0, TIMEOUT_S]
 

@@ -570,6 +570,70 @@ def test_nothing_is_freed_while_the_thread_of_a_callback_uses_it(
     assert calls == (["job", "destroy"] if callback == "apply" else ["job", "release", "destroy"])
 
 
+def test_the_tasks_of_an_interrupted_callback_clean_up_before_destroy(
+    open_node: OpenNode, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("libraft._tasks.GRACE_S", TIMEOUT_S)
+    calls: list[str] = []
+    entered = asyncio.Event()
+
+    async def transaction() -> None:
+        try:
+            entered.set()
+            await asyncio.Event().wait()
+        finally:
+            for _ in range(10):
+                await asyncio.sleep(0)
+            await asyncio.to_thread(calls.append, "rollback")
+
+    class Machine(Counter):
+        async def apply(self, entries: list[libraft.Entry]) -> None:  # type: ignore[override]
+            await asyncio.gather(transaction(), asyncio.Event().wait())
+
+        def destroy(self) -> None:
+            calls.append("destroy")
+
+    async def program() -> None:
+        async with open_node() as node:
+            node.start_group(1, Machine(), initial_members=ALONE).propose(b"x")
+            await entered.wait()
+
+    asyncio.run(program())
+    assert calls == ["rollback", "destroy"]
+
+
+@pytest.mark.parametrize("is_stuck", [False, True])
+def test_a_callback_fails_only_when_the_rest_of_its_gather_has_ended(
+    open_node: OpenNode, monkeypatch: pytest.MonkeyPatch, is_stuck: bool
+) -> None:
+    monkeypatch.setattr("libraft._tasks.GRACE_S", 0 if is_stuck else TIMEOUT_S)
+    cancelled_at_end: list[bool | None] = []
+
+    async def write() -> None:
+        for _ in itertools.count() if is_stuck else range(10):
+            await asyncio.sleep(0)
+
+    async def fail() -> None:
+        raise ValueError("planned")
+
+    class Machine(Counter):
+        async def apply(self, entries: list[libraft.Entry]) -> None:  # type: ignore[override]
+            own, other = asyncio.current_task(), asyncio.create_task(write())
+            assert own
+            own.add_done_callback(
+                lambda _: cancelled_at_end.append(other.cancelled() if other.done() else None)
+            )
+            await asyncio.gather(other, fail())
+
+    async def program() -> None:
+        async with open_node() as node:
+            await node.start_group(1, Machine(), initial_members=ALONE).propose(b"x")
+
+    with fails(libraft.Code.APPLY_FAILED, match="planned"):
+        asyncio.run(program())
+    assert cancelled_at_end == [is_stuck]
+
+
 def test_what_apply_raises_is_reported_to_every_caller_with_its_stack_trace(
     group: libraft.Group, counter: Counter
 ) -> None:

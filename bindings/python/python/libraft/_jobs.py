@@ -7,13 +7,15 @@ has stopped using the state machine.
 import asyncio
 import concurrent.futures
 import contextlib
+import functools
+import inspect
+import logging
 import threading
 from collections.abc import Callable
 from typing import Any
 
 _Job = concurrent.futures.Future[Any]
-# The actions for which no thread could be started. Dropping one would call `destroy`.
-_stranded: list[object] = []
+_LOGGER = logging.getLogger("libraft")
 
 
 class Jobs:
@@ -22,19 +24,65 @@ class Jobs:
     def __init__(self) -> None:
         # The executors' threads remove from it.
         self._jobs: set[_Job] = set()
+        self._undelivered = 0
 
     def begin(self, run: Callable[..., Any], /, executor: Any, func: Any, *arguments: Any) -> Any:
         """Calls `run`, which is the `run_in_executor` of an event loop."""
-        if executor is not None:
+        if inspect.iscoroutinefunction(func):
+            # The event loop may refuse it.
+            return run(executor, func, *arguments)
+        if executor is None:
+            future = self._begin_in_default(run, functools.partial(func, *arguments))
+        else:
             # A pool of processes could not pickle a wrapper of `func`.
-            return run(_Observed(executor, self._add), func, *arguments)
+            future = asyncio.ensure_future(run(_Observed(executor, self._add), func, *arguments))
+        self._undelivered += 1
+        future.add_done_callback(self._deliver)
+        return future
+
+    def has_undelivered(self) -> bool:
+        """Whether a job may still run, or a task that awaits one may begin the next."""
+        return self._undelivered > 0
+
+    def wait(self) -> None:
+        """Blocks until the jobs of a callback that has not succeeded have ended."""
+        if running := self._running():
+            _LOGGER.warning("waiting for an executor's job that a callback has left behind")
+        for job in running:
+            with contextlib.suppress(concurrent.futures.CancelledError):
+                job.exception()
+
+    def call_when_ended(self, action: Callable[[], object]) -> None:
+        """Calls `action` at once, or else on a thread of its own, for which the process waits.
+
+        The event loop may close before, and `destroy` may wait for the executor's threads.
+        """
+        running = self._running()
+        if not running:
+            action()
+            return
+
+        def wait() -> None:
+            self.wait()
+            action()
+
+        try:
+            threading.Thread(target=wait, name="libraft-jobs", daemon=False).start()
+        except RuntimeError:
+            # Only the executor's thread is left to do it.
+            running[0].add_done_callback(lambda _: self.call_when_ended(action))
+
+    def _running(self) -> list[_Job]:
+        return [job for job in self._jobs.copy() if not job.done()]
+
+    def _begin_in_default(self, run: Callable[..., Any], func: Callable[[], Any]) -> Any:
         job: _Job = concurrent.futures.Future()
 
         def work() -> Any:
             if not job.set_running_or_notify_cancel():
                 return None
             try:
-                return func(*arguments)
+                return func()
             finally:
                 job.set_result(None)
 
@@ -43,28 +91,9 @@ class Jobs:
         self._add(job)
         return future
 
-    def have_ended(self) -> bool:
-        return all(job.done() for job in self._jobs.copy())
-
-    def call_when_ended(self, action: Callable[[], object]) -> None:
-        """Calls `action` at once, or else on a thread of its own, for which the process waits.
-
-        The event loop may close before, and `destroy` may wait for the executor's threads.
-        """
-        if self.have_ended():
-            action()
-            return
-
-        def wait() -> None:
-            for job in self._jobs.copy():
-                with contextlib.suppress(concurrent.futures.CancelledError):
-                    job.exception()
-            action()
-
-        try:
-            threading.Thread(target=wait, name="libraft-jobs", daemon=False).start()
-        except RuntimeError:
-            _stranded.append(action)
+    def _deliver(self, future: "asyncio.Future[Any]") -> None:
+        if not future.cancelled():
+            self._undelivered -= 1
 
     def _add(self, job: _Job) -> None:
         self._jobs.add(job)

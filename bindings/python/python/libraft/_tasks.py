@@ -27,6 +27,9 @@ class _Request(Protocol):
     def __call__(self, task: "asyncio.Future[object]", /) -> None:
         """Answers the request with the outcome of the task."""
 
+    def abandon(self) -> None:
+        """Answers for a callback whose event loop was closed."""
+
     def is_cancelled(self) -> bool:
         """Whether the group has stopped, so that the answer is ignored."""
 
@@ -56,14 +59,19 @@ class Callback:
         self._own_cancellations = 0
         # Its event loop until it has ended, which includes the cleanup after an interruption.
         self._loop: Any = None
+        # Takes the place of the callback once that has ended cancelled.
+        self._cleanup: Coroutine[Any, Any, None] | None = None
+        # Whether tasks of a failed `gather` took too long, and were cancelled.
+        self._has_cut_gather = False
         self.jobs = Jobs()
 
     def start(self, awaitable: Awaitable[object]) -> "CallbackTask":
-        coroutine = awaitable if inspect.iscoroutine(awaitable) else _await(awaitable)
-        self._main = CallbackTask(self, _Steps(coroutine, self._step_main))
-        self._main.add_done_callback(self._end)
-        self._loop = self._main.get_loop()
+        self._main = self._begin(awaitable, self._step_main)
         return self._main
+
+    def start_cancellable(self, awaitable: Awaitable[object]) -> "CallbackTask":
+        """Like `start`, but no cancellation is deferred."""
+        return self._begin(awaitable, self._step)
 
     def defer(self, task: "CallbackTask", msg: Any) -> bool:
         """Returns False if the task's cancellation is to take effect at once."""
@@ -82,6 +90,21 @@ class Callback:
             self._has_deadline = True
             self._interrupt_at(task.get_loop().time() + GRACE_S)
         return True
+
+    def unfinished_tasks(self) -> "list[CallbackTask]":
+        return [task for task in self._others if not task.done()]
+
+    def has_abandoned_work(self) -> bool:
+        return self._has_cut_gather or self.jobs.has_undelivered()
+
+    def _begin(self, awaitable: Awaitable[object], step: Callable[..., Any]) -> "CallbackTask":
+        task = CallbackTask(self, _Steps(self._run(awaitable), step))
+        task.add_done_callback(self._end)
+        if inspect.iscoroutine(awaitable):
+            # If it is cancelled before its first step, Python would warn that it was never awaited.
+            task.add_done_callback(lambda _: awaitable.close())
+        self._loop = task.get_loop()
+        return task
 
     def _end(self, _: object) -> None:
         self._loop = None
@@ -120,7 +143,44 @@ class Callback:
             task, msg = self._deferred.popitem()
             task.cancel(msg)
 
+    async def _run(self, awaitable: Awaitable[object]) -> object:
+        try:
+            return await awaitable
+        except Exception:
+            # `gather` raises at the first error, and leaves its other tasks running.
+            await self._wait(self._left_by_gather, self._loop.time() + GRACE_S)
+            for task in self._left_by_gather():
+                self._has_cut_gather = True
+                task.cancel()
+            await self._wait(self._left_by_gather, self._loop.time() + GRACE_S)
+            raise
+
+    def _left_by_gather(self) -> "list[CallbackTask]":
+        return [task for task in self._others if task.is_left_by_gather()]
+
+    async def _await_cleanup(self) -> None:
+        """The `finally` blocks of the cancelled tasks should precede `destroy`."""
+        deadline = self._loop.time() + GRACE_S
+        while self.unfinished_tasks() and self._loop.time() < deadline:
+            with contextlib.suppress(asyncio.CancelledError):
+                await self._wait(self.unfinished_tasks, deadline)
+        raise asyncio.CancelledError
+
+    async def _wait(self, select: "Callable[[], list[CallbackTask]]", deadline: float) -> None:
+        while (tasks := select()) and (left_s := deadline - self._loop.time()) > 0:
+            await asyncio.wait(tasks, timeout=left_s)
+
     def _step_main(self, coroutine: Any, error: tuple[Any, ...]) -> Any:
+        if self._cleanup is None:
+            try:
+                return self._step_callback(coroutine, error)
+            except asyncio.CancelledError:
+                if not self.unfinished_tasks():
+                    raise
+            self._cleanup, error = self._await_cleanup(), ()
+        return self._step(self._cleanup, error)
+
+    def _step_callback(self, coroutine: Any, error: tuple[Any, ...]) -> Any:
         try:
             return self._step(coroutine, error)
         except asyncio.CancelledError:
@@ -217,6 +277,8 @@ class CallbackTask(asyncio.Task[object]):
     def __init__(self, owner: Callback, steps: _Steps, **options: Any) -> None:
         self._owner = owner
         self._is_in_task_group = False
+        # The task of the callback that has passed this one to `gather`.
+        self._gatherer: asyncio.Task[Any] | None = None
         self._own_cancellations = 0
         # The last cancellation of each origin that was thrown into it.
         self._foreign: BaseException | None = None
@@ -224,8 +286,11 @@ class CallbackTask(asyncio.Task[object]):
         super().__init__(steps, **options)
 
     def add_done_callback(self, callback: Any, /, **options: Any) -> None:
+        name = getattr(callback, "__qualname__", "")
         # This recognises the task groups of asyncio and anyio.
-        self._is_in_task_group |= "TaskGroup." in getattr(callback, "__qualname__", "")
+        self._is_in_task_group |= "TaskGroup." in name
+        if name.startswith("gather.") and _current.get(None) is self._owner:
+            self._gatherer = asyncio.current_task(self.get_loop())
         super().add_done_callback(callback, **options)
 
     def cancel(self, msg: Any = None) -> bool:
@@ -234,6 +299,11 @@ class CallbackTask(asyncio.Task[object]):
     def is_in_task_group(self) -> bool:
         """Whether the callback would take its cancellation for a success."""
         return self._is_in_task_group
+
+    def is_left_by_gather(self) -> bool:
+        """Asked by the task of a failed callback. A background task may still be gathering."""
+        by = self._gatherer
+        return not self.done() and by is not None and (by.done() or by is asyncio.current_task())
 
     def note_step(self, own_cancellations: int, error: tuple[Any, ...]) -> None:
         is_cancellation = error and isinstance(error[0], asyncio.CancelledError)
@@ -265,7 +335,10 @@ class CallbackTask(asyncio.Task[object]):
             return True
         error = self.exception()
         has_timed_out = _is_timeout(error) and not is_repeated
-        return has_timed_out or (error is not None and not self._owner.jobs.have_ended())
+        return has_timed_out or (error is not None and self._owner.has_abandoned_work())
+
+    def has_left_tasks(self) -> bool:
+        return bool(self._owner.unfinished_tasks())
 
     def call_after_jobs(self, action: Callable[[], object]) -> None:
         self._owner.jobs.call_when_ended(action)
@@ -287,7 +360,7 @@ def start_task(awaitable: Awaitable[object], request: _Request) -> None:
 
 
 def end_orphans() -> None:
-    """Drops the requests of the tasks whose event loops were closed, which interrupts them.
+    """Interrupts the callbacks whose event loops were closed.
 
     One that changes files stays for good: nothing tells when a thread that it awaited has ended.
     """
@@ -297,7 +370,7 @@ def end_orphans() -> None:
             # Its `finally` blocks must precede `destroy`. They cannot await any more.
             with contextlib.suppress(BaseException):
                 task.get_coro().close()
-            task.call_after_jobs(functools.partial(task.remove_done_callback, request))
+            task.call_after_jobs(request.abandon)
 
 
 async def _await(awaitable: Awaitable[object]) -> object:

@@ -53,7 +53,8 @@ class GroupFactory(abc.ABC):
     The methods may be `async def`. They then run on the event loop on which `Node.start_catalog`
     was called, and closing the node cancels `start`. It waits for both while that loop runs.
     Close the node before you cancel all tasks: a `delete` that is cancelled, or fails while its
-    `asyncio.to_thread` runs, is repeated only by the next process.
+    `asyncio.to_thread` runs, is repeated only by the next process. Such a `start` ends when that
+    thread has ended. The library does not see other threads, so create files in `open`.
 
     An exception fails the node's health, and the call is repeated.
     """
@@ -89,6 +90,12 @@ def _release_guard(ended: "concurrent.futures.Future[Any]") -> None:
         del _guards[ended]
 
 
+def _has_succeeded(ended: "concurrent.futures.Future[Any]") -> bool:
+    if not ended.done() or ended.exception() is not None:
+        return False
+    return not ended.result().cancelled() and ended.result().exception() is None
+
+
 def settle(
     returned: object,
     loop: asyncio.AbstractEventLoop | None,
@@ -110,12 +117,14 @@ def settle(
         )
     ended: concurrent.futures.Future[asyncio.Future[object]] = concurrent.futures.Future()
     tasks: list[asyncio.Future[object]] = []
+    callback = Callback()
+    start = callback.start if share_guard else callback.start_cancellable
 
     def begin() -> None:
         try:
             if ended.set_running_or_notify_cancel():
                 # Not with the loop's task factory, which may begin the callback right here.
-                tasks.append((Callback().start if share_guard else asyncio.Task)(coroutine))
+                tasks.append(start(coroutine))
                 tasks[0].add_done_callback(ended.set_result)
         except BaseException as error:
             # A signal handler has raised it, and `close` waits for this call.
@@ -142,6 +151,9 @@ def settle(
         if share_guard:
             _guards[ended] = share_guard()
             ended.add_done_callback(_release_guard)
+        elif not _has_succeeded(ended):
+            # They may still create files, so the next call and `close` must wait.
+            callback.jobs.wait()
         if ended.done():
             return ended.result().result()
     raise RuntimeError("the callback was cancelled, because its node or event loop is closed")

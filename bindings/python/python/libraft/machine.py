@@ -40,7 +40,8 @@ class _AnyStateMachine(abc.ABC):
         """Replaces the whole state with the one that `save_snapshot` wrote, here or on another
         node.
 
-        After a crash it may be called again with the same snapshot.
+        After a crash, or an error of `reader`, it is called again. So all of its work must have
+        ended before it raises.
         """
 
     def destroy(self) -> None:
