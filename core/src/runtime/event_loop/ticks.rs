@@ -82,7 +82,7 @@ impl EventLoop {
             // A disk that hangs does not stop the ticks, so the next one would report it.
             tracing::info!(
                 node = self.node.identity.node_id,
-                "the event loop has not run for {:.1} s: the process may have been paused",
+                "this node has not run for {:.1} s: its process may have been paused",
                 late.as_secs_f64()
             );
         }
