@@ -2,7 +2,6 @@ package io.libraft;
 
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
-import java.util.concurrent.CompletionStage;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
@@ -26,13 +25,8 @@ class CallFuture<T> extends CompletableFuture<T> {
     }
 
     @Override
-    public <U> CompletableFuture<U> newIncompleteFuture() {
+    public final <U> CompletableFuture<U> newIncompleteFuture() {
         return new CallFuture<>();
-    }
-
-    @Override
-    public final CompletionStage<T> minimalCompletionStage() {
-        return MinimalStage.of(this);
     }
 
     @Override

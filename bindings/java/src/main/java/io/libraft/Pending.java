@@ -23,8 +23,9 @@ import java.util.function.Function;
  * <p><b>Blocking.</b> On a delivery thread and in a callback of a state machine,
  * {@code await}, {@code join} and {@code get} fail with {@link ErrorCode#WOULD_DEADLOCK}, unless
  * the future is done. So do those of dependent futures, such as the result of {@code thenApply}.
- * Any other wait on the delivery thread, such as for the result of {@code allOf}, delays all calls
- * for about a second, until a new thread takes over. At most 256 threads can wait in that way.
+ * Any other wait on the delivery thread, such as for the result of {@code allOf} or behind
+ * {@code minimalCompletionStage}, delays all calls for about a second, until a new thread takes
+ * over. At most 256 threads can wait in that way.
  *
  * <p><b>Cancellation.</b> {@code cancel} and {@code orTimeout} end a wait for a lock or for
  * changes, and release a lock or a lease that is granted nevertheless. They do not undo a write.
@@ -196,11 +197,6 @@ public final class Pending<T> extends CompletableFuture<T> {
     public <U> CompletableFuture<U> newIncompleteFuture() {
         // A stage of the program may write, whatever this call does.
         return new Pending<>(Effect.WRITE, effect == Effect.GRANT ? this : grant);
-    }
-
-    @Override
-    public CompletionStage<T> minimalCompletionStage() {
-        return MinimalStage.of(this);
     }
 
     @Override

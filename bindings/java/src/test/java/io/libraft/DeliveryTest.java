@@ -358,7 +358,6 @@ class DeliveryTest {
                         call,
                         call.thenApply(Completion::result).thenApplyAsync(OneNode::text),
                         call.copy(),
-                        call.minimalCompletionStage().thenApply(it -> it).toCompletableFuture(),
                         refused.exceptionallyCompose(error -> call),
                         group.waitReadyAsync(OneNode.TIMEOUT))) {
             for (Executable wait :
