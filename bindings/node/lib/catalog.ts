@@ -122,7 +122,7 @@ export class Catalog {
    * has failed.
    */
   async waitReady(timeoutMs?: number | WaitOptions, options?: CallOptions): Promise<void> {
-    const { milliseconds, signal } = checkWait('waitReady', timeoutMs, options);
+    const { milliseconds, signal } = checkWait('waitReady', [timeoutMs, options, arguments[2]]);
     await query((call) => this.#native.waitReady(call, milliseconds), signal);
   }
 

@@ -69,7 +69,7 @@ export class Group {
    * `timeoutMs`. After a timeout you may call this again.
    */
   async waitReady(timeoutMs?: number | WaitOptions, options?: CallOptions): Promise<void> {
-    const { milliseconds, signal } = checkWait('waitReady', timeoutMs, options);
+    const { milliseconds, signal } = checkWait('waitReady', [timeoutMs, options, arguments[2]]);
     await this.#query((call) => this.#native.waitReady(call, milliseconds), signal);
   }
 
@@ -121,7 +121,7 @@ export class Group {
    * if 1,024 calls are waiting for room already.
    */
   async waitForRoom(timeoutMs?: number | WaitOptions, options?: CallOptions): Promise<void> {
-    const { milliseconds, signal } = checkWait('waitForRoom', timeoutMs, options);
+    const { milliseconds, signal } = checkWait('waitForRoom', [timeoutMs, options, arguments[2]]);
     await this.#query((call) => this.#native.waitForRoom(call, milliseconds), signal);
   }
 

@@ -214,7 +214,7 @@ export class Node implements AsyncDisposable {
    * The node stays drained, also after an abort.
    */
   async drain(timeoutMs?: number | WaitOptions, options?: CallOptions): Promise<void> {
-    const { milliseconds, signal } = checkWait('drain', timeoutMs, options);
+    const { milliseconds, signal } = checkWait('drain', [timeoutMs, options, arguments[2]]);
     await ask((call) => this.#native.drain(call, milliseconds), { signal });
   }
 

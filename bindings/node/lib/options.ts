@@ -170,12 +170,11 @@ export function signalOf(call: string, given: unknown, surplus?: unknown): Abort
 /** @internal Checks the arguments of a wait: a timeout and options, or options with a timeout. */
 export function checkWait(
   call: string,
-  first: unknown,
-  second: unknown,
+  [first, second, surplus]: unknown[],
   toTimeout = toInteger,
 ): { milliseconds: number; signal: AbortSignal | undefined } {
   const hasOptions = typeof first === 'object';
-  if (hasOptions) refuseSurplus(call, second);
+  refuseSurplus(call, hasOptions ? (second ?? surplus) : surplus);
   const { timeoutMs = 30_000, signal }: WaitOptions = hasOptions
     ? checked(`the options of ${call}`, first, WAIT)
     : { timeoutMs: first as number | undefined, signal: signalOf(call, second) };
@@ -184,8 +183,8 @@ export function checkWait(
 
 /** @internal Refuses an argument after the one that holds the options of a call. */
 export function refuseSurplus(call: string, surplus: unknown): void {
-  if (surplus === undefined) return;
-  throw invalidArgument(`${call} takes one object of options: put \`signal\` into the first`);
+  if (surplus === undefined || surplus === null) return;
+  throw invalidArgument(`${call} has too many arguments: \`signal\` belongs in the last that it takes`);
 }
 
 /** @internal */

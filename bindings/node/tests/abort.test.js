@@ -137,9 +137,9 @@ test('a signal in the wrong place is refused, and an inherited one is used', asy
   const controller = new AbortController();
   const { signal } = controller;
   assert.match((await errorOf(group.propose('x', signal))).message, /such as \{ signal \}/);
-  assert.match((await errorOf(group.waitReady({}, { signal }))).message, /takes one object/);
+  assert.match((await errorOf(group.waitReady({}, { signal }))).message, /too many arguments/);
   for (const name of ['range', 'deleteRange', 'txn', 'watch', 'changes']) {
-    assert.match((await errorOf(store[name]({ key: 'k' }, { signal }))).message, /takes one object/);
+    assert.match((await errorOf(store[name]({ key: 'k' }, { signal }))).message, /too many arguments/);
   }
   assert.throws(() => Operation.range({ key: 'k', signal }), /there is no `signal`/);
   controller.abort();
@@ -276,6 +276,7 @@ test('a signal after the options of a call is refused, and not ignored', async (
   const calls = [
     () => store.put('k', '1', {}, o),
     () => store.get('k', {}, o),
+    () => store.waitReady(1000, {}, o),
     () => store.group.propose('x', undefined, o),
     () => store.delete('k', {}, o),
     () => store.compareAndSet('k', null, '1', {}, o),
@@ -287,7 +288,7 @@ test('a signal after the options of a call is refused, and not ignored', async (
     () => libraft.findBackup(new MemoryStorage(), 1, {}, o),
     () => Cluster.open(() => {}, {}, o),
   ];
-  for (const call of calls) assert.match((await errorOf(call())).message, /takes one object/, `${call}`);
+  for (const call of calls) assert.match((await errorOf(call())).message, /too many arguments/, `${call}`);
 });
 
 test('withLock does not wait for its unlock after an abort', async (t) => {

@@ -88,7 +88,7 @@ export class Store implements AsyncDisposable {
 
   /** Resolves when this member has caught up with the leader. Rejects with `TIMEOUT`. */
   async waitReady(timeoutMs?: number | WaitOptions, options?: CallOptions): Promise<void> {
-    const { milliseconds, signal } = checkWait('waitReady', timeoutMs, options, toSize);
+    const { milliseconds, signal } = checkWait('waitReady', [timeoutMs, options, arguments[2]], toSize);
     await query((call) => this.#native.waitReady(call, milliseconds), signal);
   }
 
