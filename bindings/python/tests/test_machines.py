@@ -602,9 +602,11 @@ def test_the_tasks_of_an_interrupted_callback_clean_up_before_destroy(
     assert calls == ["rollback", "destroy"]
 
 
-@pytest.mark.parametrize("is_stuck", [False, True])
+@pytest.mark.parametrize(
+    ("is_stuck", "is_shielded"), [(False, False), (True, False), (False, True)]
+)
 def test_a_callback_fails_only_when_the_rest_of_its_gather_has_ended(
-    open_node: OpenNode, monkeypatch: pytest.MonkeyPatch, is_stuck: bool
+    open_node: OpenNode, monkeypatch: pytest.MonkeyPatch, is_stuck: bool, is_shielded: bool
 ) -> None:
     monkeypatch.setattr("libraft._tasks.GRACE_S", 0 if is_stuck else TIMEOUT_S)
     cancelled_at_end: list[bool | None] = []
@@ -623,7 +625,7 @@ def test_a_callback_fails_only_when_the_rest_of_its_gather_has_ended(
             own.add_done_callback(
                 lambda _: cancelled_at_end.append(other.cancelled() if other.done() else None)
             )
-            await asyncio.gather(other, fail())
+            await asyncio.gather(asyncio.shield(other) if is_shielded else other, fail())
 
     async def program() -> None:
         async with open_node() as node:

@@ -61,8 +61,9 @@ class Callback:
         self._loop: Any = None
         # Takes the place of the callback once that has ended cancelled.
         self._cleanup: Coroutine[Any, Any, None] | None = None
-        # Whether tasks of a failed `gather` took too long, and were cancelled.
-        self._has_cut_gather = False
+        # The futures that have outlasted a `gather` which one of its tasks has awaited directly.
+        self._members: set[asyncio.Future[Any]] = set()
+        self._has_abandoned_gather = False
         self.jobs = Jobs()
 
     def start(self, awaitable: Awaitable[object]) -> "CallbackTask":
@@ -95,7 +96,7 @@ class Callback:
         return [task for task in self._others if not task.done()]
 
     def has_abandoned_work(self) -> bool:
-        return self._has_cut_gather or self.jobs.has_undelivered()
+        return self._has_abandoned_gather or self.jobs.has_undelivered()
 
     def _begin(self, awaitable: Awaitable[object], step: Callable[..., Any]) -> "CallbackTask":
         task = CallbackTask(self, _Steps(self._run(awaitable), step))
@@ -147,16 +148,29 @@ class Callback:
         try:
             return await awaitable
         except Exception:
-            # `gather` raises at the first error, and leaves its other tasks running.
-            await self._wait(self._left_by_gather, self._loop.time() + GRACE_S)
+            # `gather` raises at the first error, and leaves its other members running.
+            await self._wait(self._rest_of_gather, self._loop.time() + GRACE_S)
+            self._has_abandoned_gather = bool(self._rest_of_gather())
+            # Only its own tasks: the program may share the other members.
             for task in self._left_by_gather():
-                self._has_cut_gather = True
                 task.cancel()
             await self._wait(self._left_by_gather, self._loop.time() + GRACE_S)
             raise
 
     def _left_by_gather(self) -> "list[CallbackTask]":
         return [task for task in self._others if task.is_left_by_gather()]
+
+    def _rest_of_gather(self) -> "list[asyncio.Future[Any]]":
+        return [*self._left_by_gather(), *(it for it in self._members if not it.done())]
+
+    def _note_members(self, ended: "asyncio.Future[Any]") -> None:
+        self._members.discard(ended)
+        for member in _members_of(ended):
+            if member.done():
+                self._note_members(member)
+            else:
+                self._members.add(member)
+                member.add_done_callback(self._note_members)
 
     async def _await_cleanup(self) -> None:
         """The `finally` blocks of the cancelled tasks should precede `destroy`."""
@@ -166,7 +180,7 @@ class Callback:
                 await self._wait(self.unfinished_tasks, deadline)
         raise asyncio.CancelledError
 
-    async def _wait(self, select: "Callable[[], list[CallbackTask]]", deadline: float) -> None:
+    async def _wait(self, select: Callable[[], list[Any]], deadline: float) -> None:
         while (tasks := select()) and (left_s := deadline - self._loop.time()) > 0:
             await asyncio.wait(tasks, timeout=left_s)
 
@@ -231,7 +245,10 @@ class Callback:
         replaced = attributes.get("run_in_executor")
         attributes["run_in_executor"] = functools.partial(self.jobs.begin, loop.run_in_executor)
         try:
-            return resume(*arguments)
+            awaited = resume(*arguments)
+            if _members_of(awaited):
+                awaited.add_done_callback(self._note_members)
+            return awaited
         finally:
             del attributes["run_in_executor"]
             if replaced:
@@ -291,6 +308,7 @@ class CallbackTask(asyncio.Task[object]):
         self._is_in_task_group |= "TaskGroup." in name
         if name.startswith("gather.") and _current.get(None) is self._owner:
             self._gatherer = asyncio.current_task(self.get_loop())
+            super().add_done_callback(CallbackTask._forget_gatherer)
         super().add_done_callback(callback, **options)
 
     def cancel(self, msg: Any = None) -> bool:
@@ -304,6 +322,10 @@ class CallbackTask(asyncio.Task[object]):
         """Asked by the task of a failed callback. A background task may still be gathering."""
         by = self._gatherer
         return not self.done() and by is not None and (by.done() or by is asyncio.current_task())
+
+    def _forget_gatherer(self) -> None:
+        """The program may keep this task, which must not keep the callback's result."""
+        self._gatherer = None
 
     def note_step(self, own_cancellations: int, error: tuple[Any, ...]) -> None:
         is_cancellation = error and isinstance(error[0], asyncio.CancelledError)
@@ -342,6 +364,11 @@ class CallbackTask(asyncio.Task[object]):
 
     def call_after_jobs(self, action: Callable[[], object]) -> None:
         self._owner.jobs.call_when_ended(action)
+
+
+def _members_of(future: object) -> "list[asyncio.Future[Any]]":
+    """What was passed to the `gather` that has returned `future`. asyncio has no API for this."""
+    return getattr(future, "_children", []) if type(future).__name__ == "_GatheringFuture" else []
 
 
 def _is_timeout(error: Any) -> bool:
