@@ -183,8 +183,8 @@ export function checkWait(
 
 /** @internal Refuses an argument after the one that holds the options of a call. */
 export function refuseSurplus(call: string, surplus: unknown): void {
-  if (surplus === undefined || surplus === null) return;
-  throw invalidArgument(`${call} has too many arguments: \`signal\` belongs in the last that it takes`);
+  if (surplus === undefined) return;
+  throw invalidArgument(`${call} has too many arguments: \`signal\` belongs in its last parameter`);
 }
 
 /** @internal */

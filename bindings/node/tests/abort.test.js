@@ -276,6 +276,7 @@ test('a signal after the options of a call is refused, and not ignored', async (
   const calls = [
     () => store.put('k', '1', {}, o),
     () => store.get('k', {}, o),
+    () => store.deleteRange({ prefix: 'k' }, null, o),
     () => store.waitReady(1000, {}, o),
     () => store.group.propose('x', undefined, o),
     () => store.delete('k', {}, o),
