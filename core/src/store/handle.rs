@@ -337,7 +337,8 @@ impl Store {
         if client.scheduler.is_forked() || client.closing.is_set() {
             return Err(closed());
         }
-        let message = "another process runs the store's node: use `raftctl` on its directory";
+        let message =
+            "another process or handle runs the store's node: use `raftctl` on its directory";
         client.group().ok_or_else(|| Error::rejected(Code::NotFound, message))
     }
 
