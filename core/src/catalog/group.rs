@@ -34,7 +34,8 @@ pub trait GroupFactory: Send + Sync + 'static {
 
     /// Calls [`delete`](GroupFactory::delete). Override it if a deletion may continue after it has
     /// returned an error, for example on an event loop, and keep `guard` until it has ended. Until
-    /// then the call is not repeated, and no other process opens the directory.
+    /// then the call is not repeated, and no other process opens the directory. If its end cannot
+    /// be observed, call [`StateGuard::fence`] instead.
     fn delete_guarded(&self, group: &CatalogGroup, guard: StateGuard) -> MachineResult<()> {
         let _guard = guard;
         self.delete(group)

@@ -274,6 +274,7 @@ impl Replicas {
                                not start a group or a store itself";
                 return Err(Error::rejected(Code::GroupExists, message));
             }
+            agent.node.check_not_fenced(group_id)?;
             let group = record.to_public(group_id);
             let (options, machine) = call("start", || factory.start(&group))?;
             check_options(group_id, &options)?;

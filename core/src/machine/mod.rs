@@ -27,6 +27,7 @@ mod request;
 mod snapshot_reader;
 mod traits;
 
+pub(crate) use request::Fence;
 #[cfg(feature = "internals")]
 #[doc(hidden)]
 pub use request::{AnyReply, Argument, RequestKind};

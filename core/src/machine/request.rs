@@ -81,13 +81,23 @@ pub trait RequestHandler: Send + 'static {
 /// machine for it: see [`RequestHandler::on_stop`]. That of an on-disk state machine also keeps
 /// other processes out of the directory after `close`, as an unanswered request does. Any thread
 /// may drop it.
-pub struct StateGuard {
-    _held: Box<dyn Send + Sync>,
+pub struct StateGuard(Box<dyn Fence>);
+
+/// The runtime's side of a [`StateGuard`].
+pub(crate) trait Fence: Send + Sync {
+    fn fence(&self);
 }
 
 impl StateGuard {
-    pub(crate) fn new(held: impl Send + Sync + 'static) -> StateGuard {
-        StateGuard { _held: Box::new(held) }
+    pub(crate) fn new(held: impl Fence + 'static) -> StateGuard {
+        StateGuard(Box::new(held))
+    }
+
+    /// Until this process exits, no group with this id starts on the node, and no other process
+    /// opens the directory. Use it if a failed deletion may continue, and nothing tells when it has
+    /// ended. The deletion is still repeated once the guard is dropped.
+    pub fn fence(&self) {
+        self.0.fence();
     }
 }
 

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use super::super::calls::completions::Delivered;
 use super::super::calls::inbox::Command;
 use super::super::calls::Done;
-use super::super::machine::lingering::{self, StateId};
+use super::super::machine::lingering;
 use super::groups::StoppedGroup;
 use super::EventLoop;
 use crate::log::{Lsn, Record};
@@ -119,8 +119,7 @@ impl EventLoop {
         if running.is_some() {
             return refuse(Code::GroupExists, "runs on this node: stop it before it is forgotten");
         }
-        let (process, incarnation) = (self.node.system.process(), self.node.identity.incarnation);
-        if lingering::is_guarded(StateId { process, incarnation, group_id }) {
+        if lingering::is_guarded(self.node.state_id(group_id)) {
             return refuse(
                 Code::Busy,
                 "has stopped, but a callback of its state machine, or an earlier `delete`, still \

@@ -7,12 +7,14 @@
 //! to the process. Other processes are kept out of the directory meanwhile.
 //!
 //! A factory's `delete` is guarded in the same way: a late one would erase the id's next group.
+//! If its end cannot be observed, it *fences* the id for the life of the process.
 
 use std::collections::BTreeMap;
 
-use crate::machine::{MachineKind, StateGuard};
+use crate::machine::{Fence, MachineKind, StateGuard};
 use crate::os::lock::Mutex;
 use crate::os::process_local::ProcessLocal;
+use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{GroupId, Uuid};
 
 /// Identifies the state of a replica.
@@ -28,6 +30,7 @@ pub(in crate::runtime) struct StateId {
 struct Guarded {
     guards: usize,
     is_on_disk: bool,
+    is_fenced: bool,
     waiters: Vec<Box<dyn FnOnce() + Send>>,
 }
 
@@ -35,13 +38,24 @@ static GUARDED: ProcessLocal<Mutex<BTreeMap<StateId, Guarded>>> = ProcessLocal::
 
 struct Guard(StateId);
 
+impl Fence for Guard {
+    fn fence(&self) {
+        let mut table = GUARDED.get().lock();
+        let Some(guarded) = table.get_mut(&self.0).filter(|it| !it.is_fenced) else { return };
+        (guarded.is_fenced, guarded.is_on_disk) = (true, true);
+        drop(table);
+        tracing::warn!(group = self.0.group_id, "{}", describe_fence(self.0));
+    }
+}
+
 impl Drop for Guard {
     fn drop(&mut self) {
         let mut table = GUARDED.get().lock();
         // A forked child has a new table.
         let Some(guarded) = table.get_mut(&self.0) else { return };
         guarded.guards -= 1;
-        let released = if guarded.guards == 0 { table.remove(&self.0) } else { None };
+        let is_free = guarded.guards == 0 && !guarded.is_fenced;
+        let released = if is_free { table.remove(&self.0) } else { None };
         drop(table);
         released.into_iter().flat_map(|it| it.waiters).for_each(|waiter| waiter());
     }
@@ -57,10 +71,25 @@ pub(in crate::runtime) fn guard(state: StateId, kind: MachineKind) -> StateGuard
 }
 
 pub(in crate::runtime) fn is_guarded(state: StateId) -> bool {
-    GUARDED.get().lock().contains_key(&state)
+    GUARDED.get().lock().get(&state).is_some_and(|it| it.guards > 0)
 }
 
-/// The guarded states of a node's on-disk state machines.
+pub(in crate::runtime) fn check_not_fenced(state: StateId) -> Result<()> {
+    if GUARDED.get().lock().get(&state).is_some_and(|it| it.is_fenced) {
+        return Err(Error::rejected(Code::OpenFailed, describe_fence(state)));
+    }
+    Ok(())
+}
+
+fn describe_fence(state: StateId) -> String {
+    format!(
+        "a failed `delete` of group {} has left work behind, which could erase a new state: to \
+         run a group with this id on this node again, restart the process",
+        state.group_id
+    )
+}
+
+/// The guarded states of a node's on-disk state machines, and its fenced ones.
 pub(in crate::runtime) fn on_disk(process: u64, incarnation: Uuid) -> Vec<StateId> {
     let [first, last] =
         [0, GroupId::MAX].map(|group_id| StateId { process, incarnation, group_id });
@@ -68,7 +97,7 @@ pub(in crate::runtime) fn on_disk(process: u64, incarnation: Uuid) -> Vec<StateI
     table.range(first..=last).filter(|(_, it)| it.is_on_disk).map(|(state, _)| *state).collect()
 }
 
-/// Returns whether the state is guarded. If so, `waiter` is called when it no longer is.
+/// Returns whether the state is guarded or fenced. If so, `waiter` is called when it is neither.
 pub(in crate::runtime) fn wait(state: StateId, waiter: impl FnOnce() + Send + 'static) -> bool {
     let mut table = GUARDED.get().lock();
     table.get_mut(&state).map(|guarded| guarded.waiters.push(Box::new(waiter))).is_some()

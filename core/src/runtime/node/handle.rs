@@ -288,6 +288,7 @@ impl NodeHandle {
         charter: Option<Arc<Charter>>,
         machine: Machine,
     ) -> Result<Arc<GroupHandle>> {
+        self.check_not_fenced(options.group_id)?;
         let key = self.next_key.fetch_add(1, Ordering::Relaxed);
         let group = GroupHandle::new(key, options, self.options.tick_ms);
         let mut group = group.on_node(self.budget.clone(), charter);
@@ -504,8 +505,16 @@ impl NodeHandle {
 
     /// Records that the program may change its files of a group until the result is dropped.
     pub(crate) fn guard_files(&self, group_id: GroupId) -> StateGuard {
-        let (process, incarnation) = (self.system.process(), self.identity.incarnation);
-        lingering::guard(StateId { process, incarnation, group_id }, MachineKind::OnDisk)
+        lingering::guard(self.state_id(group_id), MachineKind::OnDisk)
+    }
+
+    /// See [`StateGuard::fence`].
+    pub(crate) fn check_not_fenced(&self, group_id: GroupId) -> Result<()> {
+        lingering::check_not_fenced(self.state_id(group_id))
+    }
+
+    pub(in crate::runtime) fn state_id(&self, group_id: GroupId) -> StateId {
+        StateId { process: self.system.process(), incarnation: self.identity.incarnation, group_id }
     }
 
     pub(in crate::runtime) fn record_rollback_claim(&self, by: NodeId) {
