@@ -3,6 +3,7 @@
 use std::sync::{Arc, Weak};
 
 use libraft::catalog::{CatalogGroup, GroupFactory};
+use libraft::lock::Mutex;
 use libraft::machine::{MachineResult, StateGuard};
 use libraft::{GroupOptions, Machine};
 use pyo3::prelude::*;
@@ -32,8 +33,18 @@ pub struct Factory {
 
 /// Python's share in the guard of a `delete`.
 #[pyclass(frozen)]
-struct SharedGuard {
-    _guard: Option<Arc<StateGuard>>,
+struct SharedGuard(Mutex<Option<Arc<StateGuard>>>);
+
+#[pymethods]
+impl SharedGuard {
+    fn fence(&self) {
+        let guard = self.0.lock().clone();
+        guard.inspect(|guard| guard.fence());
+    }
+
+    fn release(&self) {
+        let _guard = self.0.lock().take();
+    }
 }
 
 impl Factory {
@@ -85,8 +96,8 @@ impl Factory {
         // Weak, because a traceback may keep the function.
         let share_guard = guard
             .map(|guard| {
-                PyCFunction::new_closure(py, None, None, move |_, _| SharedGuard {
-                    _guard: guard.upgrade(),
+                PyCFunction::new_closure(py, None, None, move |_, _| {
+                    SharedGuard(Mutex::new(guard.upgrade()))
                 })
             })
             .transpose()?;

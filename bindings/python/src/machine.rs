@@ -173,7 +173,7 @@ impl Program {
         Err(PyRuntimeError::new_err(format!(
             "an earlier `{}` has failed, and a task or a thread of it may still change the state: \
              restart the process. To avoid this, let a callback await all of its work before it \
-             raises",
+             raises, and cancel none of it",
             callback.name()
         )))
     }

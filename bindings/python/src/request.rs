@@ -286,11 +286,7 @@ fn fail(
 ) -> PyResult<()> {
     let (py, takes_snapshot, calls) = (task.py(), request.takes_snapshot(), request.calls.clone());
     let holds = |method| task.call_method0(method).and_then(|it| it.is_truthy());
-    // The core repeats a restore whose snapshot could not be read, with the same state machine.
-    let is_repeated = request.kind == RequestKind::RestoreSnapshot;
-    if (!takes_snapshot && holds("may_have_thread").unwrap_or(true))
-        || (is_repeated && holds("has_left_tasks").unwrap_or(true))
-    {
+    if !takes_snapshot && holds("has_abandoned_work").unwrap_or(true) {
         program.retire(request.kind);
     }
     let answer = if holds("cancelled").unwrap_or(false) {

@@ -11,6 +11,7 @@ from typing import Any
 
 import libraft
 import pytest
+from abandoning import ABANDONING, fail_beside_work
 from conftest import ALONE, TIMEOUT_S, OpenNode, fails
 from test_storages import Memory
 
@@ -331,13 +332,13 @@ def test_a_stop_ends_a_write_that_waits_for_a_slow_link(open_node: OpenNode) -> 
     asyncio.run(asyncio.wait_for(program(), TIMEOUT_S))
 
 
-@pytest.mark.parametrize("left_behind", ["nothing", "task", "job"])
+@pytest.mark.parametrize("form", ["awaited", "job", *ABANDONING])
 def test_a_restore_is_repeated_only_if_it_has_left_no_work_behind(
-    open_node: OpenNode, left_behind: str
+    open_node: OpenNode, monkeypatch: pytest.MonkeyPatch, form: str
 ) -> None:
+    monkeypatch.setattr("libraft._tasks.GRACE_S", 0)
     storage, may_return = Memory(), threading.Event()
     attempts: list[object] = []
-    tasks: list[object] = []
 
     def refuse(call: str) -> None:
         if call == "get":
@@ -348,14 +349,11 @@ def test_a_restore_is_repeated_only_if_it_has_left_no_work_behind(
         if attempts[1:]:
             assert await reader.aread() == STATE
             return
-        work: list[Awaitable[object]] = [reader.aread()]
-        if left_behind == "task":
-            tasks.append(asyncio.create_task(asyncio.sleep(TIMEOUT_S)))
-        elif left_behind == "job":
-            work.append(asyncio.get_running_loop().run_in_executor(None, may_return.wait))
+        if form == "job":
+            asyncio.get_running_loop().run_in_executor(None, may_return.wait)
         before, storage.before = storage.before, refuse
         try:
-            await asyncio.gather(*work)
+            await fail_beside_work(form, reader.aread)
         finally:
             storage.before = before
 
@@ -369,9 +367,9 @@ def test_a_restore_is_repeated_only_if_it_has_left_no_work_behind(
         finally:
             may_return.set()
 
-    if left_behind == "nothing":
+    if form == "awaited":
         asyncio.run(program())
     else:
         with pytest.raises(libraft.Error, match="may still change the state"):
             asyncio.run(program())
-    assert len(attempts) == (2 if left_behind == "nothing" else 1)
+    assert len(attempts) == (2 if form == "awaited" else 1)

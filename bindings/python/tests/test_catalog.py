@@ -12,6 +12,7 @@ from typing import Any
 
 import libraft
 import pytest
+from abandoning import ABANDONING, fail_beside_work
 from conftest import ALONE, TIMEOUT_S, Counter, OpenNode, fails, wait_for
 from libraft import CatalogGroup, Code
 from libraft.testing.fixtures import ClusterFactory
@@ -431,29 +432,38 @@ def test_close_and_the_next_start_wait_for_the_thread_of_a_start(
     assert calls[:2] == ["start", "provisioned"]
 
 
-def test_a_delete_that_times_out_without_a_thread_is_repeated(open_node: OpenNode) -> None:
-    delays_s = [0, TIMEOUT_S]
+@pytest.mark.parametrize("form", ["awaited", *ABANDONING])
+def test_a_failed_delete_is_repeated_and_fences_its_id_if_it_has_abandoned_work(
+    open_node: OpenNode, monkeypatch: pytest.MonkeyPatch, form: str
+) -> None:
+    monkeypatch.setattr("libraft._tasks.GRACE_S", 0)
+    forms = [form]
 
     class ApiError(Exception):
         @property
         def exceptions(self) -> None:
             raise KeyError("this is no exception group")
 
+    async def fail() -> None:
+        raise ApiError
+
     class Remote(Rooms):
         async def delete(self, group: CatalogGroup) -> None:  # type: ignore[override]
-            await asyncio.to_thread(super().delete, group)
-            if delay_s := delays_s.pop():
-                try:
-                    await asyncio.wait_for(asyncio.sleep(delay_s), 0.01)
-                except asyncio.TimeoutError as error:
-                    raise ApiError from error
+            if forms:
+                await fail_beside_work(forms.pop(), fail)
+            super().delete(group)
 
     async def main() -> None:
         async with open_node() as node:
-            catalog = start_alone(node, Remote())
+            catalog = start_alone(node, rooms := Remote())
             await catalog.create_group(ROOM, [1])
             await catalog.delete_group(ROOM)
-        assert not delays_s
+            assert len(rooms.deleted) == 1
+            catalog.create_group(ROOM, [1])
+            await asyncio.to_thread(
+                wait_for, lambda: rooms.machines or "left work behind" in problems(node)
+            )
+            assert bool(rooms.machines) == (form == "awaited")
 
     asyncio.run(main())
 

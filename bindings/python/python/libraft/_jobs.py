@@ -24,7 +24,6 @@ class Jobs:
     def __init__(self) -> None:
         # The executors' threads remove from it.
         self._jobs: set[_Job] = set()
-        self._undelivered = 0
 
     def begin(self, run: Callable[..., Any], /, executor: Any, func: Any, *arguments: Any) -> Any:
         """Calls `run`, which is the `run_in_executor` of an event loop."""
@@ -32,17 +31,9 @@ class Jobs:
             # The event loop may refuse it.
             return run(executor, func, *arguments)
         if executor is None:
-            future = self._begin_in_default(run, functools.partial(func, *arguments))
-        else:
-            # A pool of processes could not pickle a wrapper of `func`.
-            future = asyncio.ensure_future(run(_Observed(executor, self._add), func, *arguments))
-        self._undelivered += 1
-        future.add_done_callback(self._deliver)
-        return future
-
-    def has_undelivered(self) -> bool:
-        """Whether a job may still run, or a task that awaits one may begin the next."""
-        return self._undelivered > 0
+            return self._begin_in_default(run, functools.partial(func, *arguments))
+        # A pool of processes could not pickle a wrapper of `func`.
+        return run(_Observed(executor, self._add), func, *arguments)
 
     def wait(self) -> None:
         """Blocks until the jobs of a callback that has not succeeded have ended."""
@@ -90,10 +81,6 @@ class Jobs:
         future.add_done_callback(lambda _: job.cancel())
         self._add(job)
         return future
-
-    def _deliver(self, future: "asyncio.Future[Any]") -> None:
-        if not future.cancelled():
-            self._undelivered -= 1
 
     def _add(self, job: _Job) -> None:
         self._jobs.add(job)

@@ -16,6 +16,7 @@ from collections.abc import Awaitable, Callable, Coroutine, Generator
 from typing import Any, Protocol, cast
 
 from libraft._jobs import Jobs
+from libraft._waits import Waits
 
 # How long a callback may continue after the program has cancelled one of its tasks.
 GRACE_S = 3.0
@@ -61,9 +62,8 @@ class Callback:
         self._loop: Any = None
         # Takes the place of the callback once that has ended cancelled.
         self._cleanup: Coroutine[Any, Any, None] | None = None
-        # The futures that have outlasted a `gather` which one of its tasks has awaited directly.
-        self._members: set[asyncio.Future[Any]] = set()
-        self._has_abandoned_gather = False
+        self._waits = Waits()
+        self._has_failed_cleanly = False
         self.jobs = Jobs()
 
     def start(self, awaitable: Awaitable[object]) -> "CallbackTask":
@@ -92,11 +92,12 @@ class Callback:
             self._interrupt_at(task.get_loop().time() + GRACE_S)
         return True
 
-    def unfinished_tasks(self) -> "list[CallbackTask]":
-        return [task for task in self._others if not task.done()]
+    def has_failed_cleanly(self) -> bool:
+        """Whether it has raised an `Exception`, and all of its work had completed by its end."""
+        return self._has_failed_cleanly
 
-    def has_abandoned_work(self) -> bool:
-        return self._has_abandoned_gather or self.jobs.has_undelivered()
+    def _unfinished_tasks(self) -> "list[CallbackTask]":
+        return [task for task in self._others if not task.done()]
 
     def _begin(self, awaitable: Awaitable[object], step: Callable[..., Any]) -> "CallbackTask":
         task = CallbackTask(self, _Steps(self._run(awaitable), step))
@@ -147,11 +148,11 @@ class Callback:
     async def _run(self, awaitable: Awaitable[object]) -> object:
         try:
             return await awaitable
-        except Exception:
-            # `gather` raises at the first error, and leaves its other members running.
-            await self._wait(self._rest_of_gather, self._loop.time() + GRACE_S)
-            self._has_abandoned_gather = bool(self._rest_of_gather())
-            # Only its own tasks: the program may share the other members.
+        except Exception as error:
+            await self._wait(self._waits.pending, self._loop.time() + GRACE_S)
+            # A timeout may also have ended a wait that blocks, and has no future.
+            self._has_failed_cleanly = self._waits.have_completed() and not _is_timeout(error)
+            # `gather` leaves its other members running. The program may share all other tasks.
             for task in self._left_by_gather():
                 task.cancel()
             await self._wait(self._left_by_gather, self._loop.time() + GRACE_S)
@@ -160,24 +161,12 @@ class Callback:
     def _left_by_gather(self) -> "list[CallbackTask]":
         return [task for task in self._others if task.is_left_by_gather()]
 
-    def _rest_of_gather(self) -> "list[asyncio.Future[Any]]":
-        return [*self._left_by_gather(), *(it for it in self._members if not it.done())]
-
-    def _note_members(self, ended: "asyncio.Future[Any]") -> None:
-        self._members.discard(ended)
-        for member in _members_of(ended):
-            if member.done():
-                self._note_members(member)
-            else:
-                self._members.add(member)
-                member.add_done_callback(self._note_members)
-
     async def _await_cleanup(self) -> None:
         """The `finally` blocks of the cancelled tasks should precede `destroy`."""
         deadline = self._loop.time() + GRACE_S
-        while self.unfinished_tasks() and self._loop.time() < deadline:
+        while self._unfinished_tasks() and self._loop.time() < deadline:
             with contextlib.suppress(asyncio.CancelledError):
-                await self._wait(self.unfinished_tasks, deadline)
+                await self._wait(self._unfinished_tasks, deadline)
         raise asyncio.CancelledError
 
     async def _wait(self, select: Callable[[], list[Any]], deadline: float) -> None:
@@ -189,7 +178,7 @@ class Callback:
             try:
                 return self._step_callback(coroutine, error)
             except asyncio.CancelledError:
-                if not self.unfinished_tasks():
+                if not self._unfinished_tasks():
                     raise
             self._cleanup, error = self._await_cleanup(), ()
         return self._step(self._cleanup, error)
@@ -242,17 +231,21 @@ class Callback:
         factory, own_factory = loop.get_task_factory(), self._create_task
         loop.set_task_factory(own_factory)
         attributes = getattr(loop, "__dict__", {})
-        replaced = attributes.get("run_in_executor")
-        attributes["run_in_executor"] = functools.partial(self.jobs.begin, loop.run_in_executor)
+        hooks = {
+            "run_in_executor": functools.partial(self.jobs.begin, loop.run_in_executor),
+            "create_future": functools.partial(self._waits.create_future, loop),
+        }
+        replaced = {name: attributes[name] for name in hooks if name in attributes}
+        attributes.update(hooks)
         try:
             awaited = resume(*arguments)
-            if _members_of(awaited):
-                awaited.add_done_callback(self._note_members)
+            if asyncio.isfuture(awaited):
+                self._waits.add(awaited)
             return awaited
         finally:
-            del attributes["run_in_executor"]
-            if replaced:
-                attributes["run_in_executor"] = replaced
+            for name in hooks:
+                del attributes[name]
+            attributes.update(replaced)
             if loop.get_task_factory() is own_factory:
                 loop.set_task_factory(factory)
 
@@ -262,6 +255,7 @@ class Callback:
         task = CallbackTask(self, _Steps(coroutine, self._step_other), loop=loop, **options)
         self._others.add(task)
         task.add_done_callback(self._others.discard)
+        self._waits.add(task)
         return task
 
 
@@ -347,28 +341,12 @@ class CallbackTask(asyncio.Task[object]):
             context = context.__context__
         return error is self._foreign and id(self._own) not in contexts
 
-    def may_have_thread(self, is_repeated: bool = False) -> bool:
-        """Whether a thread may continue the work of the callback, which this task has ended.
-
-        Libraries have threads beside the executor's, so any timeout may leave one behind. But a
-        callback that `is_repeated` must survive a timeout of the network.
-        """
-        if self.cancelled():
-            return True
-        error = self.exception()
-        has_timed_out = _is_timeout(error) and not is_repeated
-        return has_timed_out or (error is not None and self._owner.has_abandoned_work())
-
-    def has_left_tasks(self) -> bool:
-        return bool(self._owner.unfinished_tasks())
+    def has_abandoned_work(self) -> bool:
+        """Whether the callback's work may continue, after this task has ended without success."""
+        return self.cancelled() or not self._owner.has_failed_cleanly()
 
     def call_after_jobs(self, action: Callable[[], object]) -> None:
         self._owner.jobs.call_when_ended(action)
-
-
-def _members_of(future: object) -> "list[asyncio.Future[Any]]":
-    """What was passed to the `gather` that has returned `future`. asyncio has no API for this."""
-    return getattr(future, "_children", []) if type(future).__name__ == "_GatheringFuture" else []
 
 
 def _is_timeout(error: Any) -> bool:

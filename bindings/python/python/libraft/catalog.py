@@ -6,7 +6,7 @@ import concurrent.futures
 import inspect
 from collections.abc import Awaitable, Callable, Mapping
 from dataclasses import dataclass, field
-from typing import Any, TypeAlias
+from typing import Any, Protocol, TypeAlias
 
 from libraft._tasks import Callback
 from libraft.machine import ConcurrentStateMachine, StateMachine
@@ -52,9 +52,10 @@ class GroupFactory(abc.ABC):
 
     The methods may be `async def`. They then run on the event loop on which `Node.start_catalog`
     was called, and closing the node cancels `start`. It waits for both while that loop runs.
-    Close the node before you cancel all tasks: a `delete` that is cancelled, or fails while its
-    `asyncio.to_thread` runs, is repeated only by the next process. Such a `start` ends when that
-    thread has ended. The library does not see other threads, so create files in `open`.
+    If a `delete` is cancelled, or fails after it has abandoned work as a timeout does, its id runs
+    on this node again only after a restart of the process. Such a `start` ends when its calls of
+    `asyncio.to_thread` have ended. The library does not see other threads, so create files in
+    `open`.
 
     An exception fails the node's health, and the call is repeated.
     """
@@ -80,14 +81,25 @@ class GroupFactory(abc.ABC):
         """
 
 
-# The guards of the deletions that may still take effect.
-_guards: "dict[concurrent.futures.Future[Any], object]" = {}
+class _Guard(Protocol):
+    def fence(self) -> None:
+        """Keeps the group's id from starting on this node until the process exits."""
+
+    def release(self) -> None:
+        """Lets the deletion be repeated."""
+
+
+# The guards of the deletions whose tasks have not ended.
+_guards: "dict[concurrent.futures.Future[Any], _Guard]" = {}
 
 
 def _release_guard(ended: "concurrent.futures.Future[Any]") -> None:
-    # Nothing tells when a thread that an interrupted task awaited has ended.
-    if not ended.exception() and not ended.result().may_have_thread(is_repeated=True):
-        del _guards[ended]
+    if _has_succeeded(ended):
+        _guards.pop(ended).release()
+    elif not ended.exception():
+        if ended.result().has_abandoned_work():
+            _guards[ended].fence()
+        ended.result().call_after_jobs(_guards.pop(ended).release)
 
 
 def _has_succeeded(ended: "concurrent.futures.Future[Any]") -> bool:
@@ -100,11 +112,11 @@ def settle(
     returned: object,
     loop: asyncio.AbstractEventLoop | None,
     is_closing: Callable[[], bool],
-    share_guard: Callable[[], object] | None,
+    share_guard: Callable[[], _Guard] | None,
 ) -> object:
     """The result of a factory's callback. Blocks while `loop` awaits it, if it is awaitable.
 
-    `share_guard` is None for a `start`. While its result exists, a `delete` is not repeated.
+    `share_guard` is None for a `start`.
     """
     if not inspect.isawaitable(returned):
         return returned

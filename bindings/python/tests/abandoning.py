@@ -1,0 +1,40 @@
+"""The ways in which a callback can fail while work of it continues."""
+
+import asyncio
+import concurrent.futures
+import contextlib
+from collections.abc import Awaitable, Callable
+
+ABANDONING = ["unawaited", "cancelled", "timeout", "shield", "gather", "late gather", "task"]
+_tasks: list[object] = []
+
+
+async def fail_beside_work(form: str, fail: Callable[[], Awaitable[object]]) -> None:
+    """The work is that of a thread which the library does not see. It ends only if "awaited"."""
+    job: concurrent.futures.Future[None] = concurrent.futures.Future()
+    job.set_running_or_notify_cancel()
+
+    async def work() -> None:
+        # Like anyio, this does not ask the event loop for the future.
+        await asyncio.Future()
+
+    match form:
+        case "awaited":
+            asyncio.get_running_loop().create_future()
+            asyncio.get_running_loop().call_soon(job.set_result, None)
+            await asyncio.wait_for(asyncio.gather(asyncio.wrap_future(job), asyncio.sleep(0)), 60)
+        case "unawaited":
+            asyncio.wrap_future(job)
+        case "cancelled":
+            asyncio.wrap_future(job).cancel()
+        case "timeout" | "shield":
+            with contextlib.suppress(asyncio.TimeoutError):
+                await asyncio.wait_for(asyncio.shield(work()) if form == "shield" else work(), 0.01)
+        case "gather":
+            await asyncio.gather(asyncio.Future(), fail())
+        case "late gather":
+            await asyncio.wait([failed := asyncio.ensure_future(fail())])
+            await asyncio.gather(asyncio.wrap_future(job), failed)
+        case "task":
+            _tasks.append(asyncio.create_task(work()))
+    await fail()
