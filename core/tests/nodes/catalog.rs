@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use libraft::catalog::{CatalogGroup, GroupFactory, GroupSpec};
-use libraft::machine::{MachineError, MachineKind, MachineResult};
+use libraft::machine::{MachineError, MachineKind, MachineResult, StateGuard};
 use libraft::{
     Catalog, Change, Code, Group, GroupId, GroupOptions, InitialMember, Machine, Member,
     MemberRole, Node, NodeId, NodeOptions, NodeStatus, Outcome, Role,
@@ -34,6 +34,7 @@ struct Program {
     refuses_opening: AtomicBool,
     opening: Mutex<()>,
     refuses_deletion: AtomicBool,
+    abandons_next_deletion: AtomicBool,
     /// Deletions hang while this is locked.
     deleting: Mutex<()>,
     restores_only_the_room: AtomicBool,
@@ -85,6 +86,14 @@ impl GroupFactory for Factory {
         }
         self.0.deleted.lock().unwrap().push(group.clone());
         Ok(())
+    }
+
+    fn delete_guarded(&self, group: &CatalogGroup, guard: StateGuard) -> MachineResult<()> {
+        if self.0.abandons_next_deletion.swap(false, Ordering::SeqCst) {
+            guard.fence();
+            return Err(MachineError::new("the request has timed out"));
+        }
+        self.delete(group)
     }
 }
 
@@ -377,6 +386,30 @@ fn an_id_does_not_start_until_its_state_is_deleted_even_after_a_restart() {
     drop(moving);
     assert!(restarted.texts().is_empty());
     assert_eq!(restarted.deletions(), 1);
+}
+
+#[test]
+fn a_fenced_id_is_deleted_but_does_not_start_again_in_this_process() {
+    let folder = Folder::new();
+    let mut hosts = hosts(&folder, 3);
+    create(&hosts[2], &[1, 2, 3]);
+    hosts[2].program.abandons_next_deletion.store(true, Ordering::SeqCst);
+    hosts[2].catalog.delete_group(ROOM).wait().unwrap();
+    assert_eq!(hosts[2].deletions(), 1);
+    hosts[2].wait_healthy();
+    hosts.pop().unwrap().close();
+    create(&hosts[0], &[1, 2, 3]);
+
+    let fenced = Host::open(&folder, 3);
+    let names_fence = |text: &String| text.contains("has left work behind");
+    eventually("a report", || fenced.node.health().unwrap().problems.into_iter().find(names_fence));
+    assert_eq!(fenced.program.starts.load(Ordering::SeqCst), 0);
+    let options = GroupOptions { group_id: ROOM, ..group_options(&[]) };
+    let started = fenced.node.start_group(options, recorder(Behaviour::default()).0);
+    assert!(started.is_err_and(|error| names_fence(&error.message)));
+    fenced.catalog.create_group(GroupSpec::new(OTHER, [3])).wait().unwrap();
+    fenced.catalog.delete_group(ROOM).wait().unwrap();
+    fenced.wait_healthy();
 }
 
 #[test]
