@@ -123,7 +123,7 @@ impl EventLoop {
             return refuse(
                 Code::Busy,
                 "has stopped, but a callback of its state machine, or an earlier `delete`, still \
-                 runs or was interrupted: if this lasts, restart the process",
+                 runs or has abandoned work: if this lasts, restart the process",
             );
         }
         match (self.deletions.0.get(&group_id), stopped.zip(held)) {

@@ -369,7 +369,7 @@ impl MachineQueue {
             tracing::warn!(
                 group = self.group_id,
                 "the group waits for a callback of its previous state machine, which still runs, \
-                 or was interrupted: if this lasts, restart the process"
+                 or has abandoned work: if this lasts, restart the process"
             );
         } else {
             self.call(Request::Open(self.reply(MachineAnswer::Opened)));

@@ -87,7 +87,7 @@ pub(super) fn of_node(facts: &NodeFacts<'_>, groups: &[Arc<GroupHandle>]) -> Hea
         let group_id = group.options.group_id;
         if !of_group.is_empty() && facts.lingering_groups.contains(&group_id) {
             of_group.push(String::from(
-                "a callback of its previous state machine still runs, or was interrupted: if this \
+                "a callback of its previous state machine still runs, or has abandoned work: if this \
                  lasts, restart the process",
             ));
         }
