@@ -5,7 +5,16 @@ import concurrent.futures
 import contextlib
 from collections.abc import Awaitable, Callable
 
-ABANDONING = ["unawaited", "cancelled", "timeout", "shield", "gather", "late gather", "task"]
+ABANDONING = [
+    "unawaited",
+    "cancelled",
+    "timeout",
+    "shield",
+    "gather",
+    "late gather",
+    "task",
+    "cause",
+]
 _tasks: list[object] = []
 
 
@@ -20,7 +29,14 @@ async def fail_beside_work(form: str, fail: Callable[[], Awaitable[object]]) -> 
 
     match form:
         case "awaited":
-            asyncio.get_running_loop().create_future()
+            # None of these stands for work.
+            of_others = asyncio.get_running_loop().create_future()
+            asyncio.get_running_loop().call_soon(of_others.add_done_callback, id)
+            waits = asyncio.sleep(60), asyncio.Event().wait(), asyncio.Queue[None]().get()
+            helpers = [asyncio.create_task(wait) for wait in waits]
+            await asyncio.sleep(0)
+            for helper in helpers:
+                helper.cancel()
             asyncio.get_running_loop().call_soon(job.set_result, None)
             await asyncio.wait_for(asyncio.gather(asyncio.wrap_future(job), asyncio.sleep(0)), 60)
         case "unawaited":
@@ -37,4 +53,9 @@ async def fail_beside_work(form: str, fail: Callable[[], Awaitable[object]]) -> 
             await asyncio.gather(asyncio.wrap_future(job), failed)
         case "task":
             _tasks.append(asyncio.create_task(work()))
+        case "cause":
+            try:
+                job.result(timeout=0)
+            finally:
+                await fail()
     await fail()

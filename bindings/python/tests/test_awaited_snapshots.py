@@ -332,6 +332,46 @@ def test_a_stop_ends_a_write_that_waits_for_a_slow_link(open_node: OpenNode) -> 
     asyncio.run(asyncio.wait_for(program(), TIMEOUT_S))
 
 
+@pytest.mark.parametrize("call", ["aread", "aread_folder"])
+def test_an_on_disk_group_that_is_stopped_during_a_read_starts_again(
+    open_node: OpenNode, tmp_path: Path, call: str
+) -> None:
+    (tmp_path / "source").mkdir()
+    (tmp_path / "source/file").write_bytes(STATE)
+    storage, gates = Memory(), asyncio.Queue[Gate]()
+    restores: list[Any] = []
+
+    class Files(Endless):
+        async def save_snapshot(self, prepared: None, writer: libraft.SnapshotWriter) -> None:
+            await writer.awrite_folder(tmp_path / "source")
+
+        async def restore_snapshot(self, reader: libraft.SnapshotReader) -> None:  # type: ignore[override]
+            restores.append(asyncio.current_task())
+            if len(restores) == 1:
+                gates.put_nowait(Gate(storage, "get"))
+            folder = tmp_path / f"restored-{len(restores)}"
+            await (reader.aread() if call == "aread" else reader.aread_folder(folder))
+
+    async def program() -> None:
+        async with open_node(1) as first, open_node(2, snapshot_storage=storage) as second:
+            formed = first.start_group(1, Files(), initial_members=ALONE)
+            await formed.propose(b"x")
+            await formed.stop()
+            group, learner = first.start_group(1, Files()), second.start_group(1, Files())
+            await group.wait_ready(TIMEOUT_S)
+            await group.change_membership([libraft.Change.add_learner(2, second.status().address)])
+            gate = await gates.get()
+            await gate.wait_reached()
+            await learner.stop()
+            # Only `aread` may end while its thread runs.
+            ended, _ = await asyncio.wait(restores, timeout=None if call == "aread" else 0.3)
+            gate.opened.set()
+            assert bool(ended) == (call == "aread")
+            await second.start_group(1, Files()).wait_ready(TIMEOUT_S)
+
+    asyncio.run(asyncio.wait_for(program(), TIMEOUT_S))
+
+
 @pytest.mark.parametrize("form", ["awaited", "job", *ABANDONING])
 def test_a_restore_is_repeated_only_if_it_has_left_no_work_behind(
     open_node: OpenNode, monkeypatch: pytest.MonkeyPatch, form: str

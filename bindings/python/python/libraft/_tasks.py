@@ -16,7 +16,7 @@ from collections.abc import Awaitable, Callable, Coroutine, Generator
 from typing import Any, Protocol, cast
 
 from libraft._jobs import Jobs
-from libraft._waits import Waits
+from libraft._waits import TrackedTask, Waits
 
 # How long a callback may continue after the program has cancelled one of its tasks.
 GRACE_S = 3.0
@@ -62,7 +62,7 @@ class Callback:
         self._loop: Any = None
         # Takes the place of the callback once that has ended cancelled.
         self._cleanup: Coroutine[Any, Any, None] | None = None
-        self._waits = Waits()
+        self.waits = Waits()
         self._has_failed_cleanly = False
         self.jobs = Jobs()
 
@@ -149,9 +149,9 @@ class Callback:
         try:
             return await awaitable
         except Exception as error:
-            await self._wait(self._waits.pending, self._loop.time() + GRACE_S)
-            # A timeout may also have ended a wait that blocks, and has no future.
-            self._has_failed_cleanly = self._waits.have_completed() and not _is_timeout(error)
+            await self._wait(self.waits.pending, self._loop.time() + GRACE_S)
+            # A timeout may also have ended a wait that has no future of its own.
+            self._has_failed_cleanly = self.waits.have_completed() and not _is_timeout(error)
             # `gather` leaves its other members running. The program may share all other tasks.
             for task in self._left_by_gather():
                 task.cancel()
@@ -233,14 +233,14 @@ class Callback:
         attributes = getattr(loop, "__dict__", {})
         hooks = {
             "run_in_executor": functools.partial(self.jobs.begin, loop.run_in_executor),
-            "create_future": functools.partial(self._waits.create_future, loop),
+            "create_future": functools.partial(self.waits.create_future, loop),
         }
         replaced = {name: attributes[name] for name in hooks if name in attributes}
         attributes.update(hooks)
         try:
             awaited = resume(*arguments)
             if asyncio.isfuture(awaited):
-                self._waits.add(awaited)
+                self.waits.add(awaited)
             return awaited
         finally:
             for name in hooks:
@@ -255,7 +255,7 @@ class Callback:
         task = CallbackTask(self, _Steps(coroutine, self._step_other), loop=loop, **options)
         self._others.add(task)
         task.add_done_callback(self._others.discard)
-        self._waits.add(task)
+        self.waits.add(task)
         return task
 
 
@@ -282,11 +282,11 @@ class _Steps(Coroutine[Any, Any, Any]):
         return getattr(self._coroutine, name)
 
 
-class CallbackTask(asyncio.Task[object]):
+class CallbackTask(TrackedTask):
     """The task of a callback, or one that it has created."""
 
     def __init__(self, owner: Callback, steps: _Steps, **options: Any) -> None:
-        self._owner = owner
+        self._owner, self.waits = owner, owner.waits
         self._is_in_task_group = False
         # The task of the callback that has passed this one to `gather`.
         self._gatherer: asyncio.Task[Any] | None = None
@@ -350,10 +350,19 @@ class CallbackTask(asyncio.Task[object]):
 
 
 def _is_timeout(error: Any) -> bool:
-    # By its name, because Python 3.10 has the class only from a backport.
-    if any(base.__name__ == "BaseExceptionGroup" for base in type(error).__mro__):
-        return any(map(_is_timeout, error.exceptions))
-    return isinstance(error, TimeoutError | asyncio.TimeoutError | concurrent.futures.TimeoutError)
+    """Also if the error has a timeout as its cause, as its context or in its group."""
+    errors, seen = [error], {id(None)}
+    while errors:
+        if id(error := errors.pop()) in seen:
+            continue
+        if isinstance(error, TimeoutError | asyncio.TimeoutError | concurrent.futures.TimeoutError):
+            return True
+        seen.add(id(error))
+        errors += [error.__cause__, error.__context__]
+        # By its name, because Python 3.10 has the class only from a backport.
+        if any(base.__name__ == "BaseExceptionGroup" for base in type(error).__mro__):
+            errors += error.exceptions
+    return False
 
 
 def start_task(awaitable: Awaitable[object], request: _Request) -> None:

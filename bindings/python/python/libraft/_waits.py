@@ -6,7 +6,18 @@ abandoned the wait: a timeout, a task group, `gather` or the callback itself.
 """
 
 import asyncio
+import sys
 from typing import Any
+
+# The futures that these modules and functions make only coordinate tasks. Any other may stand for
+# work. httpx cancels that of anyio's task group whenever it connects.
+_COORDINATORS = {
+    "asyncio.locks",
+    "asyncio.queues",
+    "asyncio.taskgroups",
+    "asyncio.tasks.sleep",
+    "anyio._backends._asyncio.__aexit__",
+}
 
 
 class Waits:
@@ -17,7 +28,7 @@ class Waits:
         self._has_cancelled = False
 
     def add(self, future: "asyncio.Future[Any]") -> None:
-        if future in self._pending:
+        if future in self._pending or isinstance(future, _Untracked):
             return
         self._pending.add(future)
         future.add_done_callback(self._remove)
@@ -27,7 +38,11 @@ class Waits:
                 self.add(member)
 
     def create_future(self, loop: asyncio.AbstractEventLoop) -> "asyncio.Future[Any]":
-        """It is added once something waits for it. Connections have futures that nobody awaits."""
+        """It is added once the callback waits for it. Connections have some that nobody awaits."""
+        caller = sys._getframe(1)
+        module, function = caller.f_globals.get("__name__"), caller.f_code.co_name
+        if module in _COORDINATORS or f"{module}.{function}" in _COORDINATORS:
+            return _Untracked(loop=loop)
         future = _Future(loop=loop)
         future.waits = self
         return future
@@ -37,17 +52,35 @@ class Waits:
 
     def have_completed(self) -> bool:
         return not self._has_cancelled and all(
-            future.done() and not future.cancelled() for future in self._pending
+            future.done() and not self._is_abandoned(future) for future in self._pending
         )
 
+    def owns(self, task: object) -> bool:
+        return isinstance(task, TrackedTask) and task.waits is self
+
+    def _is_abandoned(self, future: "asyncio.Future[Any]") -> bool:
+        # The waits of its own tasks are tracked themselves.
+        return future.cancelled() and not self.owns(future)
+
     def _remove(self, future: "asyncio.Future[Any]") -> None:
-        self._has_cancelled |= future.cancelled()
+        self._has_cancelled |= self._is_abandoned(future)
         self._pending.discard(future)
+
+
+class TrackedTask(asyncio.Task[object]):
+    """A task that adds each future that it awaits to `waits`."""
+
+    waits: Waits
+
+
+class _Untracked(asyncio.Future[Any]):
+    """A future that stands for no work which could change the state."""
 
 
 class _Future(asyncio.Future[Any]):
     waits: Waits
 
     def add_done_callback(self, callback: Any, /, **options: Any) -> None:
-        self.waits.add(self)
+        if self.waits.owns(asyncio.current_task(self.get_loop())):
+            self.waits.add(self)
         super().add_done_callback(callback, **options)

@@ -2,6 +2,7 @@
 
 import asyncio
 import concurrent.futures
+import contextlib
 import functools
 import gc
 import io
@@ -198,20 +199,69 @@ class SnapshotReader(io.RawIOBase):
     def aread_folder(self, path: "str | os.PathLike[str]") -> Coroutine[Any, Any, None]:
         """Like `read_folder`, but awaitable. The rules of `aread` apply.
 
-        If it is cancelled, it may still write one more piece to the folder.
+        If the restore is cancelled, it raises only when it has stopped writing to the folder. If
+        its task is cancelled, it may still write one more piece.
         """
-        return _awaitable(self, "aread_folder", lambda: self._native.read_folder(path))
+        return _awaitable(self, "aread_folder", lambda: self._native.read_folder(path), _to_its_end)
+
+
+async def _unless_cancelled(
+    stream: SnapshotWriter | SnapshotReader, running: "concurrent.futures.Future[_Result]"
+) -> _Result:
+    """A blocking call sees its cancellation only once the storage or the network has answered.
+
+    It changes no state, so unlike the future of `wrap_future`, this wait may be abandoned.
+    """
+    loop, may_continue = asyncio.get_running_loop(), asyncio.Event()
+
+    def notify(_: object) -> None:
+        with contextlib.suppress(RuntimeError):  # the event loop has closed
+            loop.call_soon_threadsafe(may_continue.set)
+
+    running.add_done_callback(notify)
+    # Always suspend, so that a callback that does not await the call fails every time.
+    await asyncio.sleep(0)
+    while not running.done() and not stream.cancelled:
+        timer = loop.call_later(_CHECK_INTERVAL_S, may_continue.set)
+        await may_continue.wait()
+        may_continue.clear()
+        timer.cancel()
+    return _result(stream, running)
+
+
+async def _to_its_end(
+    stream: SnapshotReader, running: "concurrent.futures.Future[_Result]"
+) -> _Result:
+    """For a call that changes files."""
+    future = asyncio.wrap_future(running)
+    try:
+        # Unlike a plain `await`, this always suspends.
+        await asyncio.wait([future])
+    finally:
+        future.cancel()
+    return _result(stream, running)
+
+
+def _result(
+    stream: SnapshotWriter | SnapshotReader, running: "concurrent.futures.Future[_Result]"
+) -> _Result:
+    if stream.cancelled:
+        raise ValueError("the snapshot was cancelled: its group has stopped or its node closes")
+    return running.result()
 
 
 def _awaitable(
-    stream: SnapshotWriter | SnapshotReader, name: str, blocking: Callable[[], _Result]
+    stream: SnapshotWriter | SnapshotReader,
+    name: str,
+    blocking: Callable[[], _Result],
+    wait: Callable[..., Coroutine[Any, Any, _Result]] = _unless_cancelled,
 ) -> Coroutine[Any, Any, _Result]:
     """Not a coroutine itself: the call must count as pending even if it is never awaited."""
     calls = stream._calls
 
     async def call() -> _Result:
         try:
-            result = await _unless_cancelled(stream, _on_thread(blocking))
+            result = await wait(stream, _on_thread(blocking))
         except BaseException as error:
             calls.end(repr(error))
             raise
@@ -221,23 +271,6 @@ def _awaitable(
     calls.begin(name)
     call.__qualname__ = name  # for Python's warning that it was never awaited
     return call()
-
-
-async def _unless_cancelled(
-    stream: SnapshotWriter | SnapshotReader, running: "concurrent.futures.Future[_Result]"
-) -> _Result:
-    """A blocking call sees its cancellation only once the storage or the network has answered."""
-    future = asyncio.wrap_future(running)
-    try:
-        # Always suspend, so that a callback that does not await the call fails every time.
-        await asyncio.sleep(0)
-        while not future.done() and not stream.cancelled:
-            await asyncio.wait([future], timeout=_CHECK_INTERVAL_S)
-        if stream.cancelled:
-            raise ValueError("the snapshot was cancelled: its group has stopped or its node closes")
-        return future.result()
-    finally:
-        future.cancel()
 
 
 def _on_thread(blocking: Callable[[], _Result]) -> "concurrent.futures.Future[_Result]":
