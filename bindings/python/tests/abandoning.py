@@ -13,6 +13,7 @@ ABANDONING = [
     "gather",
     "late gather",
     "task",
+    "cancelled task",
     "cause",
 ]
 _tasks: list[object] = []
@@ -34,9 +35,12 @@ async def fail_beside_work(form: str, fail: Callable[[], Awaitable[object]]) -> 
             asyncio.get_running_loop().call_soon(of_others.add_done_callback, id)
             waits = asyncio.sleep(60), asyncio.Event().wait(), asyncio.Queue[None]().get()
             helpers = [asyncio.create_task(wait) for wait in waits]
+            helpers.append(asyncio.create_task(asyncio.wait(helpers.copy())))
+            helpers.append(asyncio.create_task(asyncio.wait_for(asyncio.Event().wait(), 60)))
             await asyncio.sleep(0)
             for helper in helpers:
                 helper.cancel()
+            await asyncio.wait(helpers)
             asyncio.get_running_loop().call_soon(job.set_result, None)
             await asyncio.wait_for(asyncio.gather(asyncio.wrap_future(job), asyncio.sleep(0)), 60)
         case "unawaited":
@@ -53,6 +57,13 @@ async def fail_beside_work(form: str, fail: Callable[[], Awaitable[object]]) -> 
             await asyncio.gather(asyncio.wrap_future(job), failed)
         case "task":
             _tasks.append(asyncio.create_task(work()))
+        case "cancelled task":
+            # Like a request of httpx, this learns of the work's end through an event.
+            request = asyncio.create_task(asyncio.Event().wait())
+            try:
+                await fail()
+            finally:
+                request.cancel()
         case "cause":
             try:
                 job.result(timeout=0)

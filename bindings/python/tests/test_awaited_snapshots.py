@@ -376,7 +376,7 @@ def test_an_on_disk_group_that_is_stopped_during_a_read_starts_again(
 def test_a_restore_is_repeated_only_if_it_has_left_no_work_behind(
     open_node: OpenNode, monkeypatch: pytest.MonkeyPatch, form: str
 ) -> None:
-    monkeypatch.setattr("libraft._tasks.GRACE_S", 0)
+    monkeypatch.setattr("libraft._tasks.GRACE_S", 0.1)
     storage, may_return = Memory(), threading.Event()
     attempts: list[object] = []
 

@@ -436,7 +436,7 @@ def test_close_and_the_next_start_wait_for_the_thread_of_a_start(
 def test_a_failed_delete_is_repeated_and_fences_its_id_if_it_has_abandoned_work(
     open_node: OpenNode, monkeypatch: pytest.MonkeyPatch, form: str
 ) -> None:
-    monkeypatch.setattr("libraft._tasks.GRACE_S", 0)
+    monkeypatch.setattr("libraft._tasks.GRACE_S", 0.1)
     forms = [form]
 
     class ApiError(Exception):

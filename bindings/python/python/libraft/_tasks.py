@@ -149,9 +149,11 @@ class Callback:
         try:
             return await awaitable
         except Exception as error:
+            left_behind = self._unfinished_tasks()
             await self._wait(self.waits.pending, self._loop.time() + GRACE_S)
-            # A timeout may also have ended a wait that has no future of its own.
-            self._has_failed_cleanly = self.waits.have_completed() and not _is_timeout(error)
+            # These may also have ended a wait that has no future of its own.
+            is_cut_short = _is_timeout(error) or any(task.cancelled() for task in left_behind)
+            self._has_failed_cleanly = self.waits.have_completed() and not is_cut_short
             # `gather` leaves its other members running. The program may share all other tasks.
             for task in self._left_by_gather():
                 task.cancel()

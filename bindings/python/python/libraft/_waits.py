@@ -15,8 +15,12 @@ _COORDINATORS = {
     "asyncio.locks",
     "asyncio.queues",
     "asyncio.taskgroups",
+    "asyncio.tasks._cancel_and_wait",
+    "asyncio.tasks._wait",
     "asyncio.tasks.sleep",
+    "asyncio.tasks.wait_for",
     "anyio._backends._asyncio.__aexit__",
+    "anyio._backends._asyncio._wait",
 }
 
 
