@@ -146,9 +146,13 @@ impl Agent {
         let record = self.applied.state().record(group_id).cloned();
         let is_unopened =
             |it: Group| it.status().is_ok_and(|it| it.applied_index <= FORMATION_INDEX);
+        let may_be_pending = || {
+            let work = self.work.lock();
+            work.has_due || work.failures.contains_key(&group_id)
+        };
         let is_starting = self.applied.is_due(group_id)
             || self.work.lock().busy.contains_key(&group_id)
-            || self.replica(group_id, |_| true).is_some_and(is_unopened);
+            || self.replica(group_id, |_| true).map_or_else(may_be_pending, is_unopened);
         if let Some(record) = record.filter(|it| it.is_forming() || it.is_settled() && is_starting)
         {
             self.wait_serving(group_id, record.charter.generation, "exists already").await?;
@@ -417,9 +421,10 @@ impl Agent {
             () => None,
         };
         let advice = format!(
-            "it may wait for other moves to the same nodes, have no leader or no disk space, have a \
-             leader that is cut off from the catalog (`raftctl drain`), or have been recovered and \
-             not adopted: the health of the nodes {nodes:?} says which"
+            "it may fail to start on its members, wait for other moves to the same nodes, have no \
+             leader or no disk space, have a leader that is cut off from the catalog (`raftctl \
+             drain`), or have been recovered and not adopted: the health of the nodes {nodes:?} \
+             says which"
         );
         nodes.iter().filter_map(describe).chain([advice]).collect::<Vec<String>>().join("; ")
     }

@@ -397,6 +397,9 @@ fn a_fenced_id_is_deleted_but_does_not_start_again_in_this_process() {
     hosts[2].catalog.delete_group(ROOM).wait().unwrap();
     assert_eq!(hosts[2].deletions(), 1);
     hosts[2].wait_healthy();
+    let line = "libraft_catalog_fenced_groups{catalog=\"1\"} 1";
+    let reports = hosts.iter().map(|host| host.node.metrics().unwrap().contains(line));
+    assert!(reports.eq([false, false, true]));
     hosts.pop().unwrap().close();
     create(&hosts[0], &[1, 2, 3]);
 
@@ -410,6 +413,22 @@ fn a_fenced_id_is_deleted_but_does_not_start_again_in_this_process() {
     fenced.catalog.create_group(GroupSpec::new(OTHER, [3])).wait().unwrap();
     fenced.catalog.delete_group(ROOM).wait().unwrap();
     fenced.wait_healthy();
+}
+
+#[test]
+fn a_fence_outlasts_the_emptying_of_its_node() {
+    let folder = Folder::new();
+    let mut hosts = hosts(&folder, 3);
+    create(&hosts[2], &[1, 2, 3]);
+    hosts[2].program.abandons_next_deletion.store(true, Ordering::SeqCst);
+    hosts[2].catalog.delete_group(ROOM).wait().unwrap();
+    hosts.pop().unwrap().close();
+    std::fs::remove_dir_all(folder.node(3)).unwrap();
+
+    let emptied = Host::open(&folder, 3);
+    let options = GroupOptions { group_id: ROOM, ..group_options(&[]) };
+    let started = emptied.node.start_group(options, recorder(Behaviour::default()).0);
+    assert!(started.is_err_and(|error| error.message.contains("has left work behind")));
 }
 
 #[test]
@@ -625,15 +644,27 @@ fn a_creation_reports_a_state_machine_that_fails_to_open_only_on_its_own_node() 
 
 #[test]
 fn a_repeated_creation_ends_only_when_the_group_runs() {
+    repeat_a_creation_while_starts_fail(3);
+}
+
+#[test]
+fn a_repeated_creation_waits_for_its_own_node_although_the_group_has_settled() {
+    repeat_a_creation_while_starts_fail(1);
+}
+
+fn repeat_a_creation_while_starts_fail(failing: usize) {
     let folder = Folder::new();
     let hosts = hosts(&folder, 3);
     let refuse = |refuses| {
-        hosts.iter().for_each(|it| it.program.refuses_start.store(refuses, Ordering::SeqCst))
+        hosts[..failing]
+            .iter()
+            .for_each(|it| it.program.refuses_start.store(refuses, Ordering::SeqCst))
     };
     let (catalog, spec) = (&hosts[0].catalog, GroupSpec::new(ROOM, 1..=3));
     refuse(true);
     let _first = catalog.create_group(spec.clone()).submit().unwrap();
-    eventually("the record", || catalog.list_groups().wait().ok()?.pop());
+    let listed = || catalog.list_groups().wait().ok()?.pop();
+    eventually("the record", || listed().filter(|it| it.settled || failing == 3));
     let (node, (sender, ended)) = (hosts[0].node.clone(), std::sync::mpsc::channel());
     let repeated = catalog.create_group(spec).on_complete(move |result| {
         sender.send((result.unwrap_err().code, node.group(ROOM).is_some())).unwrap();

@@ -161,9 +161,8 @@ impl EventLoop {
     pub(super) fn start_group(&mut self, group: Arc<GroupHandle>, machine: NewMachine) {
         let (key, node) = (group.key, &self.node);
         let (inbox, threads) = (node.inbox.clone(), node.machine_threads.clone());
-        let (incarnation, system) = (node.identity.incarnation, node.system.clone());
-        let queue =
-            Arc::new(MachineQueue::new(&group, incarnation, machine, inbox, threads, system));
+        let (owner, system) = (node.state_owner, node.system.clone());
+        let queue = Arc::new(MachineQueue::new(&group, owner, machine, inbox, threads, system));
         self.keys.insert(group.options.group_id, key);
         self.missed_groups.started(group.options.group_id);
         let hosted = HostedGroup {

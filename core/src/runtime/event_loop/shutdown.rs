@@ -94,10 +94,10 @@ impl EventLoop {
         self.node.completions.stop();
         // Panics in the program's code are caught and logged where they happen.
         let _ = completion_thread.join();
-        for state in lingering::on_disk(self.node.system.process(), self.node.identity.incarnation)
-        {
+        for state in lingering::on_disk(self.node.state_owner) {
             let group = state.group_id;
-            tracing::info!(group, "the directory stays locked until the last callback has ended");
+            let end = if lingering::is_fenced(state) { "process" } else { "last callback" };
+            tracing::info!(group, "the directory stays locked until the {end} has ended");
             let kept = directory.keep_locked();
             lingering::wait(state, move || drop(kept));
         }

@@ -10,6 +10,8 @@
 //! If its end cannot be observed, it *fences* the id for the life of the process.
 
 use std::collections::BTreeMap;
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
+use std::path::Path;
 
 use crate::machine::{Fence, MachineKind, StateGuard};
 use crate::os::lock::Mutex;
@@ -17,13 +19,38 @@ use crate::os::process_local::ProcessLocal;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{GroupId, Uuid};
 
+/// Identifies the node for which the program keeps a state.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(in crate::runtime) struct Owner {
+    /// See [`System::process`](super::super::system::System::process).
+    process: u64,
+    incarnation: Uuid,
+    /// A collision would only make a group wait.
+    directory_hash: u64,
+}
+
+impl Owner {
+    const MIN: Owner = Owner { process: 0, incarnation: Uuid([0; 16]), directory_hash: 0 };
+
+    pub(in crate::runtime) fn new(process: u64, incarnation: Uuid, directory: &Path) -> Owner {
+        let directory = std::path::absolute(directory).unwrap_or_else(|_| directory.into());
+        let directory_hash = BuildHasherDefault::<DefaultHasher>::default().hash_one(directory);
+        Owner { process, incarnation, directory_hash }
+    }
+
+    /// The program's states may stay where they are when a directory is moved or emptied.
+    fn shares_states_with(self, other: Owner) -> bool {
+        self.process == other.process
+            && (self.incarnation == other.incarnation
+                || self.directory_hash == other.directory_hash)
+    }
+}
+
 /// Identifies the state of a replica.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(in crate::runtime) struct StateId {
-    /// See [`System::process`](super::super::system::System::process).
-    pub(in crate::runtime) process: u64,
-    pub(in crate::runtime) incarnation: Uuid,
     pub(in crate::runtime) group_id: GroupId,
+    pub(in crate::runtime) owner: Owner,
 }
 
 #[derive(Default)]
@@ -31,10 +58,20 @@ struct Guarded {
     guards: usize,
     is_on_disk: bool,
     is_fenced: bool,
-    waiters: Vec<Box<dyn FnOnce() + Send>>,
+    waiters: Vec<(StateId, Box<dyn FnOnce() + Send>)>,
 }
 
-static GUARDED: ProcessLocal<Mutex<BTreeMap<StateId, Guarded>>> = ProcessLocal::new();
+type Table = BTreeMap<StateId, Guarded>;
+
+static GUARDED: ProcessLocal<Mutex<Table>> = ProcessLocal::new();
+
+/// The entries of a state, under each owner that it has had.
+fn entries(table: &mut Table, state: StateId) -> impl Iterator<Item = &mut Guarded> {
+    (table.range_mut(StateId { owner: Owner::MIN, ..state }..))
+        .take_while(move |(it, _)| it.group_id == state.group_id)
+        .filter(move |(it, _)| it.owner.shares_states_with(state.owner))
+        .map(|(_, guarded)| guarded)
+}
 
 struct Guard(StateId);
 
@@ -56,8 +93,15 @@ impl Drop for Guard {
         guarded.guards -= 1;
         let is_free = guarded.guards == 0 && !guarded.is_fenced;
         let released = if is_free { table.remove(&self.0) } else { None };
+        let mut ready = Vec::new();
+        for (state, waiter) in released.into_iter().flat_map(|it| it.waiters) {
+            match entries(&mut table, state).next() {
+                Some(other) => other.waiters.push((state, waiter)),
+                None => ready.push(waiter),
+            }
+        }
         drop(table);
-        released.into_iter().flat_map(|it| it.waiters).for_each(|waiter| waiter());
+        ready.into_iter().for_each(|waiter| waiter());
     }
 }
 
@@ -71,11 +115,15 @@ pub(in crate::runtime) fn guard(state: StateId, kind: MachineKind) -> StateGuard
 }
 
 pub(in crate::runtime) fn is_guarded(state: StateId) -> bool {
-    GUARDED.get().lock().get(&state).is_some_and(|it| it.guards > 0)
+    entries(&mut GUARDED.get().lock(), state).any(|it| it.guards > 0)
+}
+
+pub(in crate::runtime) fn is_fenced(state: StateId) -> bool {
+    entries(&mut GUARDED.get().lock(), state).any(|it| it.is_fenced)
 }
 
 pub(in crate::runtime) fn check_not_fenced(state: StateId) -> Result<()> {
-    if GUARDED.get().lock().get(&state).is_some_and(|it| it.is_fenced) {
+    if is_fenced(state) {
         return Err(Error::rejected(Code::OpenFailed, describe_fence(state)));
     }
     Ok(())
@@ -90,15 +138,16 @@ fn describe_fence(state: StateId) -> String {
 }
 
 /// The guarded states of a node's on-disk state machines, and its fenced ones.
-pub(in crate::runtime) fn on_disk(process: u64, incarnation: Uuid) -> Vec<StateId> {
-    let [first, last] =
-        [0, GroupId::MAX].map(|group_id| StateId { process, incarnation, group_id });
+pub(in crate::runtime) fn on_disk(owner: Owner) -> Vec<StateId> {
     let table = GUARDED.get().lock();
-    table.range(first..=last).filter(|(_, it)| it.is_on_disk).map(|(state, _)| *state).collect()
+    let owned = table.iter().filter(|(state, _)| state.owner.shares_states_with(owner));
+    owned.filter(|(_, it)| it.is_on_disk).map(|(state, _)| *state).collect()
 }
 
 /// Returns whether the state is guarded or fenced. If so, `waiter` is called when it is neither.
 pub(in crate::runtime) fn wait(state: StateId, waiter: impl FnOnce() + Send + 'static) -> bool {
     let mut table = GUARDED.get().lock();
-    table.get_mut(&state).map(|guarded| guarded.waiters.push(Box::new(waiter))).is_some()
+    let Some(guarded) = entries(&mut table, state).next() else { return false };
+    guarded.waiters.push((state, Box::new(waiter)));
+    true
 }

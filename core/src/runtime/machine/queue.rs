@@ -15,7 +15,7 @@ use super::super::calls::group_handle::GroupHandle;
 use super::super::calls::inbox::{Command, Inbox, MachineAnswer, NewMachine};
 use super::super::calls::GroupKey;
 use super::super::system::System;
-use super::lingering::{self, StateId};
+use super::lingering::{self, Owner, StateId};
 use super::save_activity::SaveActivity;
 use super::threads::MachineThreads;
 use crate::diagnostics::metrics::GroupMetrics;
@@ -26,7 +26,7 @@ use crate::machine::{
 };
 use crate::os::lock::{Mutex, MutexGuard};
 use crate::types::cancellation::Cancellation;
-use crate::types::ids::{GroupId, Uuid};
+use crate::types::ids::GroupId;
 use crate::types::message::AppliedEntry;
 
 /// A request to a state machine.
@@ -171,7 +171,7 @@ struct State {
 impl MachineQueue {
     pub(in crate::runtime) fn new(
         group: &GroupHandle,
-        incarnation: Uuid,
+        owner: Owner,
         machine: NewMachine,
         inbox: Arc<Inbox>,
         threads: Arc<MachineThreads>,
@@ -181,7 +181,7 @@ impl MachineQueue {
         MachineQueue {
             key: group.key,
             group_id,
-            state_id: StateId { process: system.process(), incarnation, group_id },
+            state_id: StateId { group_id, owner },
             has_open_request: AtomicBool::new(false),
             kind: machine.kind,
             quick: machine.quick,

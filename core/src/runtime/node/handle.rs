@@ -17,7 +17,7 @@ use super::super::calls::{closed, Done};
 use super::super::connections::BlockingConnections;
 use super::super::control::Control;
 use super::super::handlers::Handlers;
-use super::super::machine::lingering::{self, StateId};
+use super::super::machine::lingering::{self, Owner, StateId};
 use super::super::machine::threads::MachineThreads;
 use super::super::memory::Budget;
 use super::super::request_slots::RequestSlots;
@@ -55,6 +55,7 @@ use crate::types::storage::Storage;
 pub(crate) struct NodeHandle {
     pub(crate) options: NodeOptions,
     pub(crate) identity: Identity,
+    pub(in crate::runtime) state_owner: Owner,
     /// The address that peers connect to.
     pub(crate) advertised_address: String,
     /// `options` with that address, which all replicas share.
@@ -211,6 +212,7 @@ impl NodeHandle {
         let machine_snapshots =
             MachineSnapshots::new(store, saves, sends, system.clone(), has_storage);
         NodeHandle {
+            state_owner: Owner::new(system.process(), identity.incarnation, &options.directory),
             budget: Arc::new(Budget::new(options.memory_bytes_max)),
             options_of_replicas: Arc::new(NodeOptions {
                 advertised_address: advertised_address.clone(),
@@ -467,7 +469,7 @@ impl NodeHandle {
         missed_groups.retain(|(id, _)| !runs(id) && awaited_groups.binary_search(id).is_err());
         let (awaited_from_catalog, awaited_groups) = (awaited_groups.into_iter())
             .partition(|id| self.recovered_lineage(*id).is_some_and(|held| held.generation != 0));
-        let lingering = lingering::on_disk(self.system.process(), self.identity.incarnation);
+        let lingering = lingering::on_disk(self.state_owner);
         let facts = NodeFacts {
             status: self.status(),
             options: &self.options,
@@ -513,8 +515,14 @@ impl NodeHandle {
         lingering::check_not_fenced(self.state_id(group_id))
     }
 
+    pub(crate) fn count_fenced_groups(&self) -> usize {
+        let states = lingering::on_disk(self.state_owner).into_iter();
+        let fenced = states.filter(|state| lingering::is_fenced(*state));
+        fenced.map(|state| state.group_id).collect::<BTreeSet<GroupId>>().len()
+    }
+
     pub(in crate::runtime) fn state_id(&self, group_id: GroupId) -> StateId {
-        StateId { process: self.system.process(), incarnation: self.identity.incarnation, group_id }
+        StateId { group_id, owner: self.state_owner }
     }
 
     pub(in crate::runtime) fn record_rollback_claim(&self, by: NodeId) {
