@@ -14,6 +14,8 @@ ABANDONING = [
     "late gather",
     "task",
     "cancelled task",
+    "failing task",
+    "hidden timeout",
     "cause",
 ]
 _tasks: list[object] = []
@@ -27,6 +29,13 @@ async def fail_beside_work(form: str, fail: Callable[[], Awaitable[object]]) -> 
     async def work() -> None:
         # Like anyio, this does not ask the event loop for the future.
         await asyncio.Future()
+
+    async def give_up(error: Exception) -> None:
+        # This is how aiohttp ends a request.
+        response = asyncio.get_running_loop().create_future()
+        asyncio.get_running_loop().call_soon(response.set_exception, error)
+        with contextlib.suppress(type(error)):
+            await response
 
     match form:
         case "awaited":
@@ -64,6 +73,13 @@ async def fail_beside_work(form: str, fail: Callable[[], Awaitable[object]]) -> 
                 await fail()
             finally:
                 request.cancel()
+        case "failing task":
+            try:
+                await fail()
+            finally:
+                _tasks.append(asyncio.create_task(give_up(ConnectionResetError())))
+        case "hidden timeout":
+            await asyncio.gather(give_up(TimeoutError()), return_exceptions=True)
         case "cause":
             try:
                 job.result(timeout=0)

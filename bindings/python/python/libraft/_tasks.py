@@ -6,7 +6,6 @@ cancelled tasks, so the callback would succeed without their work.
 """
 
 import asyncio
-import concurrent.futures
 import contextlib
 import contextvars
 import functools
@@ -16,7 +15,7 @@ from collections.abc import Awaitable, Callable, Coroutine, Generator
 from typing import Any, Protocol, cast
 
 from libraft._jobs import Jobs
-from libraft._waits import TrackedTask, Waits
+from libraft._waits import TrackedTask, Waits, is_timeout
 
 # How long a callback may continue after the program has cancelled one of its tasks.
 GRACE_S = 3.0
@@ -149,10 +148,9 @@ class Callback:
         try:
             return await awaitable
         except Exception as error:
-            left_behind = self._unfinished_tasks()
+            # A task that is left behind may give up its work in any way, and nobody would notice.
+            is_cut_short = is_timeout(error) or bool(self._unfinished_tasks())
             await self._wait(self.waits.pending, self._loop.time() + GRACE_S)
-            # These may also have ended a wait that has no future of its own.
-            is_cut_short = _is_timeout(error) or any(task.cancelled() for task in left_behind)
             self._has_failed_cleanly = self.waits.have_completed() and not is_cut_short
             # `gather` leaves its other members running. The program may share all other tasks.
             for task in self._left_by_gather():
@@ -349,22 +347,6 @@ class CallbackTask(TrackedTask):
 
     def call_after_jobs(self, action: Callable[[], object]) -> None:
         self._owner.jobs.call_when_ended(action)
-
-
-def _is_timeout(error: Any) -> bool:
-    """Also if the error has a timeout as its cause, as its context or in its group."""
-    errors, seen = [error], {id(None)}
-    while errors:
-        if id(error := errors.pop()) in seen:
-            continue
-        if isinstance(error, TimeoutError | asyncio.TimeoutError | concurrent.futures.TimeoutError):
-            return True
-        seen.add(id(error))
-        errors += [error.__cause__, error.__context__]
-        # By its name, because Python 3.10 has the class only from a backport.
-        if any(base.__name__ == "BaseExceptionGroup" for base in type(error).__mro__):
-            errors += error.exceptions
-    return False
 
 
 def start_task(awaitable: Awaitable[object], request: _Request) -> None:

@@ -1,11 +1,12 @@
 """The futures and tasks for which a callback waits.
 
 Work outside the event loop, on a thread or a server, reports its end through a future. So unless
-each of them has got a result or an exception, that work may continue. It does not matter what has
-abandoned the wait: a timeout, a task group, `gather` or the callback itself.
+each of them has got a result, or an exception other than a timeout, that work may continue. It does
+not matter what has abandoned the wait: a timeout, a task group, `gather` or the callback itself.
 """
 
 import asyncio
+import concurrent.futures
 import sys
 from typing import Any
 
@@ -29,7 +30,7 @@ class Waits:
 
     def __init__(self) -> None:
         self._pending: set[asyncio.Future[Any]] = set()
-        self._has_cancelled = False
+        self._has_abandoned = False
 
     def add(self, future: "asyncio.Future[Any]") -> None:
         if future in self._pending or isinstance(future, _Untracked):
@@ -55,7 +56,7 @@ class Waits:
         return [future for future in self._pending if not future.done()]
 
     def have_completed(self) -> bool:
-        return not self._has_cancelled and all(
+        return not self._has_abandoned and all(
             future.done() and not self._is_abandoned(future) for future in self._pending
         )
 
@@ -63,12 +64,31 @@ class Waits:
         return isinstance(task, TrackedTask) and task.waits is self
 
     def _is_abandoned(self, future: "asyncio.Future[Any]") -> bool:
-        # The waits of its own tasks are tracked themselves.
-        return future.cancelled() and not self.owns(future)
+        if future.cancelled():
+            # The waits of its own tasks are tracked themselves.
+            return not self.owns(future)
+        # `exception()` would keep asyncio from logging one that the program never retrieves.
+        return is_timeout(getattr(future, "_exception", None))
 
     def _remove(self, future: "asyncio.Future[Any]") -> None:
-        self._has_cancelled |= self._is_abandoned(future)
+        self._has_abandoned |= self._is_abandoned(future)
         self._pending.discard(future)
+
+
+def is_timeout(error: Any) -> bool:
+    """Also if the error has a timeout as its cause, as its context or in its group."""
+    errors, seen = [error], {id(None)}
+    while errors:
+        if id(error := errors.pop()) in seen:
+            continue
+        if isinstance(error, TimeoutError | asyncio.TimeoutError | concurrent.futures.TimeoutError):
+            return True
+        seen.add(id(error))
+        errors += [error.__cause__, error.__context__]
+        # By its name, because Python 3.10 has the class only from a backport.
+        if any(base.__name__ == "BaseExceptionGroup" for base in type(error).__mro__):
+            errors += error.exceptions
+    return False
 
 
 class TrackedTask(asyncio.Task[object]):
