@@ -102,8 +102,9 @@ impl Catalog {
     ///         (Code.UNKNOWN_MEMBER), or an argument is wrong.
     ///     Error: No majority of the members runs (Code.UNREACHABLE), or no majority of them or of
     ///         the catalog's voters has space (Code.NO_SPACE).
-    ///     OutcomeUnknownError: No majority has started the group in time, or its state machine has
-    ///         failed to open on this node (Code.OPEN_FAILED).
+    ///     OutcomeUnknownError: No majority has started the group in time.
+    ///     StateMachineError: The group exists, but its state machine has failed to open on this
+    ///         node (Code.OPEN_FAILED).
     #[pyo3(
         signature = (group_id, members, *, data=None, machine_version=None),
         text_signature = "($self, group_id, members, *, data=b'', machine_version=0)"

@@ -68,6 +68,11 @@ impl Group {
         self.group.group_id()
     }
 
+    /// Whether this is the group's state machine. Exact only until that is destroyed.
+    fn _has_machine(&self, machine: &Bound<'_, PyAny>) -> bool {
+        self.state.machine == machine.as_ptr() as usize
+    }
+
     /// Waits until the group has a leader and this node has applied what was committed before.
     ///
     /// Returns a Future of None. It raises the group's failure if it has one, or UnavailableError

@@ -99,7 +99,7 @@ impl Node {
         let options = GroupOptions { group_id, ..group_options(py, options)? };
         self.open.process.check().or_raise(py)?;
         let checked = Checked::new(machine, running_loop(py)?, "start_group")?;
-        let state = GroupState::new(checked.callback_loop());
+        let state = GroupState::with_machine(checked.callback_loop(), machine.as_ptr() as usize);
         let machine = checked.into_machine(Arc::downgrade(&self.open), group_id);
         let start = || self.open.started.add(self.open.node.start_group(options, machine)?, state);
         Ok(Group::new(self.open.clone(), exclusively(py, start).or_raise(py)?))
@@ -349,8 +349,8 @@ impl Node {
     /// coroutine on the event loop that callbacks run on, this begins to close the node and raises
     /// UsageError: use `aclose` there.
     ///
-    /// If a failed callback has stopped a group and no call has raised the failure, this raises it.
-    /// The node is closed anyway.
+    /// If a failed callback has stopped a group and no call to that group has raised the failure,
+    /// this raises it. The node is closed anyway.
     fn close(&self, py: Python<'_>) -> PyResult<()> {
         self.close_and_wait(py, false)
     }

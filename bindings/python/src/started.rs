@@ -26,13 +26,19 @@ pub struct GroupState {
     /// The address of the event loop on which the group's callbacks run, or 0. A call that blocked
     /// this event loop would wait for itself.
     pub callback_loop: usize,
+    /// The address of the program's state machine, or 0. A reference would keep it after `destroy`.
+    pub machine: usize,
     /// Whether the program has got the failure of a callback, from a call or from `close`.
     failure_raised: AtomicBool,
 }
 
 impl GroupState {
     pub fn new(callback_loop: usize) -> Arc<GroupState> {
-        Arc::new(GroupState { callback_loop, failure_raised: AtomicBool::new(false) })
+        GroupState::with_machine(callback_loop, 0)
+    }
+
+    pub fn with_machine(callback_loop: usize, machine: usize) -> Arc<GroupState> {
+        Arc::new(GroupState { callback_loop, machine, failure_raised: AtomicBool::new(false) })
     }
 
     /// Records that the program gets this error.

@@ -217,6 +217,31 @@ def test_members_with_equal_rows_pass_the_comparison_and_another_row_fails_it(
     wait_for(lambda: [one.node_id for one in members() if one.different_at_index] == [3])
 
 
+def test_a_database_refuses_the_state_machine_of_another_group(
+    open_node: OpenNode, tmp_path: Path
+) -> None:
+    machines: dict[int, Ledger] = {}
+
+    class Tenants(libraft.GroupFactory):
+        def start(self, group: libraft.CatalogGroup) -> Ledger:
+            machines[group.group_id] = Ledger(tmp_path / f"{group.generation}.db")
+            return machines[group.group_id]
+
+        def delete(self, group: libraft.CatalogGroup) -> None:
+            del machines[group.group_id]
+
+    node = open_node()
+    catalog = node.start_catalog(1, Tenants(), initial_members=ALONE, proposal_timeout_ms=60_000)
+    catalog.wait_ready(TIMEOUT_S).result()
+    for group_id in 7, 8:
+        catalog.create_group(group_id, [1]).result()
+    group = node.group(7)
+    assert group is not None
+    assert Database(group, machines[7]).propose(1) == 1
+    with fails(Code.INVALID_ARGUMENT, "another state machine"):
+        Database(group, machines[8])
+
+
 def test_a_coroutine_proposes_and_reads_without_waiting_for_the_group_to_form(
     open_node: OpenNode, tmp_path: Path
 ) -> None:

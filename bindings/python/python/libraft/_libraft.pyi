@@ -709,8 +709,8 @@ class Node:
         coroutine on the event loop that callbacks run on, this begins to close the node and raises
         UsageError: use `aclose` there.
 
-        If a failed callback has stopped a group and no call has raised the failure, this raises it.
-        The node is closed anyway.
+        If a failed callback has stopped a group and no call to that group has raised the failure,
+        this raises it. The node is closed anyway.
         """
 
     def aclose(self) -> Future[None]:
@@ -750,6 +750,9 @@ class Group:
     @property
     def group_id(self) -> int:
         """The group's id."""
+
+    def _has_machine(self, machine: object) -> bool:
+        """Whether this is the group's state machine. Exact only until that is destroyed."""
 
     def wait_ready(self, timeout: float = 30.0) -> Future[None]:
         """Waits until the group has a leader and this node has applied what was committed before.
@@ -946,8 +949,9 @@ class Catalog:
                 (Code.UNKNOWN_MEMBER), or an argument is wrong.
             Error: No majority of the members runs (Code.UNREACHABLE), or no majority of them or of
                 the catalog's voters has space (Code.NO_SPACE).
-            OutcomeUnknownError: No majority has started the group in time, or its state machine has
-                failed to open on this node (Code.OPEN_FAILED).
+            OutcomeUnknownError: No majority has started the group in time.
+            StateMachineError: The group exists, but its state machine has failed to open on this
+                node (Code.OPEN_FAILED).
         """
 
     def move_replica(self, group_id: int, from_node: int, to_node: int) -> Future[CatalogGroup]:

@@ -48,6 +48,10 @@ class Database:
         if not isinstance(group, Group) or not isinstance(machine, SqliteStateMachine):
             message = "Database takes a Group, and the SqliteStateMachine that it was started with"
             raise ArgumentTypeError(message, code=Code.INVALID_ARGUMENT)
+        if not group._has_machine(machine):
+            raise encoding.invalid(
+                f"group {group.group_id} was started with another state machine: pass that one"
+            )
         if not isinstance(idempotency_window_ms, int) or idempotency_window_ms < 1:
             raise encoding.invalid("`idempotency_window_ms` must be an int of at least 1")
         self.group = group
