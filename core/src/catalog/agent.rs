@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use super::due::Due;
 use super::machine::{entry_of, outcome_of, Applied};
 use super::state::{Command, State};
 use crate::os::lock::Mutex;
@@ -48,8 +49,7 @@ pub struct Agent {
 pub struct Work {
     /// The groups that are being started or deleted here, and since when.
     pub busy: BTreeMap<GroupId, Instant>,
-    /// Further groups wait for a place among those.
-    pub has_due: bool,
+    pub due: Due,
     /// No callback begins, because the node's previous catalog is still in a callback.
     pub awaits_predecessor: bool,
     /// Why a group could not be started or deleted here.
@@ -256,7 +256,7 @@ impl Agent {
     pub fn problems(&self) -> Vec<String> {
         let is_ready = self.ready().is_set();
         let (mut problems, work) = (self.recoveries(), self.work.lock());
-        if work.awaits_predecessor && work.has_due {
+        if work.awaits_predecessor && !work.due.is_empty() {
             problems.push("a callback of the previous catalog still runs".to_string());
         } else if !is_ready {
             problems.push(String::from(match () {
@@ -265,7 +265,7 @@ impl Agent {
                 () => "the catalog has not caught up on this node yet",
             }));
         }
-        if is_ready && work.busy.is_empty() && !work.has_due && !self.is_outside() {
+        if is_ready && work.busy.is_empty() && work.due.is_empty() && !self.is_outside() {
             let stopped = self.stopped_groups().into_iter();
             problems.extend(stopped.filter(|id| !work.failures.contains_key(id)).map(|id| {
                 format!("group {id}: it is stopped on this node, until the catalog starts again")

@@ -143,19 +143,23 @@ impl Agent {
     /// Waits for another call's creation. This call may be its repetition, whose caller then relies
     /// on the group.
     async fn wait_created(&self, group_id: GroupId) -> Result<()> {
-        let record = self.applied.state().record(group_id).cloned();
+        let Some(record) = self.applied.state().record(group_id).cloned() else { return Ok(()) };
         let is_unopened =
             |it: Group| it.status().is_ok_and(|it| it.applied_index <= FORMATION_INDEX);
-        let may_be_pending = || {
+        let is_pending = || {
             let work = self.work.lock();
-            work.has_due || work.failures.contains_key(&group_id)
+            work.due.contains(group_id) || work.failures.contains_key(&group_id)
         };
         let is_starting = self.applied.is_due(group_id)
             || self.work.lock().busy.contains_key(&group_id)
-            || self.replica(group_id, |_| true).map_or_else(may_be_pending, is_unopened);
-        if let Some(record) = record.filter(|it| it.is_forming() || it.is_settled() && is_starting)
-        {
-            self.wait_serving(group_id, record.charter.generation, "exists already").await?;
+            || self.replica(group_id, |_| true).map_or_else(is_pending, is_unopened);
+        let (generation, decided) = (record.charter.generation, "exists already");
+        if record.is_forming() || record.is_settled() && is_starting {
+            self.wait_serving(group_id, generation, decided).await?;
+        } else if is_starting && record.is_on(self.node_id()) {
+            // It need not wait for the move.
+            let runs = |_: &State| self.replica(group_id, |it| it == generation).is_some();
+            self.wait_settled_or(group_id, generation, decided, runs).await?;
         }
         Ok(())
     }

@@ -60,6 +60,7 @@ mod placement;
 mod probe;
 
 mod agent;
+mod due;
 mod machine;
 mod state;
 

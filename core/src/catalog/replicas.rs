@@ -13,12 +13,12 @@
 //! Only a limited number of the program's callbacks run at a time, and they may hang. Work that
 //! needs none does not wait for them: see [`Replicas::supervise`].
 
-use std::collections::BTreeSet;
 use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::pin::pin;
 use std::sync::Arc;
 
 use super::agent::{Agent, Work};
+use super::due::Due;
 use super::group::{CatalogGroup, GroupFactory};
 use super::state::{Command, Eviction, Record, State};
 use super::{adoption, placement, probe};
@@ -62,26 +62,6 @@ enum Step {
     Disown(&'static str),
 }
 
-/// The groups that wait for a place among the busy ones. They are taken round-robin, or those whose
-/// callbacks keep failing would starve all higher ids.
-#[derive(Default)]
-struct Due {
-    groups: BTreeSet<GroupId>,
-    next: GroupId,
-}
-
-impl Due {
-    fn take(&mut self, count: usize, is_free: impl Fn(&GroupId) -> bool) -> Vec<GroupId> {
-        let in_turn = self.groups.range(self.next..).chain(self.groups.range(..self.next));
-        let taken: Vec<GroupId> = in_turn.copied().filter(is_free).take(count).collect();
-        for group_id in &taken {
-            self.groups.remove(group_id);
-            self.next = group_id.wrapping_add(1);
-        }
-        taken
-    }
-}
-
 impl Replicas {
     pub fn new(agent: Arc<Agent>, factory: Arc<dyn GroupFactory>) -> Replicas {
         Replicas { agent, factory, has_waited: Arc::default() }
@@ -89,7 +69,7 @@ impl Replicas {
 
     /// Returns when the catalog has ended, and no callback runs any more.
     pub async fn run(self) {
-        let (agent, mut due, mut was_current) = (&self.agent, Due::default(), false);
+        let (agent, mut was_current) = (&self.agent, false);
         let is_current = || agent.caught_up.is_set() && !agent.is_outside();
         agent.work.lock().awaits_predecessor = true;
         detach(&agent.scheduler, watch_predecessor(agent.clone()));
@@ -105,11 +85,7 @@ impl Replicas {
             }
             let (new, more) = agent.applied.take_due();
             new.iter().for_each(|group_id| self.supervise(*group_id));
-            due.groups.extend(new);
-            if agent.applied.ended.is_set() {
-                due.groups.clear();
-            }
-            let (begun, is_idle) = self.admit(&mut due);
+            let (begun, is_idle) = self.admit(new);
             if is_idle && agent.applied.ended.is_set() {
                 if !agent.work.lock().awaits_predecessor {
                     agent.node.release_factory();
@@ -185,16 +161,21 @@ impl Replicas {
         held.is_some_and(|(record, held)| record.has_superseded(group_id, held.formation))
     }
 
-    /// Takes the groups for which there is room. Also returns whether no work is left.
-    fn admit(&self, due: &mut Due) -> (Vec<GroupId>, bool) {
-        let Work { busy, has_due, awaits_predecessor, .. } = &mut *self.agent.work.lock();
+    /// Queues the `new` groups, and takes those for which there is room. Also returns whether no
+    /// work is left.
+    fn admit(&self, new: impl IntoIterator<Item = GroupId>) -> (Vec<GroupId>, bool) {
+        let has_ended = self.agent.applied.ended.is_set();
+        let Work { busy, due, awaits_predecessor, .. } = &mut *self.agent.work.lock();
+        due.extend(new);
+        if has_ended {
+            *due = Due::default();
+        }
         // The callbacks of two catalogs must not overlap.
         *awaits_predecessor = *awaits_predecessor && !self.agent.node.claim_factory();
         let room = if *awaits_predecessor { 0 } else { BUSY_MAX - busy.len() };
         let begun = due.take(room, |group_id| !busy.contains_key(group_id));
         busy.extend(begun.iter().map(|group_id| (*group_id, self.agent.scheduler.now())));
-        *has_due = !due.groups.is_empty();
-        (begun, busy.is_empty() && !*has_due)
+        (begun, busy.is_empty() && due.is_empty())
     }
 
     async fn attend(self, group_id: GroupId) {
@@ -409,20 +390,4 @@ fn check_options(group_id: GroupId, options: &GroupOptions) -> Result<()> {
          on the id and the members, and its groups begin empty"
     );
     Err(Error::rejected(Code::InvalidArgument, message))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn groups_that_are_always_due_again_do_not_starve_higher_ids() {
-        let mut due = Due { groups: [1, 2, 3, GroupId::MAX].into(), next: 0 };
-        let rounds = [(); 3].map(|()| {
-            let failing = due.take(2, |_| true);
-            due.groups.extend(&failing);
-            failing
-        });
-        assert_eq!(rounds, [[1, 2], [3, GroupId::MAX], [1, 2]]);
-    }
 }

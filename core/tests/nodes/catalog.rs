@@ -425,7 +425,9 @@ fn a_fence_outlasts_the_emptying_of_its_node() {
     hosts.pop().unwrap().close();
     std::fs::remove_dir_all(folder.node(3)).unwrap();
 
-    let emptied = Host::open(&folder, 3);
+    let mut by_another_path = node_options(&folder, 3);
+    by_another_path.directory = folder.node(1).join("..").join(folder.node(3).file_name().unwrap());
+    let emptied = Host::open_with(&folder, by_another_path);
     let options = GroupOptions { group_id: ROOM, ..group_options(&[]) };
     let started = emptied.node.start_group(options, recorder(Behaviour::default()).0);
     assert!(started.is_err_and(|error| error.message.contains("has left work behind")));
@@ -673,6 +675,23 @@ fn repeat_a_creation_while_starts_fail(failing: usize) {
     catalog.list_groups().wait().unwrap();
     refuse(false);
     assert_eq!(ended.recv().unwrap(), (Code::GroupExists, true));
+}
+
+#[test]
+fn a_repeated_creation_waits_for_its_own_start_but_not_for_a_move() {
+    let folder = Folder::new();
+    let mut hosts = hosts(&folder, 4);
+    hosts[0].program.refuses_start.store(true, Ordering::SeqCst);
+    create(&hosts[1], &[1, 2, 3]);
+    hosts.pop().unwrap().close();
+    let catalog = &hosts[0].catalog;
+    let _moving = catalog.move_replica(ROOM, 3, 4).submit().unwrap();
+    eventually("the move", || catalog.list_groups().wait().ok()?.pop().filter(|it| !it.settled));
+    let repeat = || catalog.create_group(GroupSpec::new(ROOM, 1..=3)).wait().unwrap_err();
+    assert_eq!(repeat().outcome, Outcome::Unknown);
+    hosts[0].program.refuses_start.store(false, Ordering::SeqCst);
+    hosts[0].room();
+    assert_eq!(repeat().code, Code::GroupExists);
 }
 
 #[test]

@@ -33,7 +33,7 @@ impl Owner {
     const MIN: Owner = Owner { process: 0, incarnation: Uuid([0; 16]), directory_hash: 0 };
 
     pub(in crate::runtime) fn new(process: u64, incarnation: Uuid, directory: &Path) -> Owner {
-        let directory = std::path::absolute(directory).unwrap_or_else(|_| directory.into());
+        let directory = directory.canonicalize().unwrap_or_else(|_| directory.into());
         let directory_hash = BuildHasherDefault::<DefaultHasher>::default().hash_one(directory);
         Owner { process, incarnation, directory_hash }
     }
