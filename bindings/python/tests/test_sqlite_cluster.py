@@ -242,6 +242,18 @@ def test_a_database_refuses_the_state_machine_of_another_group(
         Database(group, machines[8])
 
 
+def test_a_local_read_reports_the_failure_of_its_group(open_node: OpenNode, tmp_path: Path) -> None:
+    class Misspelt(Ledger):
+        schema = "CREATE TABEL payments(cents)"
+
+    machine = Misspelt(tmp_path / "ledger.db")
+    group = open_node().start_group(1, machine, initial_members=ALONE)
+    with fails(Code.OPEN_FAILED, "TABEL"):
+        group.wait_ready(TIMEOUT_S).result()
+    with fails(Code.OPEN_FAILED, "TABEL"), Database(group, machine).read(local=True):
+        pass
+
+
 def test_a_coroutine_proposes_and_reads_without_waiting_for_the_group_to_form(
     open_node: OpenNode, tmp_path: Path
 ) -> None:

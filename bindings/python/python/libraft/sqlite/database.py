@@ -132,7 +132,9 @@ class Database:
             UsageError: It is called in `execute`, even with `local`.
             Error: The group has stopped or failed on this node.
         """
-        if not local:
+        if local:
+            self._check_in_service()
+        else:
             _run(self._catch_up(_deadline(timeout)))
         with self.machine.read() as connection:
             yield connection
@@ -145,10 +147,16 @@ class Database:
 
         The end of the block, also by cancellation, interrupts a query that still runs.
         """
-        if not local:
+        if local:
+            self._check_in_service()
+        else:
             await _await(self._catch_up(_deadline(timeout)))
         with self.machine.read() as connection:
             yield connection
+
+    def _check_in_service(self) -> None:
+        if (failure := self.group.status().failure) is not None:
+            raise failure
 
     def _propose(
         self, command: Any, key: str | None, since: str | None, deadline: float
