@@ -141,25 +141,22 @@ impl Agent {
     }
 
     /// Waits for another call's creation. This call may be its repetition, whose caller then relies
-    /// on the group.
+    /// on the group. A change of its members has no time limit, so that is not awaited.
     async fn wait_created(&self, group_id: GroupId) -> Result<()> {
         let Some(record) = self.applied.state().record(group_id).cloned() else { return Ok(()) };
         let is_unopened =
             |it: Group| it.status().is_ok_and(|it| it.applied_index <= FORMATION_INDEX);
         let is_pending = || {
+            // Until the catalog is ready, a group that has yet to start may be in no queue.
+            let is_ready = self.ready().is_set();
             let work = self.work.lock();
-            work.due.contains(group_id) || work.failures.contains_key(&group_id)
+            !is_ready || work.due.contains(group_id) || work.failures.contains_key(&group_id)
         };
         let is_starting = self.applied.is_due(group_id)
             || self.work.lock().busy.contains_key(&group_id)
             || self.replica(group_id, |_| true).map_or_else(is_pending, is_unopened);
-        let (generation, decided) = (record.charter.generation, "exists already");
         if record.is_forming() || record.is_settled() && is_starting {
-            self.wait_serving(group_id, generation, decided).await?;
-        } else if is_starting && record.is_on(self.node_id()) {
-            // It need not wait for the move.
-            let runs = |_: &State| self.replica(group_id, |it| it == generation).is_some();
-            self.wait_settled_or(group_id, generation, decided, runs).await?;
+            self.wait_serving(group_id, record.charter.generation, "exists already").await?;
         }
         Ok(())
     }

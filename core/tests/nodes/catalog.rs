@@ -678,7 +678,7 @@ fn repeat_a_creation_while_starts_fail(failing: usize) {
 }
 
 #[test]
-fn a_repeated_creation_waits_for_its_own_start_but_not_for_a_move() {
+fn a_repeated_creation_does_not_wait_for_a_move() {
     let folder = Folder::new();
     let mut hosts = hosts(&folder, 4);
     hosts[0].program.refuses_start.store(true, Ordering::SeqCst);
@@ -687,11 +687,8 @@ fn a_repeated_creation_waits_for_its_own_start_but_not_for_a_move() {
     let catalog = &hosts[0].catalog;
     let _moving = catalog.move_replica(ROOM, 3, 4).submit().unwrap();
     eventually("the move", || catalog.list_groups().wait().ok()?.pop().filter(|it| !it.settled));
-    let repeat = || catalog.create_group(GroupSpec::new(ROOM, 1..=3)).wait().unwrap_err();
-    assert_eq!(repeat().outcome, Outcome::Unknown);
-    hosts[0].program.refuses_start.store(false, Ordering::SeqCst);
-    hosts[0].room();
-    assert_eq!(repeat().code, Code::GroupExists);
+    let repeated = catalog.create_group(GroupSpec::new(ROOM, 1..=3)).wait();
+    assert_eq!(repeated.unwrap_err().code, Code::GroupExists);
 }
 
 #[test]

@@ -25,24 +25,25 @@ pub(in crate::runtime) struct Owner {
     /// See [`System::process`](super::super::system::System::process).
     process: u64,
     incarnation: Uuid,
-    /// A collision would only make a group wait.
-    directory_hash: u64,
+    /// Of the directory's path, with and without its links. A collision only makes a group wait.
+    path_hashes: [u64; 2],
 }
 
 impl Owner {
-    const MIN: Owner = Owner { process: 0, incarnation: Uuid([0; 16]), directory_hash: 0 };
+    const MIN: Owner = Owner { process: 0, incarnation: Uuid([0; 16]), path_hashes: [0; 2] };
 
     pub(in crate::runtime) fn new(process: u64, incarnation: Uuid, directory: &Path) -> Owner {
-        let directory = directory.canonicalize().unwrap_or_else(|_| directory.into());
-        let directory_hash = BuildHasherDefault::<DefaultHasher>::default().hash_one(directory);
-        Owner { process, incarnation, directory_hash }
+        let hasher = BuildHasherDefault::<DefaultHasher>::default();
+        let paths = [std::path::absolute(directory), directory.canonicalize()];
+        let path_hashes = paths.map(|path| hasher.hash_one(path.as_deref().unwrap_or(directory)));
+        Owner { process, incarnation, path_hashes }
     }
 
     /// The program's states may stay where they are when a directory is moved or emptied.
     fn shares_states_with(self, other: Owner) -> bool {
         self.process == other.process
             && (self.incarnation == other.incarnation
-                || self.directory_hash == other.directory_hash)
+                || self.path_hashes.iter().any(|it| other.path_hashes.contains(it)))
     }
 }
 
