@@ -113,7 +113,7 @@ impl Factory {
         };
         let event_loop = self.event_loop.as_ref().map(|it| it.clone_ref(py));
         let checked = Checked::new(&machine, event_loop, "start_catalog")?;
-        let state = GroupState::with_machine(checked.callback_loop(), machine.as_ptr() as usize);
+        let state = GroupState::with_machine(checked.callback_loop(), &machine);
         let group_id = group.group_id;
         // From here on a failure destroys the state machine, because each attempt makes a new one.
         let machine = checked.into_machine(self.open.clone(), group_id);

@@ -68,9 +68,9 @@ impl Group {
         self.group.group_id()
     }
 
-    /// Whether this is the group's state machine. Exact only until that is destroyed.
+    /// Whether this is the group's state machine.
     fn _has_machine(&self, machine: &Bound<'_, PyAny>) -> bool {
-        self.state.machine == machine.as_ptr() as usize
+        self.state.has_machine(machine)
     }
 
     /// Waits until the group has a leader and this node has applied what was committed before.

@@ -99,7 +99,7 @@ impl Node {
         let options = GroupOptions { group_id, ..group_options(py, options)? };
         self.open.process.check().or_raise(py)?;
         let checked = Checked::new(machine, running_loop(py)?, "start_group")?;
-        let state = GroupState::with_machine(checked.callback_loop(), machine.as_ptr() as usize);
+        let state = GroupState::with_machine(checked.callback_loop(), machine);
         let machine = checked.into_machine(Arc::downgrade(&self.open), group_id);
         let start = || self.open.started.add(self.open.node.start_group(options, machine)?, state);
         Ok(Group::new(self.open.clone(), exclusively(py, start).or_raise(py)?))

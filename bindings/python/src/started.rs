@@ -10,6 +10,8 @@ use std::sync::Arc;
 use libraft::ids::GroupId;
 use libraft::lock::Mutex;
 use libraft::{Code, Error, Node, Result, Store};
+use pyo3::prelude::*;
+use pyo3::types::PyWeakrefReference;
 
 use crate::event::EventHub;
 
@@ -26,19 +28,25 @@ pub struct GroupState {
     /// The address of the event loop on which the group's callbacks run, or 0. A call that blocked
     /// this event loop would wait for itself.
     pub callback_loop: usize,
-    /// The address of the program's state machine, or 0. A reference would keep it after `destroy`.
-    pub machine: usize,
+    /// The program's state machine, if the group has one that supports weak references.
+    machine: Option<Py<PyWeakrefReference>>,
     /// Whether the program has got the failure of a callback, from a call or from `close`.
     failure_raised: AtomicBool,
 }
 
 impl GroupState {
     pub fn new(callback_loop: usize) -> Arc<GroupState> {
-        GroupState::with_machine(callback_loop, 0)
+        Arc::new(GroupState { callback_loop, machine: None, failure_raised: false.into() })
     }
 
-    pub fn with_machine(callback_loop: usize, machine: usize) -> Arc<GroupState> {
-        Arc::new(GroupState { callback_loop, machine, failure_raised: AtomicBool::new(false) })
+    pub fn with_machine(callback_loop: usize, machine: &Bound<'_, PyAny>) -> Arc<GroupState> {
+        let machine = PyWeakrefReference::new(machine).ok().map(Bound::unbind);
+        Arc::new(GroupState { callback_loop, machine, failure_raised: false.into() })
+    }
+
+    pub fn has_machine(&self, machine: &Bound<'_, PyAny>) -> bool {
+        let own = self.machine.as_ref().and_then(|it| it.bind(machine.py()).upgrade());
+        own.is_some_and(|own| own.is(machine))
     }
 
     /// Records that the program gets this error.

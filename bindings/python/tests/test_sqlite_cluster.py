@@ -242,6 +242,39 @@ def test_a_database_refuses_the_state_machine_of_another_group(
         Database(group, machines[8])
 
 
+@pytest.mark.parametrize("call", ["local read", "read", "propose", "mark"])
+def test_a_call_in_execute_is_refused_alike_on_a_member_that_stops(
+    open_node: OpenNode, tmp_path: Path, call: str
+) -> None:
+    """The refusal becomes the command's result, so another error would make replicas diverge."""
+    errors: list[str] = []
+
+    class Calling(Ledger):
+        def execute(self, connection: sqlite3.Connection, stops: Any) -> None:
+            if stops:
+                group.stop()
+                wait_for(lambda: group.status().failure)
+            try:
+                calls[call]()
+            except libraft.Error as error:
+                errors.append(repr(error))
+
+    machine = Calling(tmp_path / "ledger.db")
+    group = open_node().start_group(1, machine, initial_members=ALONE)
+    database = Database(group, machine)
+    calls: dict[str, Callable[[], object]] = {
+        "local read": lambda: database.read(local=True).__enter__(),
+        "read": lambda: database.read().__enter__(),
+        "propose": lambda: database.propose(False),
+        "mark": database.mark,
+    }
+    database.propose(False)
+    with contextlib.suppress(libraft.Error):
+        database.propose(True)
+    wait_for(lambda: len(errors) == 2)
+    assert errors[0] == errors[1]
+
+
 def test_a_local_read_reports_the_failure_of_its_group(open_node: OpenNode, tmp_path: Path) -> None:
     class Misspelt(Ledger):
         schema = "CREATE TABEL payments(cents)"

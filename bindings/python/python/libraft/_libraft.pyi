@@ -752,7 +752,7 @@ class Group:
         """The group's id."""
 
     def _has_machine(self, machine: object) -> bool:
-        """Whether this is the group's state machine. Exact only until that is destroyed."""
+        """Whether this is the group's state machine."""
 
     def wait_ready(self, timeout: float = 30.0) -> Future[None]:
         """Waits until the group has a leader and this node has applied what was committed before.

@@ -132,9 +132,7 @@ class Database:
             UsageError: It is called in `execute`, even with `local`.
             Error: The group has stopped or failed on this node.
         """
-        if local:
-            self._check_in_service()
-        else:
+        if not local or self._will_never_open():
             _run(self._catch_up(_deadline(timeout)))
         with self.machine.read() as connection:
             yield connection
@@ -147,16 +145,14 @@ class Database:
 
         The end of the block, also by cancellation, interrupts a query that still runs.
         """
-        if local:
-            self._check_in_service()
-        else:
+        if not local or self._will_never_open():
             await _await(self._catch_up(_deadline(timeout)))
         with self.machine.read() as connection:
             yield connection
 
-    def _check_in_service(self) -> None:
-        if (failure := self.group.status().failure) is not None:
-            raise failure
+    def _will_never_open(self) -> bool:
+        """If so, a call to the group raises the reason."""
+        return not self.machine._has_opened() and self.group.status().failure is not None
 
     def _propose(
         self, command: Any, key: str | None, since: str | None, deadline: float

@@ -290,6 +290,9 @@ class SqliteStateMachine(OnDiskStateMachine[View]):
             self.__file.close()
             self.__functions.close()
 
+    def _has_opened(self) -> bool:
+        return self.__file is not None
+
     def __opened(self) -> DatabaseFile:
         if self.__file is None:
             message = f"{self.path} is not open yet: wait until the group is ready"
