@@ -275,6 +275,43 @@ def test_a_call_in_execute_is_refused_alike_on_a_member_that_stops(
     assert errors[0] == errors[1]
 
 
+def test_a_read_that_is_connecting_does_not_reach_the_next_database(tmp_path: Path) -> None:
+    is_connecting, may_connect = threading.Event(), threading.Event()
+
+    class Slow(Ledger):
+        def configure(self, connection: sqlite3.Connection) -> None:
+            if threading.current_thread() is not threading.main_thread():
+                is_connecting.set()
+                may_connect.wait(TIMEOUT_S)
+
+    class Next(Ledger):
+        schema = "CREATE TABLE secrets(text)"
+
+    def read() -> Any:
+        with old.read() as connection:
+            return connection.execute("SELECT count(*) FROM payments").fetchone()
+
+    def replace() -> None:
+        old.destroy()
+        # Windows deletes no file that is open.
+        with contextlib.suppress(PermissionError):
+            shutil.rmtree(old.path.parent)
+            new.open()
+
+    old, new = (kind(tmp_path / "group" / "ledger.db") for kind in (Slow, Next))
+    old.open()
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        reading = pool.submit(read)
+        assert is_connecting.wait(TIMEOUT_S)
+        replacing = pool.submit(replace)
+        # It gets the chance to overtake the read.
+        concurrent.futures.wait([replacing], 0.3)
+        may_connect.set()
+    replacing.result()
+    new.destroy()
+    assert reading.result() == (0,)
+
+
 def test_a_local_read_reports_the_failure_of_its_group(open_node: OpenNode, tmp_path: Path) -> None:
     class Misspelt(Ledger):
         schema = "CREATE TABEL payments(cents)"

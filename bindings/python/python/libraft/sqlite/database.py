@@ -130,7 +130,8 @@ class Database:
         Raises:
             UnavailableError: The group did not answer within `timeout` seconds.
             UsageError: It is called in `execute`, even with `local`.
-            Error: The group has stopped or failed on this node.
+            Error: The group has stopped or failed on this node. With `local`, a failure counts only
+                if the database has not opened.
         """
         if not local or self._will_never_open():
             _run(self._catch_up(_deadline(timeout)))

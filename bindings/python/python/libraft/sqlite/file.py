@@ -70,6 +70,8 @@ class DatabaseFile:
         self._checkpoint_at_bytes = WAL_BYTES_MAX
         self._lock = threading.Lock()
         self._idle_readers: list[Connection] = []
+        # One event for each new reader, which is set when that has opened all files.
+        self._connecting: set[threading.Event] = set()
         self._is_closed = False
         path.parent.mkdir(parents=True, exist_ok=True)
         _sync_folder(path.parent.parent)
@@ -86,6 +88,10 @@ class DatabaseFile:
         with self._lock:
             self._is_closed = True
             readers, self._idle_readers = self._idle_readers, []
+            connecting = self._connecting.copy()
+        # They open the files by name, which may be those of another database after this call.
+        for connected in connecting:
+            connected.wait()
         # The writer is last, because it then checkpoints the WAL and deletes it.
         for connection in (*readers, self.writer):
             self._disconnect(connection)
@@ -128,13 +134,16 @@ class DatabaseFile:
 
     def take_reader(self) -> Connection:
         """Returns a connection whose transaction sees the present state, and no later one."""
-        with self._lock:
-            if self._is_closed:
-                raise ClosedError(f"{self._path} is closed: its group stopped", code=Code.STOPPED)
-            reader = self._idle_readers.pop() if self._idle_readers else None
-            # Keeps the descriptor valid while this connects outside of the lock.
-            self._descriptor.retain()
+        reader, connected = None, None
         try:
+            with self._lock:
+                if self._is_closed:
+                    message = f"{self._path} is closed: its group stopped"
+                    raise ClosedError(message, code=Code.STOPPED)
+                if self._idle_readers:
+                    reader = self._idle_readers.pop()
+                else:
+                    self._connecting.add(connected := threading.Event())
             reader = reader or self._connect(is_writer=False)
             reader.own("BEGIN")
             reader.own("SELECT entry FROM libraft_applied")
@@ -144,7 +153,10 @@ class DatabaseFile:
                 self._disconnect(reader)
             raise
         finally:
-            self._descriptor.release()
+            if connected is not None:
+                connected.set()
+                with self._lock:
+                    self._connecting.discard(connected)
 
     def return_reader(self, reader: Connection) -> None:
         if reader.is_reusable:

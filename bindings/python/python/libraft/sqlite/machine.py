@@ -285,7 +285,7 @@ class SqliteStateMachine(OnDiskStateMachine[View]):
         self.__applied = self.__tables.applied()
 
     def destroy(self) -> None:
-        """Closes the database."""
+        """Closes the database. It waits for a `configure` that a read has begun."""
         if self.__file is not None:
             self.__file.close()
             self.__functions.close()
