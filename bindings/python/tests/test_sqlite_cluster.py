@@ -242,7 +242,7 @@ def test_a_database_refuses_the_state_machine_of_another_group(
         Database(group, machines[8])
 
 
-@pytest.mark.parametrize("call", ["local read", "read", "propose", "mark"])
+@pytest.mark.parametrize("call", ["local read", "read", "propose", "amark", "other"])
 def test_a_call_in_execute_is_refused_alike_on_a_member_that_stops(
     open_node: OpenNode, tmp_path: Path, call: str
 ) -> None:
@@ -266,13 +266,15 @@ def test_a_call_in_execute_is_refused_alike_on_a_member_that_stops(
         "local read": lambda: database.read(local=True).__enter__(),
         "read": lambda: database.read().__enter__(),
         "propose": lambda: database.propose(False),
-        "mark": database.mark,
+        "amark": lambda: asyncio.run(database.amark(timeout=0)),
+        "other": lambda: Ledger(tmp_path / "other.db").read().__enter__(),
     }
     database.propose(False)
     with contextlib.suppress(libraft.Error):
         database.propose(True)
     wait_for(lambda: len(errors) == 2)
     assert errors[0] == errors[1]
+    assert errors[0].startswith("UsageError")
 
 
 def test_a_read_that_is_connecting_does_not_reach_the_next_database(tmp_path: Path) -> None:
@@ -313,14 +315,16 @@ def test_a_read_that_is_connecting_does_not_reach_the_next_database(tmp_path: Pa
 
 
 def test_a_local_read_reports_the_failure_of_its_group(open_node: OpenNode, tmp_path: Path) -> None:
-    class Misspelt(Ledger):
-        schema = "CREATE TABEL payments(cents)"
+    class Refusing(Ledger):
+        def open(self) -> int:
+            super().open()
+            raise ValueError("this is the file of another tenant")
 
-    machine = Misspelt(tmp_path / "ledger.db")
+    machine = Refusing(tmp_path / "ledger.db")
     group = open_node().start_group(1, machine, initial_members=ALONE)
-    with fails(Code.OPEN_FAILED, "TABEL"):
+    with fails(Code.OPEN_FAILED, "another tenant"):
         group.wait_ready(TIMEOUT_S).result()
-    with fails(Code.OPEN_FAILED, "TABEL"), Database(group, machine).read(local=True):
+    with fails(Code.OPEN_FAILED, "another tenant"), Database(group, machine).read(local=True):
         pass
 
 

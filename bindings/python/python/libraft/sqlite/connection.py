@@ -93,9 +93,6 @@ class Connection(sqlite3.Connection):
         finally:
             self.text_factory = text_factory
 
-    def is_lent_to_this_thread(self) -> bool:
-        return self._is_lent and self._borrower == threading.get_ident()
-
     def dispose(self) -> None:
         self._take_back()
         super().close()

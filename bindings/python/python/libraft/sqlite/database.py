@@ -17,7 +17,7 @@ from libraft.exceptions import ArgumentTypeError, OutcomeUnknownError, Unavailab
 from libraft.futures import Future
 from libraft.sqlite import encoding
 from libraft.sqlite.encoding import Position, Proposal
-from libraft.sqlite.machine import SqliteStateMachine
+from libraft.sqlite.machine import SqliteStateMachine, refuse_in_execute
 
 _T = TypeVar("_T")
 # A call, written once for threads and for coroutines. It yields what it waits for: a future or
@@ -130,10 +130,9 @@ class Database:
         Raises:
             UnavailableError: The group did not answer within `timeout` seconds.
             UsageError: It is called in `execute`, even with `local`.
-            Error: The group has stopped or failed on this node. With `local`, a failure counts only
-                if the database has not opened.
+            Error: The group has stopped or failed on this node.
         """
-        if not local or self._will_never_open():
+        if not local or self._is_out_of_service():
             _run(self._catch_up(_deadline(timeout)))
         with self.machine.read() as connection:
             yield connection
@@ -146,14 +145,15 @@ class Database:
 
         The end of the block, also by cancellation, interrupts a query that still runs.
         """
-        if not local or self._will_never_open():
+        if not local or self._is_out_of_service():
             await _await(self._catch_up(_deadline(timeout)))
         with self.machine.read() as connection:
             yield connection
 
-    def _will_never_open(self) -> bool:
+    def _is_out_of_service(self) -> bool:
         """If so, a call to the group raises the reason."""
-        return not self.machine._has_opened() and self.group.status().failure is not None
+        refuse_in_execute()
+        return self.group.status().failure is not None
 
     def _propose(
         self, command: Any, key: str | None, since: str | None, deadline: float
@@ -276,6 +276,7 @@ def _run(steps: _Steps[_T]) -> _T:
 
 
 async def _await(steps: _Steps[_T]) -> _T:
+    refuse_in_execute()
     while True:
         try:
             future, wait_s = next(steps)

@@ -8,6 +8,7 @@ import logging
 import os
 import random
 import sqlite3
+import threading
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
@@ -26,6 +27,13 @@ from libraft.sqlite.functions import Functions
 from libraft.sqlite.tables import Applied, Tables, check_state, schema_hash_of
 
 _log = logging.getLogger("libraft.sqlite")
+_this_thread = threading.local()
+
+
+def refuse_in_execute() -> None:
+    """Call it before any check that differs between members: the error is a command's result."""
+    if getattr(_this_thread, "is_executing", False):
+        raise encoding.invalid("`execute` cannot read or call a database: use its connection")
 
 
 @dataclass(frozen=True)
@@ -127,9 +135,8 @@ class SqliteStateMachine(OnDiskStateMachine[View]):
             ClosedError: The group has stopped.
             UsageError: It is called in `execute`.
         """
+        refuse_in_execute()
         file = self.__opened()
-        if file.writer.is_lent_to_this_thread():
-            raise encoding.invalid("a read would miss the command's changes: use its connection")
         reader = file.take_reader()
         try:
             with reader.lent():
@@ -159,7 +166,11 @@ class SqliteStateMachine(OnDiskStateMachine[View]):
         file, results = self.__opened(), []
         for entry in entries:
             file.renew_writer()
-            results.append(self.__apply_entry(entry))
+            try:
+                _this_thread.is_executing = True
+                results.append(self.__apply_entry(entry))
+            finally:
+                _this_thread.is_executing = False
             file.checkpoint()
         file.limit_wal()
         return results
@@ -289,9 +300,6 @@ class SqliteStateMachine(OnDiskStateMachine[View]):
         if self.__file is not None:
             self.__file.close()
             self.__functions.close()
-
-    def _has_opened(self) -> bool:
-        return self.__file is not None
 
     def __opened(self) -> DatabaseFile:
         if self.__file is None:
