@@ -284,7 +284,7 @@ def test_a_read_that_is_connecting_does_not_reach_the_next_database(tmp_path: Pa
         def configure(self, connection: sqlite3.Connection) -> None:
             if threading.current_thread() is not threading.main_thread():
                 is_connecting.set()
-                may_connect.wait(TIMEOUT_S)
+                assert may_connect.wait(TIMEOUT_S)
 
     class Next(Ledger):
         schema = "CREATE TABLE secrets(text)"
@@ -293,23 +293,17 @@ def test_a_read_that_is_connecting_does_not_reach_the_next_database(tmp_path: Pa
         with old.read() as connection:
             return connection.execute("SELECT count(*) FROM payments").fetchone()
 
-    def replace() -> None:
-        old.destroy()
-        # Windows deletes no file that is open.
-        with contextlib.suppress(PermissionError):
-            shutil.rmtree(old.path.parent)
-            new.open()
-
     old, new = (kind(tmp_path / "group" / "ledger.db") for kind in (Slow, Next))
     old.open()
     with concurrent.futures.ThreadPoolExecutor() as pool:
         reading = pool.submit(read)
         assert is_connecting.wait(TIMEOUT_S)
-        replacing = pool.submit(replace)
-        # It gets the chance to overtake the read.
-        concurrent.futures.wait([replacing], 0.3)
+        old.destroy()
+        # Windows deletes no file that is open.
+        with contextlib.suppress(PermissionError):
+            shutil.rmtree(old.path.parent)
+            new.open()
         may_connect.set()
-    replacing.result()
     new.destroy()
     assert reading.result() == (0,)
 

@@ -132,7 +132,9 @@ class Database:
             UsageError: It is called in `execute`, even with `local`.
             Error: The group has stopped or failed on this node.
         """
-        if not local or self._is_out_of_service():
+        if local:
+            self._check_in_service()
+        else:
             _run(self._catch_up(_deadline(timeout)))
         with self.machine.read() as connection:
             yield connection
@@ -145,15 +147,19 @@ class Database:
 
         The end of the block, also by cancellation, interrupts a query that still runs.
         """
-        if not local or self._is_out_of_service():
+        if local:
+            self._check_in_service()
+        else:
             await _await(self._catch_up(_deadline(timeout)))
         with self.machine.read() as connection:
             yield connection
 
-    def _is_out_of_service(self) -> bool:
-        """If so, a call to the group raises the reason."""
+    def _check_in_service(self) -> None:
         refuse_in_execute()
-        return self.group.status().failure is not None
+        if (failure := self.group.status().failure) is not None:
+            # If the group refuses this at once, its error has the outcome of a read.
+            refused = self.group.read_index()
+            raise (refused.exception() if refused.done() else None) or failure
 
     def _propose(
         self, command: Any, key: str | None, since: str | None, deadline: float

@@ -1,5 +1,6 @@
 """The database file and its write-ahead log (WAL): connections, checkpoints, views and restores."""
 
+import concurrent.futures
 import contextlib
 import errno
 import os
@@ -69,9 +70,9 @@ class DatabaseFile:
         self._functions = functions
         self._checkpoint_at_bytes = WAL_BYTES_MAX
         self._lock = threading.Lock()
+        # Held while a reader opens the files. After `close`, another database may have their names.
+        self._opening_lock = threading.Lock()
         self._idle_readers: list[Connection] = []
-        # One event for each new reader, which is set when that has opened all files.
-        self._connecting: set[threading.Event] = set()
         self._is_closed = False
         path.parent.mkdir(parents=True, exist_ok=True)
         _sync_folder(path.parent.parent)
@@ -85,13 +86,9 @@ class DatabaseFile:
 
     def close(self) -> None:
         """Readers that are in use are closed when they are returned."""
-        with self._lock:
+        with self._opening_lock, self._lock:
             self._is_closed = True
             readers, self._idle_readers = self._idle_readers, []
-            connecting = self._connecting.copy()
-        # They open the files by name, which may be those of another database after this call.
-        for connected in connecting:
-            connected.wait()
         # The writer is last, because it then checkpoints the WAL and deletes it.
         for connection in (*readers, self.writer):
             self._disconnect(connection)
@@ -134,16 +131,9 @@ class DatabaseFile:
 
     def take_reader(self) -> Connection:
         """Returns a connection whose transaction sees the present state, and no later one."""
-        reader, connected = None, None
+        with self._lock:
+            reader = self._idle_readers.pop() if self._idle_readers else None
         try:
-            with self._lock:
-                if self._is_closed:
-                    message = f"{self._path} is closed: its group stopped"
-                    raise ClosedError(message, code=Code.STOPPED)
-                if self._idle_readers:
-                    reader = self._idle_readers.pop()
-                else:
-                    self._connecting.add(connected := threading.Event())
             reader = reader or self._connect(is_writer=False)
             reader.own("BEGIN")
             reader.own("SELECT entry FROM libraft_applied")
@@ -152,11 +142,6 @@ class DatabaseFile:
             if reader is not None:
                 self._disconnect(reader)
             raise
-        finally:
-            if connected is not None:
-                connected.set()
-                with self._lock:
-                    self._connecting.discard(connected)
 
     def return_reader(self, reader: Connection) -> None:
         if reader.is_reusable:
@@ -217,9 +202,25 @@ class DatabaseFile:
         for suffix in ("-journal", "-shm", "-wal", ""):
             Path(f"{self._received}{suffix}").unlink(missing_ok=True)
 
+    def _open_reader(self) -> Connection:
+        with self._opening_lock:
+            if self._is_closed:
+                raise ClosedError(f"{self._path} is closed: its group stopped", code=Code.STOPPED)
+            reader = Connection(self._path, "ro")
+            self._descriptor.retain()
+            try:
+                reader.own("PRAGMA schema_version")  # opens the WAL and its index
+            except BaseException:
+                self._disconnect(reader)
+                raise
+            return reader
+
     def _connect(self, *, is_writer: bool) -> Connection:
-        connection = Connection(self._path, "rw" if is_writer else "ro")
-        self._descriptor.retain()
+        if is_writer:
+            connection = Connection(self._path, "rw")
+            self._descriptor.retain()
+        else:
+            connection = _off_main_thread(self._open_reader)
         try:
             if is_writer:
                 self._set_up_writer(connection)
@@ -292,6 +293,19 @@ class _Descriptor:
             if self._references == 0:
                 del self._by_inode[self._inode]
                 os.close(self.number)
+
+
+def _off_main_thread(call: Callable[[], Connection]) -> Connection:
+    """There a signal handler could interrupt `call`, close the node, and so wait for `call`."""
+    if threading.current_thread() is not threading.main_thread():
+        return call()
+    try:
+        executor = concurrent.futures.ThreadPoolExecutor(1, "libraft-sqlite")
+        opened = executor.submit(call)
+    except RuntimeError:  # the interpreter exits, or has no thread left
+        return call()
+    with executor:
+        return opened.result()
 
 
 def _check_pragmas(writer: Connection) -> None:

@@ -296,7 +296,7 @@ class SqliteStateMachine(OnDiskStateMachine[View]):
         self.__applied = self.__tables.applied()
 
     def destroy(self) -> None:
-        """Closes the database. It waits for a `configure` that a read has begun."""
+        """Closes the database."""
         if self.__file is not None:
             self.__file.close()
             self.__functions.close()
