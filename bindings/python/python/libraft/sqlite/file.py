@@ -215,12 +215,39 @@ class DatabaseFile:
                 raise
             return reader
 
+    def _open_reader_off_main_thread(self) -> Connection:
+        """There a signal handler could interrupt the opening, and wait for it in `close`."""
+        if threading.current_thread() is not threading.main_thread():
+            return self._open_reader()
+        opened: concurrent.futures.Future[Connection] = concurrent.futures.Future()
+
+        def run() -> None:
+            try:
+                opened.set_result(self._open_reader())
+            except Exception as error:
+                opened.set_exception(error)
+
+        def discard(_: object) -> None:
+            if opened.exception() is None:
+                self._disconnect(opened.result())
+
+        try:
+            try:
+                # Not an executor, whose global lock a handler that reads would wait for.
+                threading.Thread(target=run, name="libraft-sqlite").start()
+            except RuntimeError:  # the interpreter exits, or has no thread left
+                return self._open_reader()
+            return opened.result()
+        except BaseException:
+            opened.add_done_callback(discard)
+            raise
+
     def _connect(self, *, is_writer: bool) -> Connection:
         if is_writer:
             connection = Connection(self._path, "rw")
             self._descriptor.retain()
         else:
-            connection = _off_main_thread(self._open_reader)
+            connection = self._open_reader_off_main_thread()
         try:
             if is_writer:
                 self._set_up_writer(connection)
@@ -293,19 +320,6 @@ class _Descriptor:
             if self._references == 0:
                 del self._by_inode[self._inode]
                 os.close(self.number)
-
-
-def _off_main_thread(call: Callable[[], Connection]) -> Connection:
-    """There a signal handler could interrupt `call`, close the node, and so wait for `call`."""
-    if threading.current_thread() is not threading.main_thread():
-        return call()
-    try:
-        executor = concurrent.futures.ThreadPoolExecutor(1, "libraft-sqlite")
-        opened = executor.submit(call)
-    except RuntimeError:  # the interpreter exits, or has no thread left
-        return call()
-    with executor:
-        return opened.result()
 
 
 def _check_pragmas(writer: Connection) -> None:
