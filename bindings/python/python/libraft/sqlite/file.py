@@ -224,7 +224,7 @@ class DatabaseFile:
         def run() -> None:
             try:
                 opened.set_result(self._open_reader())
-            except Exception as error:
+            except BaseException as error:
                 opened.set_exception(error)
 
         def discard(_: object) -> None:
@@ -234,8 +234,11 @@ class DatabaseFile:
         try:
             try:
                 # Not an executor, whose global lock a handler that reads would wait for.
-                threading.Thread(target=run, name="libraft-sqlite").start()
-            except RuntimeError:  # the interpreter exits, or has no thread left
+                threading.Thread(target=run, name="libraft-sqlite", daemon=True).start()
+            except RuntimeError as error:
+                # Unless the interpreter exits, or has no thread left, a handler has raised it.
+                if "new thread" not in str(error):
+                    raise
                 return self._open_reader()
             return opened.result()
         except BaseException:
