@@ -43,7 +43,7 @@ async def fail_beside_work(form: str, fail: Callable[[], Awaitable[object]]) -> 
             of_others = asyncio.get_running_loop().create_future()
             asyncio.get_running_loop().call_soon(of_others.add_done_callback, id)
             waits = asyncio.sleep(60), asyncio.Event().wait(), asyncio.Queue[None]().get()
-            helpers = [asyncio.create_task(wait) for wait in waits]
+            helpers: list[asyncio.Task[object]] = [asyncio.create_task(wait) for wait in waits]
             helpers.append(asyncio.create_task(asyncio.wait(helpers.copy())))
             helpers.append(asyncio.create_task(asyncio.wait_for(asyncio.Event().wait(), 60)))
             await asyncio.sleep(0)
