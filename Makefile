@@ -59,6 +59,7 @@ $(CARGO) build --locked --quiet --profile $(PROFILE) -p libraft-demo
 endef
 
 demo-rocksdb: lib ## 64 regions on RocksDB: add a node, move regions under load, delete one (needs librocksdb-dev)
+	@.ci/setup examples
 	@tests/examples/rocksdb/run --demo $(BUILD)
 
 # tests/run lists the parts of the tests, and installs their tools. make runs each command without
