@@ -17,7 +17,7 @@ from libraft.exceptions import ArgumentTypeError, OutcomeUnknownError, Unavailab
 from libraft.futures import Future
 from libraft.sqlite import encoding
 from libraft.sqlite.encoding import Position, Proposal
-from libraft.sqlite.machine import SqliteStateMachine, refuse_in_execute
+from libraft.sqlite.machine import SqliteStateMachine, not_open, refuse_in_execute
 
 _T = TypeVar("_T")
 # A call, written once for threads and for coroutines. It yields what it waits for: a future or
@@ -128,7 +128,8 @@ class Database:
         short, because the write-ahead log grows meanwhile.
 
         Raises:
-            UnavailableError: The group did not answer within `timeout` seconds.
+            UnavailableError: The group did not answer within `timeout` seconds. With `local`, the
+                database is not open yet.
             UsageError: It is called in `execute`, even with `local`.
             Error: The group has stopped or failed on this node.
         """
@@ -156,10 +157,17 @@ class Database:
 
     def _check_in_service(self) -> None:
         refuse_in_execute()
-        if (failure := self.group.status().failure) is not None:
+        # A command may wait for this thread, and must not get an error that other members do not.
+        if self.machine._is_applying:
+            return
+        opened_index, status = self.machine._opened_index, self.group.status()
+        if status.failure is not None:
             # If the group refuses this at once, its error has the outcome of a read.
             refused = self.group.read_index()
-            raise (refused.exception() if refused.done() else None) or failure
+            raise (refused.exception() if refused.done() else None) or status.failure
+        # The status shows the index of the file once libraft has accepted it.
+        if opened_index is None or status.applied_index < opened_index:
+            raise not_open(self.machine.path)
 
     def _propose(
         self, command: Any, key: str | None, since: str | None, deadline: float

@@ -79,11 +79,22 @@ class SqliteStateMachine(OnDiskStateMachine[View]):
         """The database file."""
         self.__applied = Applied()
         self.__file: DatabaseFile | None = None
+        self.__opened_index: int | None = None
+        self.__is_applying = False
 
     @property
     def applied_index(self) -> int:
         """The index of the last entry in the database."""
         return self.__applied.entry
+
+    @property
+    def _opened_index(self) -> int | None:
+        """What `open` has returned, which libraft may still refuse. 0 after a restore."""
+        return self.__opened_index
+
+    @property
+    def _is_applying(self) -> bool:
+        return self.__is_applying
 
     @functools.cached_property
     def schema_hash(self) -> bytes:
@@ -158,7 +169,7 @@ class SqliteStateMachine(OnDiskStateMachine[View]):
             file.sync()
             self.__applied = self.__tables.applied()
             on_failure.pop_all()
-        self.__file = file
+        self.__file, self.__opened_index = file, self.applied_index
         return self.applied_index
 
     def apply(self, entries: list[Entry]) -> list[bytes]:
@@ -167,10 +178,10 @@ class SqliteStateMachine(OnDiskStateMachine[View]):
         for entry in entries:
             file.renew_writer()
             try:
-                _this_thread.is_executing = True
+                _this_thread.is_executing = self.__is_applying = True
                 results.append(self.__apply_entry(entry))
             finally:
-                _this_thread.is_executing = False
+                _this_thread.is_executing = self.__is_applying = False
             file.checkpoint()
         file.limit_wal()
         return results
@@ -293,7 +304,7 @@ class SqliteStateMachine(OnDiskStateMachine[View]):
             row = received.execute("SELECT version, schema_hash FROM libraft_state").fetchone()
             check_state("the database of the snapshot", row, self.schema)
             received.execute("UPDATE libraft_applied SET entry = ?", [reader.info.index])
-        self.__applied = self.__tables.applied()
+        self.__applied, self.__opened_index = self.__tables.applied(), 0
 
     def destroy(self) -> None:
         """Closes the database."""
@@ -303,9 +314,13 @@ class SqliteStateMachine(OnDiskStateMachine[View]):
 
     def __opened(self) -> DatabaseFile:
         if self.__file is None:
-            message = f"{self.path} is not open yet: wait until the group is ready"
-            raise UnavailableError(message, code=Code.FORMING, retriable=True)
+            raise not_open(self.path)
         return self.__file
+
+
+def not_open(path: Path) -> UnavailableError:
+    message = f"{path} is not open yet: wait until the group is ready"
+    return UnavailableError(message, code=Code.FORMING, retriable=True)
 
 
 @contextlib.contextmanager
