@@ -10,7 +10,7 @@
 use std::sync::Arc;
 
 use super::agent::{Agent, Duty, Standing};
-use super::state::{Command, Objection, Record, State};
+use super::state::{Command, Objection, Record};
 use crate::types::charter::Lineage;
 use crate::{Code, Error, Group, GroupId, Index, Outcome, Result, Role, Uuid};
 
@@ -117,10 +117,10 @@ impl Adoption<'_> {
         let Adoption { agent, group_id, record } = *self;
         let generation = record.charter.generation;
         agent.propose(Command::Challenge { group_id, generation }).await?;
-        let standing = |state: &State| state.record_of(group_id, generation)?.challenge_index();
-        let Some(challenge) = standing(&agent.applied.state()) else { return Ok(0) };
+        let standing = || agent.applied.state().record_of(group_id, generation)?.challenge_index();
+        let Some(challenge) = standing() else { return Ok(0) };
         if !self.is_alone() {
-            let has_ended = |state: &State| (standing(state) != Some(challenge)).then_some(());
+            let has_ended = || (standing() != Some(challenge)).then_some(());
             agent.wait_for(group_id, agent.deadline(), has_ended).await?;
         }
         agent.read().await?;

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use super::due::Due;
 use super::machine::{entry_of, outcome_of, Applied};
-use super::state::{Command, State};
+use super::state::Command;
 use crate::os::lock::Mutex;
 use crate::runtime::NodeHandle;
 use crate::store::waiting::{detach, unless, Deadline, Latch};
@@ -50,6 +50,8 @@ pub struct Work {
     /// The groups that are being started or deleted here, and since when.
     pub busy: BTreeMap<GroupId, Instant>,
     pub due: Due,
+    /// The catalog has caught up, and all of this node's groups have been queued since.
+    pub is_current: bool,
     /// No callback begins, because the node's previous catalog is still in a callback.
     pub awaits_predecessor: bool,
     /// Why a group could not be started or deleted here.
@@ -154,6 +156,16 @@ impl Agent {
         (group.generation() != 0 && is_wanted(group.generation())).then_some(group)
     }
 
+    /// Whether this node is yet to start or delete a group, or to find that there is no need.
+    pub fn is_pending(&self, group_id: GroupId) -> bool {
+        let work = self.work.lock();
+        !work.is_current
+            || self.applied.is_due(group_id)
+            || work.due.contains(group_id)
+            || work.busy.contains_key(&group_id)
+            || work.failures.contains_key(&group_id)
+    }
+
     /// Returns `None` if the command has had no effect: see [`outcome_of`].
     pub async fn propose(&self, command: Command) -> Result<Option<Generation>> {
         if matches!(command, Command::Create { .. } | Command::Report { .. }) {
@@ -229,25 +241,26 @@ impl Agent {
         });
     }
 
-    /// Calls `look` at each change of a group, until it returns something, or until `end`.
+    /// Calls `look` at each change of a group, until it returns something, or until `end`. The
+    /// failure of a node or a replica is no such change, so it also looks once per election timeout.
     ///
     /// **Errors**: `Stopped` or `Closed`, as soon as the catalog ends.
     pub async fn wait_for<T>(
         &self,
         group_id: GroupId,
         end: Deadline<'_>,
-        mut look: impl FnMut(&State) -> Option<T>,
+        mut look: impl FnMut() -> Option<T>,
     ) -> Result<Option<T>> {
         loop {
             let changed = self.applied.watch(group_id);
-            let found = look(&self.applied.state());
+            let (found, soon) = (look(), end.at_most(self.node.options.election_timeout()));
             let waited = match () {
                 () if found.is_some() => Ok(None),
                 () if self.applied.ended.is_set() => Err(self.ended()),
-                () => end.limit(pin!(changed.wait())).await,
+                () => soon.limit(pin!(changed.wait())).await,
             };
             self.applied.unwatch(group_id, changed);
-            if waited?.is_none() {
+            if waited?.is_none() && (found.is_some() || end.has_passed()) {
                 return Ok(found);
             }
         }

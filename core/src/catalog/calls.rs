@@ -6,11 +6,11 @@ use serde::{Deserialize, Serialize};
 use super::adoption::Adoption;
 use super::agent::Agent;
 use super::group::{CatalogGroup, GroupSpec, DATA_BYTES_MAX, MEMBERS_MAX};
-use super::state::{Command, Progress, Record, State};
+use super::state::{Command, Progress, Record};
 use crate::replica::FORMATION_INDEX;
 use crate::store::command::{decode, encode};
 use crate::types::charter::{Charter, Generation, Site};
-use crate::{Bytes, Code, Error, Group, GroupId, GroupOptions, NodeId, Outcome, Result, Uuid};
+use crate::{Bytes, Code, Error, GroupId, GroupOptions, NodeId, Outcome, Result, Uuid};
 
 /// The name of the catalog's control handler.
 pub const HANDLER_NAME: &str = "libraft-catalog";
@@ -111,54 +111,63 @@ impl Agent {
             self.wait_created(group_id).await?;
             return Err(exists("exists already"));
         };
-        self.wait_serving(group_id, generation, "was created").await
+        self.wait_serving(group_id, generation, "was created", || false).await
     }
 
     /// Waits until a new group has settled, and then for this node's replica, which that does not
-    /// need.
+    /// need. Also ends when that replica fails, or `is_enough`.
     async fn wait_serving(
         &self,
         group_id: GroupId,
         generation: Generation,
         decided: &str,
+        is_enough: impl Fn() -> bool,
     ) -> Result<CatalogGroup> {
-        let settled = self.wait_settled(group_id, generation, decided).await;
-        let Some(replica) = self.replica(group_id, |it| it == generation) else { return settled };
-        let failure = match settled {
-            Ok(_) => replica.wait_ready(self.timeout).await.err(),
-            Err(_) => replica.status().ok().and_then(|status| status.failure),
+        let replica = || self.replica(group_id, |it| it == generation);
+        // Another call may have moved, deleted or stopped it since.
+        let is_failure = |error: &Error| {
+            !matches!(error.code, Code::Removed | Code::Stopped | Code::Closed | Code::Busy)
         };
-        match failure {
-            Some(Error { code: code @ (Code::OpenFailed | Code::Timeout), message, .. }) => {
-                let message = format!(
-                    "group {group_id} {decided}, but does not serve on this node: {message}"
-                );
-                Err(Error::unknown(code, message))
+        let failure = || replica()?.status().ok()?.failure.filter(is_failure);
+        let ends = || failure().is_some() || is_enough();
+        let settled = self.wait_settled_or(group_id, generation, decided, ends).await;
+        let failure = match (&settled, replica()) {
+            (Ok(group), Some(replica)) if group.settled => {
+                replica.wait_ready(self.timeout).await.err().filter(is_failure)
             }
-            // Another call may have moved or deleted it since.
-            _ => settled,
-        }
+            _ => failure(),
+        };
+        let Some(Error { code, message, .. }) = failure else { return settled };
+        let message =
+            format!("group {group_id} {decided}, but does not serve on this node: {message}");
+        Err(Error::unknown(code, message))
     }
 
     /// Waits for another call's creation. This call may be its repetition, whose caller then relies
     /// on the group. A change of its members has no time limit, so that is not awaited.
     async fn wait_created(&self, group_id: GroupId) -> Result<()> {
-        let Some(record) = self.applied.state().record(group_id).cloned() else { return Ok(()) };
-        let is_unopened =
-            |it: Group| it.status().is_ok_and(|it| it.applied_index <= FORMATION_INDEX);
-        let is_pending = || {
-            // Until the catalog is ready, a group that has yet to start may be in no queue.
-            let is_ready = self.ready().is_set();
-            let work = self.work.lock();
-            !is_ready || work.due.contains(group_id) || work.failures.contains_key(&group_id)
+        let Some(first) = self.applied.state().record(group_id).cloned() else { return Ok(()) };
+        let generation = first.charter.generation;
+        let is_over = || {
+            let record = self.applied.state().record_of(group_id, generation).cloned();
+            record.is_some_and(|it| match it.is_settled() {
+                true => !self.is_starting(group_id, generation),
+                false => !it.is_forming(),
+            })
         };
-        let is_starting = self.applied.is_due(group_id)
-            || self.work.lock().busy.contains_key(&group_id)
-            || self.replica(group_id, |_| true).map_or_else(is_pending, is_unopened);
-        if record.is_forming() || record.is_settled() && is_starting {
-            self.wait_serving(group_id, record.charter.generation, "exists already").await?;
+        if !is_over() {
+            self.wait_serving(group_id, generation, "exists already", is_over).await?;
         }
         Ok(())
+    }
+
+    /// Whether this node is yet to start its replica of a group, or to open the state machine.
+    fn is_starting(&self, group_id: GroupId, generation: Generation) -> bool {
+        // In this order, since a start ends only when its replica exists.
+        let is_pending = self.is_pending(group_id);
+        self.replica(group_id, |it| it == generation).map_or(is_pending, |replica| {
+            replica.status().is_ok_and(|it| it.applied_index <= FORMATION_INDEX)
+        })
     }
 
     pub async fn replace(&self, id: GroupId, from: NodeId, to: NodeId) -> Result<CatalogGroup> {
@@ -237,7 +246,7 @@ impl Agent {
         let Some(generation) = self.propose(Command::Probe { group_id, node_id }).await? else {
             return Ok(self.read_record(group_id).await?.to_public(group_id));
         };
-        let is_answered = |state: &State| state.probe(group_id, node_id).is_none().then_some(());
+        let is_answered = || self.applied.state().probe(group_id, node_id).is_none().then_some(());
         let soon = self.deadline().at_most(self.node.options.election_timeout());
         let is_late = self.wait_for(group_id, soon, is_answered).await?.is_none();
         let record = self.applied.state().record(group_id).cloned();
@@ -257,7 +266,7 @@ impl Agent {
         generation: Generation,
         node_id: NodeId,
     ) -> Result<CatalogGroup> {
-        let is_answered = |state: &State| state.probe(group_id, node_id).is_none();
+        let is_answered = || self.applied.state().probe(group_id, node_id).is_none();
         let record = || {
             let state = self.applied.state();
             let record = state.record_of(group_id, generation);
@@ -268,8 +277,7 @@ impl Agent {
             let decided = "is changing its members";
             let settled = self.wait_settled_or(group_id, generation, decided, is_answered).await;
             let revision = record()?.revision;
-            let answer =
-                self.wait_for(group_id, self.deadline(), |it| is_answered(it).then_some(()));
+            let answer = self.wait_for(group_id, self.deadline(), || is_answered().then_some(()));
             match (answer.await.map_err(unknown)?, settled, self.node.reach(node_id)) {
                 (Some(()), ..) => return Ok(record()?.to_public(group_id)),
                 (None, Err(error), _) => break error.message,
@@ -309,30 +317,21 @@ impl Agent {
     ) -> Result<()> {
         // The group may have moved since it was read.
         nodes.extend(self.group.members()?.iter().map(|it| it.node_id));
-        let late = |state: &State| {
+        let late = || {
+            let state = self.applied.state();
             let is_late = |node: &NodeId| {
                 state.eviction(*node, group_id).is_some_and(|(_, it)| it.generation <= last)
             };
             nodes.iter().copied().filter(is_late).find(|node| self.node.reach(*node).is_some())
         };
-        let end = self.deadline();
-        loop {
-            // A node may fail meanwhile, which is no change of the catalog.
-            let soon = end.at_most(self.node.options.election_timeout());
-            let done = self.wait_for(group_id, soon, |state| late(state).is_none().then_some(()));
-            let (done, node) = (done.await.map_err(unknown)?, late(&self.applied.state()));
-            match node.filter(|_| done.is_none()) {
-                None => return Ok(()),
-                Some(node) if end.has_passed() => {
-                    let message = format!(
-                        "group {group_id} is deleted, but node {node} has not deleted its replica \
-                         yet: it is busy with other groups, or its health says why"
-                    );
-                    return Err(Error::unknown(Code::Timeout, message));
-                }
-                Some(_) => {}
-            }
-        }
+        let done = self.wait_for(group_id, self.deadline(), || late().is_none().then_some(()));
+        let is_done = done.await.map_err(unknown)?.is_some();
+        let Some(node) = late().filter(|_| !is_done) else { return Ok(()) };
+        let message = format!(
+            "group {group_id} is deleted, but node {node} has not deleted its replica yet: it is \
+             busy with other groups, or its health says why"
+        );
+        Err(Error::unknown(Code::Timeout, message))
     }
 
     /// Waits until a group has settled, and runs here if this node is a member. Each report of its
@@ -343,22 +342,22 @@ impl Agent {
         generation: Generation,
         decided: &str,
     ) -> Result<CatalogGroup> {
-        self.wait_settled_or(group_id, generation, decided, |_| false).await
+        self.wait_settled_or(group_id, generation, decided, || false).await
     }
 
-    /// Also ends as soon as the state `is_enough`.
+    /// Also ends as soon as `is_enough`.
     async fn wait_settled_or(
         &self,
         group_id: GroupId,
         generation: Generation,
         decided: &str,
-        is_enough: impl Fn(&State) -> bool,
+        is_enough: impl Fn() -> bool,
     ) -> Result<CatalogGroup> {
-        let record_in = |state: &State| state.record_of(group_id, generation).cloned();
+        let record = || self.applied.state().record_of(group_id, generation).cloned();
         let is_started = |record: &Record| {
             !record.is_on(self.node_id()) || self.replica(group_id, |it| it == generation).is_some()
         };
-        let mut last = record_in(&self.applied.state()).map(|record| record.progress);
+        let mut last = record().map(|record| record.progress);
         let why = loop {
             let is_news = |record: &Option<Record>| match record {
                 Some(record) if record.is_settled() => is_started(record),
@@ -366,8 +365,10 @@ impl Agent {
                 None => true,
             };
             let end = self.deadline();
-            let look = |state: &State| {
-                Some((record_in(state), is_enough(state))).filter(|(it, ends)| *ends || is_news(it))
+            let look = || {
+                // In this order, so that the record is at least as new as the reason to end.
+                let (ends, record) = (is_enough(), record());
+                (ends || is_news(&record)).then_some((record, ends))
             };
             match self.wait_for(group_id, end, look).await.map_err(unknown)? {
                 Some((Some(record), ends)) if ends || record.is_settled() => {

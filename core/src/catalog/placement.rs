@@ -359,9 +359,8 @@ impl Attempt<'_> {
         };
         loop {
             let (end, before) = (Deadline::after(&agent.scheduler, period), uncommitted_after());
-            let Ok(None) = agent.wait_for(group_id, end, |it| self.is_superseded(it)).await else {
-                return;
-            };
+            let is_superseded = || self.is_superseded(&agent.applied.state());
+            let Ok(None) = agent.wait_for(group_id, end, is_superseded).await else { return };
             if is_outdated() {
                 return;
             }

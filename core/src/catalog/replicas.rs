@@ -13,6 +13,7 @@
 //! Only a limited number of the program's callbacks run at a time, and they may hang. Work that
 //! needs none does not wait for them: see [`Replicas::supervise`].
 
+use std::collections::BTreeSet;
 use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::pin::pin;
 use std::sync::Arc;
@@ -83,9 +84,9 @@ impl Replicas {
                 agent.applied.make_all_due();
                 agent.applied.make_due(agent.node.recovered_from_catalog());
             }
-            let (new, more) = agent.applied.take_due();
-            new.iter().for_each(|group_id| self.supervise(*group_id));
-            let (begun, is_idle) = self.admit(new);
+            let (new, more) = self.queue_due(was_current);
+            new.into_iter().for_each(|group_id| self.supervise(group_id));
+            let (begun, is_idle) = self.admit();
             if is_idle && agent.applied.ended.is_set() {
                 if !agent.work.lock().awaits_predecessor {
                     agent.node.release_factory();
@@ -161,12 +162,20 @@ impl Replicas {
         held.is_some_and(|(record, held)| record.has_superseded(group_id, held.formation))
     }
 
-    /// Queues the `new` groups, and takes those for which there is room. Also returns whether no
-    /// work is left.
-    fn admit(&self, new: impl IntoIterator<Item = GroupId>) -> (Vec<GroupId>, bool) {
+    /// Queues what [`Applied::take_due`](super::machine::Applied::take_due) returns. It holds the
+    /// lock, so that [`Agent::is_pending`] finds each group in one of the two places.
+    fn queue_due(&self, is_current: bool) -> (BTreeSet<GroupId>, Arc<Latch>) {
+        let mut work = self.agent.work.lock();
+        let (new, more) = self.agent.applied.take_due();
+        work.due.extend(new.iter().copied());
+        work.is_current = is_current;
+        (new, more)
+    }
+
+    /// Takes the queued groups for which there is room. Also returns whether no work is left.
+    fn admit(&self) -> (Vec<GroupId>, bool) {
         let has_ended = self.agent.applied.ended.is_set();
         let Work { busy, due, awaits_predecessor, .. } = &mut *self.agent.work.lock();
-        due.extend(new);
         if has_ended {
             *due = Due::default();
         }

@@ -110,11 +110,23 @@ impl Host {
     }
 
     fn open_with(folder: &Folder, options: NodeOptions) -> Host {
+        Host::run(folder, options, Arc::default())
+    }
+
+    fn run(folder: &Folder, options: NodeOptions, program: Arc<Program>) -> Host {
         let node = Node::open(options).unwrap();
         let voters = [1, 2, 3].map(|id| InitialMember::new(id, folder.address(id)));
-        let program = Arc::<Program>::default();
         let catalog = Catalog::start(&node, group_options(&voters), Factory(program.clone()));
         Host { catalog: catalog.unwrap(), node, program }
+    }
+
+    /// The calls of the new catalog outlast the test, unless they end for another reason.
+    fn restart_catalog_without_timeout(&self, folder: &Folder) -> Catalog {
+        self.catalog.group().stop().wait().unwrap();
+        let voters = [1, 2, 3].map(|id| InitialMember::new(id, folder.address(id)));
+        let proposal_timeout_ms = 10 * TIMEOUT.as_millis() as u64;
+        let options = GroupOptions { proposal_timeout_ms, ..group_options(&voters) };
+        Catalog::start(&self.node, options, Factory(self.program.clone())).unwrap()
     }
 
     fn close(self) {
@@ -645,6 +657,36 @@ fn a_creation_reports_a_state_machine_that_fails_to_open_only_on_its_own_node() 
 }
 
 #[test]
+fn a_creation_does_not_wait_for_a_group_whose_state_machines_have_failed_to_open() {
+    let folder = Folder::new();
+    let hosts = hosts(&folder, 3);
+    hosts.iter().for_each(|it| it.program.refuses_opening.store(true, Ordering::SeqCst));
+    let catalog = hosts[0].restart_catalog_without_timeout(&folder);
+    let (sender, ended) = std::sync::mpsc::channel();
+    let creation = catalog.create_group(GroupSpec::new(ROOM, 1..=3));
+    creation.on_complete(move |result| drop(sender.send(result))).unwrap();
+    assert_eq!(ended.recv_timeout(TIMEOUT).unwrap().unwrap_err().code, Code::OpenFailed);
+}
+
+#[test]
+fn a_repeated_creation_of_a_stopped_group_does_not_wait_for_the_other_groups_of_its_node() {
+    let folder = Folder::new();
+    let mut hosts = hosts(&folder, 3);
+    create(&hosts[0], &[1, 2, 3]);
+    hosts[0].catalog.create_group(GroupSpec::new(OTHER, [1])).wait().unwrap();
+    hosts.remove(0).close();
+    hosts[0].catalog.delete_group(OTHER).wait().unwrap();
+    let program = Arc::<Program>::default();
+    let deleting = program.deleting.lock().unwrap();
+    let returned = Host::run(&folder, node_options(&folder, 1), program.clone());
+    returned.texts();
+    returned.room().stop().wait().unwrap();
+    let repeated = returned.catalog.create_group(GroupSpec::new(ROOM, 1..=3)).wait();
+    drop(deleting);
+    assert_eq!(repeated.unwrap_err().code, Code::GroupExists);
+}
+
+#[test]
 fn a_repeated_creation_ends_only_when_the_group_runs() {
     repeat_a_creation_while_starts_fail(3);
 }
@@ -689,6 +731,20 @@ fn a_repeated_creation_does_not_wait_for_a_move() {
     eventually("the move", || catalog.list_groups().wait().ok()?.pop().filter(|it| !it.settled));
     let repeated = catalog.create_group(GroupSpec::new(ROOM, 1..=3)).wait();
     assert_eq!(repeated.unwrap_err().code, Code::GroupExists);
+}
+
+#[test]
+fn a_move_ends_the_wait_of_a_repeated_creation() {
+    let folder = Folder::new();
+    let mut hosts = hosts(&folder, 4);
+    hosts[0].program.refuses_start.store(true, Ordering::SeqCst);
+    create(&hosts[1], &[1, 2, 3]);
+    hosts.pop().unwrap().close();
+    let catalog = &hosts[0].catalog;
+    let repeated = catalog.create_group(GroupSpec::new(ROOM, 1..=3)).submit().unwrap();
+    catalog.list_groups().wait().unwrap();
+    let _moving = catalog.move_replica(ROOM, 3, 4).submit().unwrap();
+    assert_eq!(repeated.wait().unwrap_err().code, Code::GroupExists);
 }
 
 #[test]
