@@ -94,11 +94,15 @@ pub struct Backoff<'a>(&'a Agent, Duration);
 impl Backoff<'_> {
     /// **Errors**: `Stopped` or `Closed`, as soon as the catalog ends.
     pub async fn pause(&mut self) -> Result<()> {
-        let Backoff(agent, length) = *self;
-        self.1 = (2 * length).min(agent.node.options.election_timeout() / 2);
+        let (agent, length) = (self.0, self.next_length());
         unless(agent.applied.ended.wait(), agent.scheduler.sleep(length))
             .await
             .map_err(|()| agent.ended())?
+    }
+
+    fn next_length(&mut self) -> Duration {
+        let doubled = (2 * self.1).min(self.0.node.options.election_timeout() / 2);
+        std::mem::replace(&mut self.1, doubled)
     }
 }
 
@@ -241,8 +245,8 @@ impl Agent {
         });
     }
 
-    /// Calls `look` at each change of a group, until it returns something, or until `end`. The
-    /// failure of a node or a replica is no such change, so it also looks once per election timeout.
+    /// Calls `look` at each change of a group, until it returns something, or until `end`. What
+    /// happens to a node or a replica is no such change, so it also looks after growing pauses.
     ///
     /// **Errors**: `Stopped` or `Closed`, as soon as the catalog ends.
     pub async fn wait_for<T>(
@@ -251,17 +255,20 @@ impl Agent {
         end: Deadline<'_>,
         mut look: impl FnMut() -> Option<T>,
     ) -> Result<Option<T>> {
+        let mut backoff = self.backoff();
         loop {
             let changed = self.applied.watch(group_id);
-            let (found, soon) = (look(), end.at_most(self.node.options.election_timeout()));
+            let (found, soon) = (look(), end.at_most(backoff.next_length()));
             let waited = match () {
                 () if found.is_some() => Ok(None),
                 () if self.applied.ended.is_set() => Err(self.ended()),
                 () => soon.limit(pin!(changed.wait())).await,
             };
             self.applied.unwatch(group_id, changed);
-            if waited?.is_none() && (found.is_some() || end.has_passed()) {
-                return Ok(found);
+            match waited? {
+                Some(()) => backoff = self.backoff(),
+                None if found.is_some() || end.has_passed() => return Ok(found),
+                None => {}
             }
         }
     }

@@ -15,6 +15,9 @@ use crate::{Bytes, Code, Error, GroupId, GroupOptions, NodeId, Outcome, Result, 
 /// The name of the catalog's control handler.
 pub const HANDLER_NAME: &str = "libraft-catalog";
 
+/// Not generic, since each copy of a wait adds kilobytes to the library.
+type Condition<'a> = &'a (dyn Fn(&Record) -> bool + Sync);
+
 /// A call. Its answer is a list of groups: the one that it concerns, or all.
 #[derive(Debug, Serialize, Deserialize)]
 pub enum Request {
@@ -111,33 +114,30 @@ impl Agent {
             self.wait_created(group_id).await?;
             return Err(exists("exists already"));
         };
-        self.wait_serving(group_id, generation, "was created", || false).await
+        self.wait_serving(group_id, generation, "was created", &|_| false).await
     }
 
-    /// Waits until a new group has settled, and then for this node's replica, which that does not
-    /// need. Also ends when that replica fails, or `is_enough`.
+    /// Waits until a new group has settled, and for this node's replica, which that does not need.
+    /// Also ends when that replica fails, or the record `is_enough`.
     async fn wait_serving(
         &self,
         group_id: GroupId,
         generation: Generation,
         decided: &str,
-        is_enough: impl Fn() -> bool,
+        is_enough: Condition<'_>,
     ) -> Result<CatalogGroup> {
-        let replica = || self.replica(group_id, |it| it == generation);
-        // Another call may have moved, deleted or stopped it since.
-        let is_failure = |error: &Error| {
-            !matches!(error.code, Code::Removed | Code::Stopped | Code::Closed | Code::Busy)
+        let failure = || {
+            let failure = self.replica(group_id, |it| it == generation)?.status().ok()?.failure;
+            // Another call may have moved, deleted or stopped it since.
+            failure.filter(|error| !matches!(error.code, Code::Removed | Code::Stopped))
         };
-        let failure = || replica()?.status().ok()?.failure.filter(is_failure);
-        let ends = || failure().is_some() || is_enough();
-        let settled = self.wait_settled_or(group_id, generation, decided, ends).await;
-        let failure = match (&settled, replica()) {
-            (Ok(group), Some(replica)) if group.settled => {
-                replica.wait_ready(self.timeout).await.err().filter(is_failure)
-            }
-            _ => failure(),
+        let ends = |record: &Record| {
+            record.is_settled() && !self.is_starting(group_id, record)
+                || is_enough(record)
+                || failure().is_some()
         };
-        let Some(Error { code, message, .. }) = failure else { return settled };
+        let waited = self.wait_record(group_id, generation, decided, &ends).await;
+        let Some(Error { code, message, .. }) = failure() else { return waited };
         let message =
             format!("group {group_id} {decided}, but does not serve on this node: {message}");
         Err(Error::unknown(code, message))
@@ -146,28 +146,19 @@ impl Agent {
     /// Waits for another call's creation. This call may be its repetition, whose caller then relies
     /// on the group. A change of its members has no time limit, so that is not awaited.
     async fn wait_created(&self, group_id: GroupId) -> Result<()> {
-        let Some(first) = self.applied.state().record(group_id).cloned() else { return Ok(()) };
-        let generation = first.charter.generation;
-        let is_over = || {
-            let record = self.applied.state().record_of(group_id, generation).cloned();
-            record.is_some_and(|it| match it.is_settled() {
-                true => !self.is_starting(group_id, generation),
-                false => !it.is_forming(),
-            })
-        };
-        if !is_over() {
-            self.wait_serving(group_id, generation, "exists already", is_over).await?;
-        }
-        Ok(())
+        let generation = self.applied.state().record(group_id).map(|it| it.charter.generation);
+        let Some(generation) = generation else { return Ok(()) };
+        let is_moving = |record: &Record| !record.is_settled() && !record.is_forming();
+        self.wait_serving(group_id, generation, "exists already", &is_moving).await.map(drop)
     }
 
-    /// Whether this node is yet to start its replica of a group, or to open the state machine.
-    fn is_starting(&self, group_id: GroupId, generation: Generation) -> bool {
+    /// Whether this node is yet to start its replica of a group, or that is yet to apply an entry.
+    fn is_starting(&self, group_id: GroupId, record: &Record) -> bool {
         // In this order, since a start ends only when its replica exists.
-        let is_pending = self.is_pending(group_id);
-        self.replica(group_id, |it| it == generation).map_or(is_pending, |replica| {
-            replica.status().is_ok_and(|it| it.applied_index <= FORMATION_INDEX)
-        })
+        let is_pending = record.is_on(self.node_id()) && self.is_pending(group_id);
+        let replica = self.replica(group_id, |it| it == record.charter.generation);
+        let status = replica.and_then(|replica| replica.status().ok());
+        status.map_or(is_pending, |it| it.applied_index <= FORMATION_INDEX && it.failure.is_none())
     }
 
     pub async fn replace(&self, id: GroupId, from: NodeId, to: NodeId) -> Result<CatalogGroup> {
@@ -275,7 +266,8 @@ impl Agent {
         let why = loop {
             // The node may be receiving the state, which has no time limit.
             let decided = "is changing its members";
-            let settled = self.wait_settled_or(group_id, generation, decided, is_answered).await;
+            let ends = |record: &Record| is_answered() || self.has_settled(group_id, record);
+            let settled = self.wait_record(group_id, generation, decided, &ends).await;
             let revision = record()?.revision;
             let answer = self.wait_for(group_id, self.deadline(), || is_answered().then_some(()));
             match (answer.await.map_err(unknown)?, settled, self.node.reach(node_id)) {
@@ -334,49 +326,44 @@ impl Agent {
         Err(Error::unknown(Code::Timeout, message))
     }
 
-    /// Waits until a group has settled, and runs here if this node is a member. Each report of its
-    /// leader restarts the timeout.
     async fn wait_settled(
         &self,
         group_id: GroupId,
         generation: Generation,
         decided: &str,
     ) -> Result<CatalogGroup> {
-        self.wait_settled_or(group_id, generation, decided, || false).await
+        self.wait_record(group_id, generation, decided, &|it| self.has_settled(group_id, it)).await
     }
 
-    /// Also ends as soon as `is_enough`.
-    async fn wait_settled_or(
+    /// Whether a group has settled, and runs here if this node is a member.
+    fn has_settled(&self, group_id: GroupId, record: &Record) -> bool {
+        let runs = || self.replica(group_id, |it| it == record.charter.generation).is_some();
+        record.is_settled() && (!record.is_on(self.node_id()) || runs())
+    }
+
+    /// Waits until the record of a group `ends` the wait. Each report of the group's leader
+    /// restarts the timeout.
+    async fn wait_record(
         &self,
         group_id: GroupId,
         generation: Generation,
         decided: &str,
-        is_enough: impl Fn() -> bool,
+        ends: Condition<'_>,
     ) -> Result<CatalogGroup> {
         let record = || self.applied.state().record_of(group_id, generation).cloned();
-        let is_started = |record: &Record| {
-            !record.is_on(self.node_id()) || self.replica(group_id, |it| it == generation).is_some()
-        };
         let mut last = record().map(|record| record.progress);
         let why = loop {
-            let is_news = |record: &Option<Record>| match record {
-                Some(record) if record.is_settled() => is_started(record),
-                Some(record) => Some(&record.progress) != last.as_ref(),
-                None => true,
-            };
-            let end = self.deadline();
             let look = || {
-                // In this order, so that the record is at least as new as the reason to end.
-                let (ends, record) = (is_enough(), record());
-                (ends || is_news(&record)).then_some((record, ends))
+                let Some(record) = record() else { return Some(None) };
+                let is_news = !record.is_settled() && Some(&record.progress) != last.as_ref();
+                let ends = ends(&record);
+                (ends || is_news).then_some(Some((record, ends)))
             };
-            match self.wait_for(group_id, end, look).await.map_err(unknown)? {
-                Some((Some(record), ends)) if ends || record.is_settled() => {
-                    return Ok(record.to_public(group_id))
-                }
-                Some((Some(Record { progress: Progress::Stalled(_, why), .. }), _)) => break why,
-                Some((Some(record), _)) => last = Some(record.progress),
-                Some((None, _)) => return Err(deleted_since(group_id, decided)),
+            match self.wait_for(group_id, self.deadline(), look).await.map_err(unknown)? {
+                Some(Some((record, true))) => return Ok(record.to_public(group_id)),
+                Some(Some((Record { progress: Progress::Stalled(_, why), .. }, _))) => break why,
+                Some(Some((record, _))) => last = Some(record.progress),
+                Some(None) => return Err(deleted_since(group_id, decided)),
                 None => break self.describe_delay(group_id),
             }
         };
@@ -405,6 +392,10 @@ impl Agent {
             return format!("its progress is not recorded, because {}", error.message);
         }
         let state = self.applied.state();
+        let replica = self.node.group(group_id).filter(|it| it.charter.is_some());
+        if let Some((replica, _)) = replica.zip(state.record(group_id).filter(|it| it.is_settled())) {
+            return format!("on this node, {}", replica.health().0.join("; "));
+        }
         if let Some(record) = state.record(group_id).filter(|it| !it.problem().is_empty()) {
             return record.problem().to_string();
         }
