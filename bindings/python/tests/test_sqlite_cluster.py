@@ -332,6 +332,21 @@ def test_a_local_read_never_shows_a_file_that_is_refused(
         pass
 
 
+def test_a_local_read_is_refused_while_the_file_awaits_its_replacement(
+    libraft_cluster: ClusterFactory,
+) -> None:
+    cluster = libraft_cluster(starter(retained_entries=0))
+    cluster[3].propose(1)
+    cluster[3].group.take_snapshot().result()
+    path = cluster[3].machine.path
+    cluster.stop(1, 2, 3)
+    path.unlink()
+    cluster.start(3, wait=False)
+    wait_for(lambda: cluster[3].group.status().warning)
+    with fails(Code.FORMING, "before the log begins"), cluster[3].read(local=True):
+        pass
+
+
 def test_a_read_that_is_connecting_does_not_reach_the_next_database(tmp_path: Path) -> None:
     is_connecting, may_connect = threading.Event(), threading.Event()
 

@@ -129,7 +129,7 @@ class Database:
 
         Raises:
             UnavailableError: The group did not answer within `timeout` seconds. With `local`, the
-                database is not open yet.
+                database is not open yet, or waits for the state of another member.
             UsageError: It is called in `execute`, even with `local`.
             Error: The group has stopped or failed on this node.
         """
@@ -168,6 +168,9 @@ class Database:
         # The status shows the index of the file once libraft has accepted it.
         if opened_index is None or status.applied_index < opened_index:
             raise not_open(self.machine.path)
+        # The file awaits its replacement, and may have the effect of an entry that is skipped.
+        if status.warning is not None and status.warning.code == Code.RESTORE_FAILED:
+            raise UnavailableError(str(status.warning), code=Code.FORMING, retriable=True)
 
     def _propose(
         self, command: Any, key: str | None, since: str | None, deadline: float
