@@ -155,10 +155,19 @@ impl Agent {
     /// Whether this node is yet to start its replica of a group, or that is yet to apply an entry.
     fn is_starting(&self, group_id: GroupId, record: &Record) -> bool {
         // In this order, since a start ends only when its replica exists.
-        let is_pending = record.is_on(self.node_id()) && self.is_pending(group_id);
-        let replica = self.replica(group_id, |it| it == record.charter.generation);
-        let status = replica.and_then(|replica| replica.status().ok());
-        status.map_or(is_pending, |it| it.applied_index <= FORMATION_INDEX && it.failure.is_none())
+        let (generation, is_pending) = (record.charter.generation, self.is_pending(group_id));
+        match self.replica(group_id, |it| it == generation).and_then(|it| it.status().ok()) {
+            Some(status) => status.applied_index <= FORMATION_INDEX && status.failure.is_none(),
+            None if !record.is_on(self.node_id()) => false,
+            // A catalog that ends drops its queue, so only the log shows that the group has run.
+            None => {
+                is_pending
+                    || self
+                        .node
+                        .stopped_lineage(group_id)
+                        .is_none_or(|it| it.generation != generation)
+            }
+        }
     }
 
     pub async fn replace(&self, id: GroupId, from: NodeId, to: NodeId) -> Result<CatalogGroup> {
@@ -393,7 +402,8 @@ impl Agent {
         }
         let state = self.applied.state();
         let replica = self.node.group(group_id).filter(|it| it.charter.is_some());
-        if let Some((replica, _)) = replica.zip(state.record(group_id).filter(|it| it.is_settled())) {
+        if let Some((replica, _)) = replica.zip(state.record(group_id).filter(|it| it.is_settled()))
+        {
             return format!("on this node, {}", replica.health().0.join("; "));
         }
         if let Some(record) = state.record(group_id).filter(|it| !it.problem().is_empty()) {

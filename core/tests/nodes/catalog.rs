@@ -657,6 +657,37 @@ fn a_creation_reports_a_state_machine_that_fails_to_open_only_on_its_own_node() 
 }
 
 #[test]
+fn a_creation_fails_if_the_catalog_stops_before_its_node_has_started_the_replica() {
+    let folder = Folder::new();
+    let hosts = hosts(&folder, 3);
+    let (catalog, hanging) = (&hosts[0].catalog, hosts[0].occupy());
+    let creation = catalog.create_group(GroupSpec::new(ROOM, 1..=3)).submit().unwrap();
+    let listed = || catalog.list_groups().wait().ok()?.pop();
+    eventually("the others form it", || listed().filter(|it| it.settled));
+    catalog.group().stop().wait().unwrap();
+    let ended = creation.wait();
+    drop(hanging);
+    assert_eq!(ended.unwrap_err().outcome, Outcome::Unknown);
+}
+
+#[test]
+fn a_creation_waits_for_the_opening_of_a_replica_that_is_busy() {
+    let folder = Folder::new();
+    let hosts = hosts(&folder, 3);
+    let (host, program) = (&hosts[0], &hosts[0].program);
+    let opening = program.opening.lock().unwrap();
+    program.refuses_opening.store(true, Ordering::SeqCst);
+    let spec = GroupSpec::new(ROOM, 1..=3);
+    hosts[1].catalog.create_group(spec.clone()).wait().unwrap();
+    let room = host.room();
+    while room.read_index().on_complete(drop).is_ok() {}
+    let repeated = host.catalog.create_group(spec).submit().unwrap();
+    host.catalog.list_groups().wait().unwrap();
+    drop(opening);
+    assert_eq!(repeated.wait().unwrap_err().code, Code::OpenFailed);
+}
+
+#[test]
 fn a_creation_does_not_wait_for_a_group_whose_state_machines_have_failed_to_open() {
     let folder = Folder::new();
     let hosts = hosts(&folder, 3);
