@@ -347,6 +347,22 @@ def test_a_local_read_is_refused_while_the_file_awaits_its_replacement(
         pass
 
 
+def test_a_local_read_does_not_show_a_member_without_a_state_as_empty(
+    open_node: OpenNode, tmp_path: Path
+) -> None:
+    machine = Ledger(tmp_path / "ledger.db")
+    database = Database(open_node().start_group(1, machine), machine)
+
+    def is_open() -> bool:
+        with contextlib.suppress(libraft.UnavailableError), machine.read():
+            return True
+        return False
+
+    wait_for(is_open)
+    with fails(Code.FORMING, "wait until the group is ready"), database.read(local=True):
+        pass
+
+
 def test_a_read_that_is_connecting_does_not_reach_the_next_database(tmp_path: Path) -> None:
     is_connecting, may_connect = threading.Event(), threading.Event()
 

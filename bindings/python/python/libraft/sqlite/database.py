@@ -165,8 +165,8 @@ class Database:
             # If the group refuses this at once, its error has the outcome of a read.
             refused = self.group.read_index()
             raise (refused.exception() if refused.done() else None) or status.failure
-        # The status shows the index of the file once libraft has accepted it.
-        if opened_index is None or status.applied_index < opened_index:
+        # The status has an index, and at least that of the file, once libraft has accepted it.
+        if opened_index is None or status.applied_index < max(opened_index, 1):
             raise not_open(self.machine.path)
         # The file awaits its replacement, and may have the effect of an entry that is skipped.
         if status.warning is not None and status.warning.code == Code.RESTORE_FAILED:
