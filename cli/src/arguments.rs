@@ -272,6 +272,9 @@ pub enum Command {
     /// be added by a member that still has the group. So this command cannot be used to restore one
     /// group from a backup. To delete a catalog's group, or one of its replicas, use `delete-group`
     /// or `set-members` on a running node.
+    ///
+    /// If `inspect` says that the program has yet to delete a group's state, this records that you
+    /// have deleted it, and lets the id start again.
     ForgetGroup {
         #[command(flatten)]
         target: StoppedTarget,

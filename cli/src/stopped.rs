@@ -34,6 +34,7 @@ pub fn inspect(target: &StoppedTarget) -> Outcome<()> {
     let node = open_for_reading(target)?;
     let (identity, groups) = (node.identity().clone(), node.groups()?);
     let mark = node.mark()?.map(|mark| mark.to_string());
+    let undeleted = node.undeleted_states();
     // Drop it before printing: a closed pipe kills this process, which would leave the
     // temporary files behind.
     drop(node);
@@ -43,11 +44,16 @@ pub fn inspect(target: &StoppedTarget) -> Outcome<()> {
         let (cluster, node_id) = (&identity.cluster, identity.node_id);
         println!(
             "{}",
-            json!({ "cluster": cluster, "node_id": node_id, "incarnation": incarnation, "mark": mark, "groups": groups })
+            json!({ "cluster": cluster, "node_id": node_id, "incarnation": incarnation, "mark": mark, "groups": groups, "undeleted_states": undeleted })
         );
     } else {
         println!("node {} of cluster '{}', stopped", identity.node_id, shown(&identity.cluster));
         print(&groups);
+        for group_id in undeleted {
+            println!(
+                "! group {group_id} is deleted here, but the program has yet to delete its state"
+            );
+        }
         if let Some(mark) = mark {
             println!("! the directory is marked, and the node does not start: {mark}");
         }

@@ -68,7 +68,8 @@ impl Node {
     /// `machine` is a [`StateMachine`](crate::StateMachine), or a [`Machine`] of another kind.
     ///
     /// **Errors**: `InvalidArgument`, `AddressInvalid`, `InitialMembersConflict` if the only
-    /// initial member is another node, `GroupExists`, `Closed`, `Forked`.
+    /// initial member is another node, `GroupExists`, `Busy` while a catalog has yet to delete the
+    /// state of an earlier group with this id, `Closed`, `Forked`.
     pub fn start_group(&self, options: GroupOptions, machine: impl Into<Machine>) -> Result<Group> {
         options.check()?;
         let handle = &self.inner.handle;

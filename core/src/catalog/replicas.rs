@@ -10,6 +10,10 @@
 //! reported, and its data is kept. A node that is removed from the catalog stops all of its
 //! replicas in the same way: it would never learn that their groups were deleted.
 //!
+//! A recovered catalog may also lack an eviction that this node has begun. The tombstone records it
+//! too, so `delete` is repeated all the same. That needs the `data` of the group. If the catalog has
+//! lost that as well, a state that may have entries is reported, and its id does not start.
+//!
 //! Only a limited number of the program's callbacks run at a time, and they may hang. Work that
 //! needs none does not wait for them: see [`Replicas::supervise`].
 
@@ -26,8 +30,8 @@ use super::{adoption, placement, probe};
 use crate::deliberate::{is_on, Bug};
 use crate::machine::{MachineError, MachineResult};
 use crate::store::waiting::{detach, unless, Latch};
-use crate::types::charter::{Evicted, Generation};
-use crate::{Code, Error, Events, GroupId, GroupOptions, Index, Pending, Result};
+use crate::types::charter::{Evicted, Generation, UndeletedState, DELETE_BY_HAND};
+use crate::{Bytes, Code, Error, Events, GroupId, GroupOptions, Index, Pending, Result};
 
 /// How many groups are started or deleted at a time.
 const BUSY_MAX: usize = 32;
@@ -57,6 +61,8 @@ pub struct Replicas {
 enum Step {
     Start(Record),
     Evict(Index, Eviction),
+    /// The program has yet to delete its state, and the catalog has no eviction.
+    FinishDeletion(UndeletedState),
     /// The record names an earlier directory of this node.
     Rejoin,
     /// This node holds a replica that must not run, and has no eviction for it. The text says why.
@@ -82,7 +88,7 @@ impl Replicas {
                 was_current = !was_current;
                 agent.end_readiness();
                 agent.applied.make_all_due();
-                agent.applied.make_due(agent.node.recovered_from_catalog());
+                agent.applied.make_due(agent.node.left_by_catalog());
             }
             let (new, more) = self.queue_due(was_current);
             new.into_iter().for_each(|group_id| self.supervise(group_id));
@@ -193,6 +199,7 @@ impl Replicas {
             None => Ok(()),
             Some(Step::Start(record)) => self.start(group_id, record).await,
             Some(Step::Evict(index, eviction)) => self.evict(group_id, index, eviction).await,
+            Some(Step::FinishDeletion(state)) => self.finish_deletion(group_id, state).await,
             Some(Step::Disown(why)) => self.disown(group_id, why).await,
             Some(Step::Rejoin) => agent.propose(Command::Rejoin(agent.own_site())).await.map(drop),
         };
@@ -227,6 +234,9 @@ impl Replicas {
         if let Some((index, eviction)) = state.eviction(own.node_id, group_id) {
             let is_due = is_caught_up || is_on(Bug::EvictWhileReplaying);
             return is_due.then(|| Step::Evict(index, eviction.clone()));
+        }
+        if let Some(undeleted) = agent.node.undeleted_state(group_id) {
+            return is_caught_up.then_some(Step::FinishDeletion(undeleted));
         }
         if self.holds_superseded(&state, group_id) {
             return is_caught_up.then_some(Step::Disown(SUPERSEDED));
@@ -294,7 +304,38 @@ impl Replicas {
 
     /// The eviction stays in the catalog until all of it is done, so a crash repeats it.
     async fn evict(&self, group_id: GroupId, index: Index, eviction: Eviction) -> Result<()> {
-        let (agent, Eviction { generation, data }) = (&self.agent, eviction);
+        self.delete(group_id, eviction.generation, Some(eviction.data)).await?;
+        let node_id = self.agent.node_id();
+        self.agent.propose(Command::Evicted { node_id, group_id, index }).await.map(drop)
+    }
+
+    /// Besides a recovery of the catalog, this happens when an eviction is repeated, and the report
+    /// of its first attempt is then committed after all. That state has no entries any more.
+    async fn finish_deletion(&self, group_id: GroupId, state: UndeletedState) -> Result<()> {
+        let (applied, generation) = (&self.agent.applied, state.generation);
+        let data = applied.state().record_of(group_id, generation).map(|it| it.data.clone());
+        if data.is_none() && state.may_have_entries {
+            let message = format!(
+                "the program has yet to delete its state of generation {generation}, and the id \
+                 does not start on this node until then. The catalog no longer has the `data` that \
+                 the callback `delete` needs: {DELETE_BY_HAND}"
+            );
+            return Err(Error::rejected(Code::Busy, message));
+        }
+        self.delete(group_id, generation, data).await?;
+        applied.make_due([group_id]);
+        Ok(())
+    }
+
+    /// Deletes the log and the snapshots of a replica. With the group's `data`, it then has the
+    /// program delete its state.
+    async fn delete(
+        &self,
+        group_id: GroupId,
+        generation: Generation,
+        data: Option<Bytes>,
+    ) -> Result<()> {
+        let agent = &self.agent;
         if let Some(replica) = agent.replica(group_id, |running| running == generation) {
             replica.abandon().await?;
         }
@@ -310,19 +351,18 @@ impl Replicas {
             forgotten = forget().await;
         }
         match forgotten {
-            Ok(()) => {
-                let group = CatalogGroup { group_id, generation, data, ..CatalogGroup::default() };
-                let (factory, guard) = (self.factory.clone(), agent.node.guard_files(group_id));
-                let delete = move || call("delete", || factory.delete_guarded(&group, guard));
-                agent.scheduler.spawn_blocking(delete).await?;
-                tracing::info!(group = group_id, generation, "the replica was deleted");
-            }
             // The state with this id is that of another group.
-            Err(error) if error.code == Code::GroupNotFound => {}
-            Err(error) => return Err(error),
+            Err(error) if error.code == Code::GroupNotFound => return Ok(()),
+            other => other?,
         }
-        let node_id = agent.node_id();
-        agent.propose(Command::Evicted { node_id, group_id, index }).await.map(drop)
+        if let Some(data) = data {
+            let group = CatalogGroup { group_id, generation, data, ..CatalogGroup::default() };
+            let (factory, guard) = (self.factory.clone(), agent.node.guard_files(group_id));
+            let delete = move || call("delete", || factory.delete_guarded(&group, guard));
+            agent.scheduler.spawn_blocking(delete).await?;
+            tracing::info!(group = group_id, generation, "the replica was deleted");
+        }
+        Pending::new(|done| agent.node.state_deleted(group_id, generation, done.deliver)).await
     }
 }
 
@@ -352,7 +392,7 @@ async fn watch_removal(agent: Arc<Agent>) {
         agent.applied.make_all_due();
         let running = agent.node.groups().into_iter().filter(|group| group.charter.is_some());
         let running = running.map(|group| group.options.group_id);
-        agent.applied.make_due(running.chain(agent.node.recovered_from_catalog()));
+        agent.applied.make_due(running.chain(agent.node.left_by_catalog()));
     };
     let is_removed = || {
         let failure = agent.group.status().ok().and_then(|status| status.failure);

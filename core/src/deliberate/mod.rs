@@ -174,6 +174,8 @@ bugs! {
     JoinAnyGeneration,
     /// A node deletes replicas because of an old state of the catalog, while it replays its log.
     EvictWhileReplaying,
+    /// Only the catalog knows that the program has yet to delete the state of a replica.
+    EvictWithoutARecord,
     /// A replica that is moved away is deleted before the remaining members have its removal.
     EvictBeforeTheRemoval,
 

@@ -390,13 +390,26 @@ impl Log {
         group: &RecoveredGroup,
         tombstone: Option<Bytes>,
     ) -> Option<RecoveredGroup> {
-        let remains = tombstone.map(|meta| {
-            let log_id = self.create_group(group.group_id);
-            self.append(log_id, Record::Meta(meta.clone()), true);
-            RecoveredGroup { meta, ..RecoveredGroup::new(log_id, group.group_id) }
-        });
+        let remains = self.set_tombstone(group.group_id, None, tombstone);
         self.remove_group(group.log_id);
         remains
+    }
+
+    /// Replaces the tombstone of a group, creates it, or removes it. Returns the log that remains.
+    /// This is durable after the next barrier.
+    pub fn set_tombstone(
+        &mut self,
+        group_id: GroupId,
+        old: Option<LogId>,
+        tombstone: Option<Bytes>,
+    ) -> Option<RecoveredGroup> {
+        let Some(meta) = tombstone else {
+            old.into_iter().for_each(|log_id| self.remove_group(log_id));
+            return None;
+        };
+        let log_id = old.unwrap_or_else(|| self.create_group(group_id));
+        self.append(log_id, Record::Meta(meta.clone()), true);
+        Some(RecoveredGroup { meta, ..RecoveredGroup::new(log_id, group_id) })
     }
 
     /// Rolls back a [`Log::forget_group`] that a crash interrupted: if a group has several logs,

@@ -136,6 +136,7 @@ pub use self::health::{Condition, ConditionKey};
 pub use self::machine::released_log::has_released_log;
 pub use self::machine::skipping::Trust;
 pub use self::members::recovery::{may_keep_skipped, recover_alone, HeldGroup};
-pub use self::members::tombstone::{has_forgotten, is_tombstone, tombstone};
+pub(crate) use self::members::tombstone::with_undeleted_state;
+pub use self::members::tombstone::{has_forgotten, is_tombstone, tombstone, undeleted_state};
 pub use crate::types::message::{AppliedEntry, Completion, Envelope, PeerIdentity, PeerMessage};
 pub use crate::types::status::GroupStatus as ReplicaStatus;

@@ -90,6 +90,9 @@ pub fn recover(options: &NodeOptions, group_id: GroupId) -> Result<()> {
 /// **With `force`, this can lose acknowledged writes.** Use it only if the node was removed from
 /// the group, or the group was recovered without it.
 ///
+/// If a catalog has deleted the replica, and its callback `delete` has yet to succeed, this records
+/// that the caller has deleted the program's state instead. That needs `force` too.
+///
 /// **Errors**: `GroupNotFound`; `MembershipInvalid` if the group has formed and `force` is not set.
 pub fn forget_group(options: &NodeOptions, group_id: GroupId, force: bool) -> Result<()> {
     repair(options, |node| node.forget_group(group_id, force))

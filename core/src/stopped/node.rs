@@ -10,7 +10,10 @@ use crate::log::{
 };
 use crate::options::NodeOptions;
 use crate::os::process::with_signals_blocked;
-use crate::replica::{is_tombstone, may_keep_skipped, recover_alone, tombstone, HeldGroup};
+use crate::replica::{
+    is_tombstone, may_keep_skipped, recover_alone, tombstone, undeleted_state,
+    with_undeleted_state, HeldGroup,
+};
 use crate::snapshot::{BlockSizes, DirectoryStorage, SnapshotStore};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{GroupId, Index, RawRaftId, Term, Uuid};
@@ -27,6 +30,8 @@ pub struct StoppedNode {
     identity: Identity,
     log: Log,
     groups: Vec<RecoveredGroup>,
+    /// The tombstones of the groups whose states the program has yet to delete.
+    undeleted: Vec<RecoveredGroup>,
     snapshots: SnapshotStore,
     /// Released last.
     directory: Directory,
@@ -97,10 +102,12 @@ impl StoppedNode {
         let disk = directory.disk(&directory.snapshot_directory());
         let storage = Arc::new(DirectoryStorage::open_exclusively(disk, 0)?);
         let snapshots = SnapshotStore::open(storage, &groups, BlockSizes::default())?;
-        groups.retain(|group| group.group_id != OWN_RECORDS && !is_tombstone(group));
+        groups.retain(|group| group.group_id != OWN_RECORDS);
         groups.order_by_key(|group| group.group_id);
+        let undeleted = groups.iter().filter(|it| undeleted_state(it).is_some()).cloned().collect();
+        groups.retain(|group| !is_tombstone(group));
         let identity = directory.identity().clone();
-        Ok(StoppedNode { identity, log, groups, snapshots, directory })
+        Ok(StoppedNode { identity, log, groups, undeleted, snapshots, directory })
     }
 
     pub fn identity(&self) -> &Identity {
@@ -126,6 +133,13 @@ impl StoppedNode {
 
     pub fn groups(&self) -> Result<Vec<StoppedGroup>> {
         self.groups.iter().map(|group| self.describe(group)).collect()
+    }
+
+    /// The groups whose replicas a catalog has deleted here, and whose states the program has yet to
+    /// delete. Their ids do not start until it has, or until they are
+    /// [forgotten](StoppedNode::forget_group).
+    pub fn undeleted_states(&self) -> Vec<GroupId> {
+        self.undeleted.iter().map(|group| group.group_id).collect()
     }
 
     fn describe(&self, group: &RecoveredGroup) -> Result<StoppedGroup> {
@@ -261,10 +275,16 @@ impl StoppedNode {
     /// Deletes this node's data for a group. If the group has formed, a tombstone remains: the node
     /// never forms the group again, and can only join as a new member. Durable on return.
     ///
+    /// For an [undeleted state](StoppedNode::undeleted_states), it records that the caller has
+    /// deleted it. That needs `even_if_formed` too.
+    ///
     /// **Errors**: `GroupNotFound`; `MembershipInvalid` if the group has formed and
     /// `even_if_formed` is not set, because its members may depend on this node's
     /// votes and entries.
     pub fn forget_group(&mut self, group_id: GroupId, even_if_formed: bool) -> Result<()> {
+        if let Some(position) = self.undeleted.iter().position(|it| it.group_id == group_id) {
+            return self.forget_undeleted_state(position, even_if_formed);
+        }
         let group = self.group(group_id)?.clone();
         let tombstone = tombstone(&group)?;
         if !even_if_formed && tombstone.is_some() {
@@ -284,6 +304,23 @@ impl StoppedNode {
             self.lift_mark()?;
         }
         self.snapshots.remove_group(group_id)
+    }
+
+    fn forget_undeleted_state(&mut self, position: usize, is_deleted: bool) -> Result<()> {
+        let RecoveredGroup { group_id, log_id, ref meta, .. } = self.undeleted[position];
+        if !is_deleted {
+            let message = format!(
+                "the log of group {group_id} is deleted, but the program has yet to delete its \
+                 state. A catalog that still knows the group does that when the node runs. \
+                 Otherwise delete the state, and repeat this with --force (`force` in a program)"
+            );
+            return Err(Error::rejected(Code::MembershipInvalid, message));
+        }
+        let tombstone = with_undeleted_state(Some(meta), self.identity.incarnation, None)?;
+        self.snapshots.remove_group(group_id)?;
+        self.log.set_tombstone(group_id, Some(log_id), tombstone);
+        self.undeleted.remove(position);
+        self.sync()
     }
 
     fn group(&self, group_id: GroupId) -> Result<&RecoveredGroup> {

@@ -12,6 +12,7 @@ use crate::log::{CheckpointPlace, SLED_FOLDER};
 use crate::options::NodeOptions;
 use crate::os::file::private_folders;
 use crate::types::error::{Code, Error, Result};
+use crate::types::ids::GroupId;
 
 /// The directory of a stopped node, open for reading. No node can open it meanwhile, but other
 /// inspections can.
@@ -51,6 +52,11 @@ impl ReadOnlyNode {
 
     pub fn groups(&self) -> Result<Vec<StoppedGroup>> {
         self.node.groups()
+    }
+
+    /// See [`StoppedNode::undeleted_states`].
+    pub fn undeleted_states(&self) -> Vec<GroupId> {
+        self.node.undeleted_states()
     }
 
     /// See [`StoppedNode::verify`].

@@ -56,6 +56,21 @@ pub struct Evicted {
     pub is_move: bool,
 }
 
+/// The state of an evicted replica, until the program has deleted it.
+#[derive(Clone, Copy, PartialEq, Eq, prost::Message, Serialize, Deserialize)]
+pub struct UndeletedState {
+    #[prost(uint64, tag = "1")]
+    pub generation: Generation,
+    /// The eviction has deleted the log of a member. Otherwise the replica had never joined, or an
+    /// earlier attempt has deleted its state.
+    #[prost(bool, tag = "2")]
+    pub may_have_entries: bool,
+}
+
+/// What the operator does for an evicted replica if no catalog calls the program's `delete`.
+pub const DELETE_BY_HAND: &str = "stop the node, delete the program's state of the group, and \
+    then run `raftctl forget-group --force` for it";
+
 /// A data directory, and where its node is.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Site {

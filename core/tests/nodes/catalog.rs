@@ -8,7 +8,7 @@ use std::time::Duration;
 use libraft::catalog::{CatalogGroup, GroupFactory, GroupSpec};
 use libraft::machine::{MachineError, MachineKind, MachineResult, StateGuard};
 use libraft::{
-    Catalog, Change, Code, Group, GroupId, GroupOptions, InitialMember, Machine, Member,
+    stopped, Catalog, Change, Code, Group, GroupId, GroupOptions, InitialMember, Machine, Member,
     MemberRole, Node, NodeId, NodeOptions, NodeStatus, Outcome, Role,
 };
 
@@ -161,6 +161,11 @@ impl Host {
 
     fn deletions(&self) -> usize {
         self.program.deleted.lock().unwrap().len()
+    }
+
+    fn wait_for_problem(&self, text: &str) {
+        let problems = || self.node.health().unwrap().problems;
+        eventually(text, || problems().iter().any(|problem| problem.contains(text)).then_some(()));
     }
 
     fn wait_healthy(&self) {
@@ -382,10 +387,7 @@ fn an_id_does_not_start_until_its_state_is_deleted_even_after_a_restart() {
     create(&hosts[0], &[1, 2, 3]);
     hosts[2].program.refuses_deletion.store(true, Ordering::SeqCst);
     hosts[0].catalog.set_members(ROOM, [1, 2]).wait().unwrap();
-    eventually("the report of the failure", || {
-        let problems = hosts[2].node.health().unwrap().problems;
-        problems.iter().find(|problem| problem.contains("the volume is read-only")).map(drop)
-    });
+    hosts[2].wait_for_problem("the volume is read-only");
     let moving = hosts[0].catalog.set_members(ROOM, [1, 2, 3]).submit().unwrap();
     eventually("the new record", || {
         let groups = hosts[2].catalog.list_groups().wait().ok()?;
@@ -398,6 +400,74 @@ fn an_id_does_not_start_until_its_state_is_deleted_even_after_a_restart() {
     drop(moving);
     assert!(restarted.texts().is_empty());
     assert_eq!(restarted.deletions(), 1);
+}
+
+/// Deletes the room, whose `delete` keeps failing on node 1. Then recovers the catalog on node 3,
+/// which was closed at `before_deletion`. Returns the nodes 1 and 3.
+fn lose_an_unfinished_deletion(
+    folder: &Folder,
+    before_deletion: impl FnOnce(&mut Vec<Host>),
+) -> [Host; 2] {
+    let mut hosts = hosts(folder, 3);
+    before_deletion(&mut hosts);
+    hosts[0].program.refuses_deletion.store(true, Ordering::SeqCst);
+    eventually("a read", || hosts[0].catalog.list_groups().wait().ok());
+    hosts[0].catalog.delete_group(ROOM).on_complete(drop).unwrap();
+    hosts[0].wait_for_problem("the volume is read-only");
+    hosts.into_iter().for_each(Host::close);
+    stopped::recover(&node_options(folder, 3), CATALOG).unwrap();
+    stopped::forget_group(&node_options(folder, 1), CATALOG, true).unwrap();
+    let hosts = [1, 3].map(|node_id| Host::open(folder, node_id));
+    let refusal = hosts[0].node.start_group(room_by_hand(folder), recorder(Behaviour::default()).0);
+    assert_eq!(refusal.map(drop).unwrap_err().code, Code::Busy);
+    let add = vec![Change::add_learner(1, folder.address(1))];
+    eventually("a new learner", || change(hosts[1].catalog.group(), add.clone()).ok());
+    hosts
+}
+
+fn room_by_hand(folder: &Folder) -> GroupOptions {
+    GroupOptions { group_id: ROOM, ..group_options(&[InitialMember::new(1, folder.address(1))]) }
+}
+
+#[test]
+fn an_unfinished_deletion_is_repeated_although_the_catalog_has_lost_it() {
+    for has_started in [true, false] {
+        let folder = Folder::new();
+        let [host, _survivor] = lose_an_unfinished_deletion(&folder, |hosts| {
+            hosts[0].program.refuses_start.store(!has_started, Ordering::SeqCst);
+            let spec = GroupSpec::new(ROOM, 1..=3).with_data("a to m");
+            hosts[2].catalog.create_group(spec).wait().unwrap();
+            has_started.then(|| hosts[0].texts());
+            hosts.pop().unwrap().close();
+        });
+        host.room();
+        let deleted = host.program.deleted.lock().unwrap();
+        assert_eq!(deleted.iter().map(|it| &it.data[..]).collect::<Vec<_>>(), [b"a to m"]);
+    }
+}
+
+#[test]
+fn an_unfinished_deletion_of_a_group_that_the_catalog_has_lost_is_left_to_the_operator() {
+    let folder = Folder::new();
+    let [host, survivor] = lose_an_unfinished_deletion(&folder, |hosts| {
+        hosts.pop().unwrap().close();
+        eventually("a read", || hosts[0].catalog.list_groups().wait().ok());
+        create(&hosts[0], &[1]);
+    });
+    host.wait_for_problem("raftctl forget-group --force");
+    survivor.catalog.create_group(GroupSpec::new(ROOM, [1])).on_complete(drop).unwrap();
+    eventually("the record", || host.catalog.list_groups().wait().ok()?.pop());
+    let program = host.program.clone();
+    host.close();
+    assert_eq!(program.starts.load(Ordering::SeqCst), 0);
+    assert!(program.deleted.lock().unwrap().is_empty());
+
+    let forget = |force| stopped::forget_group(&node_options(&folder, 1), ROOM, force);
+    assert_eq!(forget(false).unwrap_err().code, Code::MembershipInvalid);
+    forget(true).unwrap();
+    let host = Host::open(&folder, 1);
+    assert!(host.texts().is_empty());
+    host.wait_healthy();
 }
 
 #[test]

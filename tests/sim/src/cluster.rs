@@ -97,6 +97,7 @@ impl World {
             };
         }
         let mut stepped = SteppedNode::open(options, around)?;
+        run.check_undeleted_states(stepped.recovered());
         let recovered = stepped.recovered().filter_map(|group| run.aliased(group));
         let held = recovered
             .map(|group| Held::read(&group, |low, high| stepped.read_log(&group, low, high)))

@@ -11,7 +11,7 @@ use sha2::{Digest, Sha256};
 use super::distrust::{DistrustedStates, IndexRange};
 use super::snapshot::InitialState;
 use crate::options::InitialMember;
-use crate::types::charter::{with_generation, Charter, Generation};
+use crate::types::charter::{with_generation, Charter, Generation, UndeletedState};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{GroupId, Index, NodeId, RaftId, Uuid};
 use crate::types::order::tree_of;
@@ -73,6 +73,8 @@ struct MetaRecord {
     generation: u64,
     #[prost(bool, tag = "25")]
     was_removed: bool,
+    #[prost(message, optional, tag = "26")]
+    undeleted_state: Option<UndeletedState>,
 }
 
 /// A committed entry, and a running total of the bytes of log up to it.
@@ -141,6 +143,8 @@ pub struct Meta {
     /// For each formation that this node has forgotten, the highest raft id that it had there: see
     /// `members/tombstone.rs`.
     pub forgotten: BTreeMap<Uuid, RaftId>,
+    /// Only a tombstone has one, and no replica is opened then: see `event_loop/forget.rs`.
+    pub undeleted_state: Option<UndeletedState>,
     /// A human-readable reason why the replica must not run; empty if it may. See
     /// `health/rivals.rs`.
     pub stop_reason: String,
@@ -169,7 +173,8 @@ impl Meta {
 
     /// Whether the node has forgotten the group, and was not added again since.
     pub fn is_tombstone(&self) -> bool {
-        self.raft_id == RaftId::NONE && !self.forgotten.is_empty()
+        self.raft_id == RaftId::NONE
+            && (!self.forgotten.is_empty() || self.undeleted_state.is_some())
     }
 
     /// The `machine_version` with which an initial member began to form the group.
@@ -217,6 +222,7 @@ impl Meta {
             failed_through: self.failed_through,
             repaired_index: self.repaired_index,
             forgotten: forgotten.collect(),
+            undeleted_state: self.undeleted_state,
             stop_reason: self.stop_reason.clone(),
             is_contested: self.is_contested,
             expects_empty_machine: self.expects_empty_machine,
@@ -256,7 +262,8 @@ impl Meta {
         let forgotten: BTreeMap<Uuid, RaftId> = tree_of(forgotten.collect::<Result<Vec<_>>>()?);
         let ascends =
             |a: &LogMark, b: &LogMark| a.index < b.index && a.total_bytes <= b.total_bytes;
-        if record.raft_id == 0 && forgotten.is_empty() || !record.log_marks.is_sorted_by(ascends) {
+        let is_tombstone = !forgotten.is_empty() || record.undeleted_state.is_some();
+        if record.raft_id == 0 && !is_tombstone || !record.log_marks.is_sorted_by(ascends) {
             return Err(damaged());
         }
         let mut distrusted = record.distrusted;
@@ -278,6 +285,7 @@ impl Meta {
             failed_through: record.failed_through,
             repaired_index: record.repaired_index.max(record.state_since),
             forgotten,
+            undeleted_state: record.undeleted_state,
             stop_reason: record.stop_reason,
             is_contested: record.is_contested,
             expects_empty_machine: record.expects_empty_machine,
@@ -417,6 +425,7 @@ mod tests {
             repaired_index: 71,
             failed_through: 71,
             forgotten: BTreeMap::from([(Uuid([4; 16]), RaftId::new(3))]),
+            undeleted_state: Some(UndeletedState { generation: 11, may_have_entries: true }),
             stop_reason: "why".to_string(),
             is_contested: true,
             expects_empty_machine: true,

@@ -15,7 +15,9 @@ use crate::deliberate::{is_on, Bug};
 use crate::log::{HardState, RecoveredGroup};
 use crate::replica::context::Context;
 use crate::replica::data::meta::Meta;
+use crate::types::charter::UndeletedState;
 use crate::types::error::{Code, Result};
+use crate::types::ids::Uuid;
 use crate::types::message::{Envelope, PeerIdentity};
 
 /// The meta record that must remain when a group is forgotten. `None` if the group never formed on
@@ -39,6 +41,25 @@ pub fn tombstone(group: &RecoveredGroup) -> Result<Option<Bytes>> {
     Ok(Some(
         Meta { forgotten, generation: meta.generation, ..Meta::new(meta.incarnation) }.to_bytes(),
     ))
+}
+
+/// A `tombstone`, or the lack of one, that records whose state the program has yet to delete.
+/// `None` if nothing is left to record.
+///
+/// **Errors**: `Corrupted`.
+pub fn with_undeleted_state(
+    tombstone: Option<&[u8]>,
+    incarnation: Uuid,
+    undeleted_state: Option<UndeletedState>,
+) -> Result<Option<Bytes>> {
+    let meta = tombstone.map_or(Ok(Meta::new(incarnation)), Meta::from_bytes)?;
+    let meta = Meta { undeleted_state, ..meta };
+    Ok(meta.is_tombstone().then(|| meta.to_bytes()))
+}
+
+/// The state that the program has yet to delete. The log is then only a tombstone.
+pub fn undeleted_state(group: &RecoveredGroup) -> Option<UndeletedState> {
+    Meta::from_bytes(&group.meta).ok()?.undeleted_state
 }
 
 /// Whether a tombstone is all that the log holds of a group.

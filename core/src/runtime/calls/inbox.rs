@@ -20,7 +20,7 @@ use crate::replica::{
 use crate::snapshot::Audit;
 use crate::transport::{CallId, DialRequest, SuppliedSocket};
 use crate::types::change::Change;
-use crate::types::charter::Evicted;
+use crate::types::charter::{Evicted, Generation};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{GroupId, Index, NodeId, RaftId, Uuid};
 
@@ -50,6 +50,13 @@ pub(crate) enum Command {
     ForgetGroup {
         group_id: GroupId,
         evicted: Option<Evicted>,
+        done: Done,
+    },
+    /// Record that the program has deleted its state of an evicted replica, and call `done` when
+    /// that is durable.
+    StateDeleted {
+        group_id: GroupId,
+        generation: Generation,
         done: Done,
     },
     /// A background job has deleted the snapshots of a forgotten group.

@@ -12,7 +12,7 @@ use super::{EventLoop, Parts};
 use crate::directory::{Identity, Secret};
 use crate::log::RecoveredGroup;
 use crate::options::NodeOptions;
-use crate::replica::{is_tombstone, HeldGroup};
+use crate::replica::{is_tombstone, undeleted_state, HeldGroup};
 use crate::security::Security;
 use crate::transport::{Transport, TransportOptions};
 use crate::types::charter::Lineage;
@@ -59,6 +59,7 @@ pub(in crate::runtime) fn make_event_loop(
             .collect(),
         options,
     }));
+    recovered.iter().for_each(|it| node.note_undeleted_state(it.group_id, undeleted_state(it)));
     network.restore_peer_records(&own.meta);
     let own_records = own.log_id;
     EventLoop::new(Parts { node, network, data, presence, log, own_records, recovered, random })

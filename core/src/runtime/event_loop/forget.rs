@@ -3,6 +3,12 @@
 //!
 //! The group does not start until both are gone. A later group with its id could otherwise take an
 //! old snapshot for its own.
+//!
+//! If a catalog has evicted the replica, the program then deletes its state. A tombstone records
+//! that obligation before the deletion begins, because a catalog that is recovered may lose the
+//! eviction. It omits the group's `data`, which would use up the reserve of a full log. The id does
+//! not start until the obligation has ended. So whatever the program keeps under the id meanwhile
+//! is the remains of that replica, and the log has nothing but the tombstone.
 
 use std::collections::BTreeMap;
 
@@ -12,9 +18,10 @@ use super::super::calls::Done;
 use super::super::machine::lingering;
 use super::groups::StoppedGroup;
 use super::EventLoop;
-use crate::log::{Lsn, Record};
-use crate::replica::{is_tombstone, tombstone, HeldGroup};
-use crate::types::charter::{is_of_generation, Evicted};
+use crate::deliberate::{is_on, Bug};
+use crate::log::{Lsn, Record, RecoveredGroup};
+use crate::replica::{is_tombstone, tombstone, undeleted_state, with_undeleted_state, HeldGroup};
+use crate::types::charter::{is_of_generation, Evicted, Generation, UndeletedState};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::GroupId;
 use crate::types::message::Envelope;
@@ -29,6 +36,8 @@ enum Deletion {
     Snapshots(Done),
     /// Some snapshots may remain, until the call is repeated.
     Failed,
+    /// The program has deleted its state. Waits until the journal is durable up to here.
+    State(Lsn, Done),
 }
 
 impl Deletions {
@@ -57,7 +66,7 @@ impl EventLoop {
         if let Err(error) = self.check_forgettable(group_id, evicted) {
             return self.call_done(done, Err(error));
         }
-        if let Err(error) = self.delete_log(group_id) {
+        if let Err(error) = self.delete_log(group_id, evicted.map(|it| it.generation)) {
             return self.call_done(done, Err(error));
         }
         self.node.note_forgotten(group_id);
@@ -69,20 +78,67 @@ impl EventLoop {
         self.finish_forgetting(status.durable_lsn);
     }
 
-    fn delete_log(&mut self, group_id: GroupId) -> Result<()> {
+    fn delete_log(&mut self, group_id: GroupId, evicted: Option<Generation>) -> Result<()> {
+        let evicted = evicted.filter(|_| !is_on(Bug::EvictWithoutARecord));
+        let state = |may_have_entries| {
+            evicted.map(|generation| UndeletedState { generation, may_have_entries })
+        };
         let stopped = self.stopped_groups.get(&group_id).filter(|it| !is_tombstone(&it.held));
-        let Some(StoppedGroup { held, .. }) = stopped else { return Ok(()) };
-        let remains = self.log.forget_group(held, tombstone(held)?);
+        let Some(StoppedGroup { held, .. }) = stopped else {
+            // An earlier obligation stays: the generation that is evicted now has never started.
+            return match self.node.undeleted_state(group_id) {
+                None if evicted.is_some() => self.set_undeleted_state(group_id, state(false)),
+                _ => Ok(()),
+            };
+        };
+        let (incarnation, state) = (self.node.identity.incarnation, state(!held.meta.is_empty()));
+        let meta = with_undeleted_state(tombstone(held)?.as_deref(), incarnation, state)?;
+        let remains = self.log.forget_group(held, meta);
         if let Some(observe) = &mut self.observer {
             // A deletion is shown as the meta that remains, which may be empty.
             let meta = remains.as_ref().map(|it| it.meta.clone()).unwrap_or_default();
             observe(group_id, self.log.status().appended_lsn, &Record::Meta(meta));
         }
-        match remains {
-            Some(remains) => self.stopped_groups.extend([StoppedGroup::of_log(remains)]),
+        self.keep_tombstone(group_id, remains);
+        Ok(())
+    }
+
+    /// Calls `done` when the end of the obligation is durable.
+    pub(super) fn state_deleted(&mut self, group_id: GroupId, generation: Generation, done: Done) {
+        let checked = self.failure.clone().map_or_else(|| self.deletions.check_none(group_id), Err);
+        if checked.is_err() || !self.awaits_deletion(group_id, generation) {
+            return self.call_done(done, checked);
+        }
+        if let Err(error) = self.set_undeleted_state(group_id, None) {
+            return self.call_done(done, Err(error));
+        }
+        self.deletions.0.insert(group_id, Deletion::State(self.log.status().appended_lsn, done));
+    }
+
+    fn awaits_deletion(&self, group_id: GroupId, generation: Generation) -> bool {
+        self.node.undeleted_state(group_id).is_some_and(|state| state.generation == generation)
+    }
+
+    fn set_undeleted_state(
+        &mut self,
+        group_id: GroupId,
+        state: Option<UndeletedState>,
+    ) -> Result<()> {
+        let old = self.stopped_groups.get(&group_id).map(|stopped| &stopped.held);
+        debug_assert!(old.is_none_or(is_tombstone), "group {group_id} has a log");
+        let incarnation = self.node.identity.incarnation;
+        let meta = with_undeleted_state(old.map(|it| &it.meta[..]), incarnation, state)?;
+        let remains = self.log.set_tombstone(group_id, old.map(|it| it.log_id), meta);
+        self.keep_tombstone(group_id, remains);
+        Ok(())
+    }
+
+    fn keep_tombstone(&mut self, group_id: GroupId, tombstone: Option<RecoveredGroup>) {
+        self.node.note_undeleted_state(group_id, tombstone.as_ref().and_then(undeleted_state));
+        match tombstone {
+            Some(tombstone) => self.stopped_groups.extend([StoppedGroup::of_log(tombstone)]),
             None => drop(self.stopped_groups.remove(&group_id)),
         }
-        Ok(())
     }
 
     fn check_forgettable(&self, group_id: GroupId, evicted: Option<Evicted>) -> Result<()> {
@@ -96,6 +152,7 @@ impl EventLoop {
         if let Some(Evicted { generation, is_move }) = evicted {
             let is_unused = running.is_none() && log.is_none_or(|log| log.meta.is_empty());
             let is_foreign = match held.as_ref().map_or(0, |held| held.generation) {
+                _ if self.awaits_deletion(group_id, generation) => false,
                 0 => !is_unused && (running.is_some() || !log.is_some_and(is_tombstone)),
                 // An earlier one has had its own eviction, unless the catalog has lost it.
                 held => held > generation || held < generation && !log.is_some_and(is_tombstone),
@@ -127,7 +184,7 @@ impl EventLoop {
             );
         }
         match (self.deletions.0.get(&group_id), stopped.zip(held)) {
-            (Some(Deletion::Log(..) | Deletion::Snapshots(_)), _) => {
+            (Some(Deletion::Log(..) | Deletion::Snapshots(_) | Deletion::State(..)), _) => {
                 refuse(Code::Busy, "is being forgotten already")
             }
             (_, Some((stopped, _))) if stopped.is_being_read => {
@@ -162,8 +219,12 @@ impl EventLoop {
 
     /// Continues the deletions whose logs are gone now that the journal has reached `durable`.
     pub(super) fn finish_forgetting(&mut self, durable: Lsn) {
-        for (&group_id, deletion) in &mut self.deletions.0 {
-            *deletion = match std::mem::replace(deletion, Deletion::Failed) {
+        for (group_id, deletion) in std::mem::take(&mut self.deletions.0) {
+            let next = match deletion {
+                Deletion::State(position, done) if position <= durable => {
+                    self.call_done(done, Ok(()));
+                    continue;
+                }
                 Deletion::Log(position, done) if position <= durable => {
                     let (store, inbox) = (self.node.snapshots.clone(), self.node.inbox.clone());
                     self.node.background.snapshots_saved.run(move || {
@@ -175,6 +236,7 @@ impl EventLoop {
                 }
                 other => other,
             };
+            self.deletions.0.insert(group_id, next);
         }
     }
 
@@ -191,7 +253,9 @@ impl EventLoop {
     /// Fails the pending deletions, since nothing will become durable any more.
     pub(super) fn fail_forgetting(&mut self, error: &Error) {
         for deletion in std::mem::take(&mut self.deletions.0).into_values() {
-            if let Deletion::Log(_, done) | Deletion::Snapshots(done) = deletion {
+            if let Deletion::Log(_, done) | Deletion::Snapshots(done) | Deletion::State(_, done) =
+                deletion
+            {
                 self.call_done(done, Err(error.clone()));
             }
         }

@@ -120,6 +120,9 @@ impl EventLoop {
             Command::ForgetGroup { group_id, evicted, done } => {
                 self.forget_group(group_id, evicted, done);
             }
+            Command::StateDeleted { group_id, generation, done } => {
+                self.state_deleted(group_id, generation, done);
+            }
             Command::SnapshotsDeleted { group_id, result } => {
                 self.snapshots_deleted(group_id, result);
             }
@@ -308,7 +311,8 @@ impl EventLoop {
         }
         let Some(hosted) = self.groups.get_mut(&key) else { return };
         let group_id = hosted.queue.group_id;
-        if let Err(error) = self.deletions.check_none(group_id) {
+        let is_free = self.node.check_state_deleted(group_id);
+        if let Err(error) = is_free.and_then(|()| self.deletions.check_none(group_id)) {
             return self.fail_group(key, error);
         }
         let stopped = self.stopped_groups.get_mut(&group_id);

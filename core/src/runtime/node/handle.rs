@@ -45,7 +45,9 @@ use crate::os::socket::OwnedSocket;
 use crate::security::{Credentials, Security};
 use crate::snapshot::SnapshotStore;
 use crate::transport::SuppliedSocket;
-use crate::types::charter::{Charter, Evicted, Lineage};
+use crate::types::charter::{
+    Charter, Evicted, Generation, Lineage, UndeletedState, DELETE_BY_HAND,
+};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{GroupId, NodeId, Uuid};
 use crate::types::message::PeerIdentity;
@@ -92,6 +94,8 @@ pub(crate) struct NodeHandle {
     recovered_groups: Mutex<BTreeMap<GroupId, Lineage>>,
     /// The replicas of a catalog as they were when they last stopped, until they are forgotten.
     stopped_replicas: Mutex<BTreeMap<GroupId, Lineage>>,
+    /// What the tombstones say of the program's states: see `event_loop/forget.rs`.
+    undeleted_states: Mutex<BTreeMap<GroupId, UndeletedState>>,
     /// The recovered groups in which other members rely on this node's vote. Each stays here until
     /// the program has run and stopped it.
     awaited_groups: Mutex<BTreeSet<GroupId>>,
@@ -249,6 +253,7 @@ impl NodeHandle {
             groups,
             recovered_groups: Mutex::new(recovered_groups),
             stopped_replicas: Mutex::default(),
+            undeleted_states: Mutex::default(),
             reachable_nodes: Mutex::default(),
             awaited_groups: Mutex::new(awaited_groups),
             missed_groups: Mutex::default(),
@@ -291,6 +296,7 @@ impl NodeHandle {
         machine: Machine,
     ) -> Result<Arc<GroupHandle>> {
         self.check_not_fenced(options.group_id)?;
+        self.check_state_deleted(options.group_id)?;
         let key = self.next_key.fetch_add(1, Ordering::Relaxed);
         let group = GroupHandle::new(key, options, self.options.tick_ms);
         let mut group = group.on_node(self.budget.clone(), charter);
@@ -400,6 +406,45 @@ impl NodeHandle {
         self.command(Command::ForgetGroup { group_id, evicted, done })
     }
 
+    /// Lets the id of an evicted replica start again, and calls `done` when that is durable.
+    pub(crate) fn state_deleted(
+        &self,
+        group_id: GroupId,
+        generation: Generation,
+        done: Done,
+    ) -> Result<()> {
+        self.command(Command::StateDeleted { group_id, generation, done })
+    }
+
+    pub(in crate::runtime) fn note_undeleted_state(
+        &self,
+        id: GroupId,
+        state: Option<UndeletedState>,
+    ) {
+        let mut states = self.undeleted_states.lock();
+        match state {
+            Some(state) => states.insert(id, state),
+            None => states.remove(&id),
+        };
+    }
+
+    pub(crate) fn undeleted_state(&self, group_id: GroupId) -> Option<UndeletedState> {
+        self.undeleted_states.lock().get(&group_id).copied()
+    }
+
+    /// **Errors**: `Busy` while a start would open an undeleted state, or its `delete` erase a new one.
+    pub(in crate::runtime) fn check_state_deleted(&self, group_id: GroupId) -> Result<()> {
+        let Some(UndeletedState { generation, .. }) = self.undeleted_state(group_id) else {
+            return Ok(());
+        };
+        let message = format!(
+            "group {group_id} cannot start on this node until the catalog's callback `delete` has \
+             succeeded for its generation {generation}. If the node has no catalog any more, \
+             {DELETE_BY_HAND}"
+        );
+        Err(Error::rejected(Code::Busy, message))
+    }
+
     pub(in crate::runtime) fn note_stopped(&self, group_id: GroupId, lineage: Lineage) {
         self.stopped_replicas.lock().insert(group_id, lineage);
     }
@@ -421,10 +466,13 @@ impl NodeHandle {
         self.recovered_groups.lock().get(&group_id).copied()
     }
 
-    /// The groups of a catalog that the log held when the node was opened, and still holds.
-    pub(crate) fn recovered_from_catalog(&self) -> Vec<GroupId> {
+    /// The groups of a catalog that the log held when the node was opened, and still holds, and
+    /// those with an undeleted state.
+    pub(crate) fn left_by_catalog(&self) -> Vec<GroupId> {
+        let mut groups: Vec<GroupId> = self.undeleted_states.lock().keys().copied().collect();
         let recovered = self.recovered_groups.lock();
-        recovered.iter().filter(|(_, held)| held.generation != 0).map(|(id, _)| *id).collect()
+        groups.extend(recovered.iter().filter(|(_, held)| held.generation != 0).map(|(id, _)| *id));
+        groups
     }
 
     /// The incarnation with which a node runs, if it can be reached.

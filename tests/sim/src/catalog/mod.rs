@@ -16,7 +16,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use libraft::catalog::CatalogGroup;
 use libraft::ids::GroupId;
 use libraft::log::{Lsn, Record, RecoveredGroup};
-use libraft::replica::is_tombstone;
+use libraft::replica::{is_tombstone, undeleted_state};
 use libraft::{Catalog, Code, GroupOptions};
 
 use crate::client::Running as RunningGroup;
@@ -125,8 +125,24 @@ impl NodeRun {
     /// A group of the log as the checks see it. A catalog's tombstones are nothing to them.
     pub fn aliased(&self, group: &RecoveredGroup) -> Option<RecoveredGroup> {
         let group_id = self.alias(group.group_id);
-        let is_hidden = group_id != group.group_id && is_tombstone(group);
+        let is_of_catalog = self.ledger().is_some() && IDS.contains(&group.group_id);
+        let is_hidden = is_of_catalog && is_tombstone(group);
         (!is_hidden).then(|| RecoveredGroup { group_id, ..group.clone() })
+    }
+
+    /// A catalog that is recovered may lose any eviction. So the `logs` of a node that opens must
+    /// record each deletion that its program has begun, and has not finished.
+    pub fn check_undeleted_states<'a>(&self, logs: impl Iterator<Item = &'a RecoveredGroup>) {
+        let Some(ledger) = self.ledger() else { return };
+        let recorded: Vec<GroupId> =
+            logs.filter(|log| undeleted_state(log).is_some()).map(|log| log.group_id).collect();
+        for id in IDS.into_iter().filter(|id| !recorded.contains(id)) {
+            if ledger.open().states.get(&(self.place, id)).is_some_and(|state| state.is_evicted) {
+                let what =
+                    format!("{} has no record of the unfinished deletion of {id}", self.place);
+                self.hub.break_rule(Violation { rule: "eviction", what });
+            }
+        }
     }
 
     /// Reports a record that stands for the deletion of a log. Returns `false` for any other.

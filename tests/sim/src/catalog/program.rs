@@ -36,6 +36,8 @@ pub struct Program {
 pub struct State {
     pub alias: GroupId,
     pub shared: Shared,
+    /// `delete` has been called for it.
+    pub is_evicted: bool,
     run: RunId,
     machine: Weak<()>,
 }
@@ -73,6 +75,9 @@ impl GroupFactory for Program {
     }
 
     fn delete(&self, group: &CatalogGroup) -> MachineResult<()> {
+        let key = (self.run.place, group.group_id);
+        let is_called = !self.run.is_over();
+        self.ledger.open().states.entry(key).and_modify(|state| state.is_evicted |= is_called);
         self.call("delete", group, Moment::Deletion, || self.delete_state(group))?;
         // The node may crash before the catalog hears of it.
         self.take_time();
@@ -102,6 +107,9 @@ impl Program {
         let mistake = match state {
             _ if overlaps => Some("another callback runs for it".to_string()),
             Some(state) if state.is_open_in(run.id) => Some("its machine is in use".to_string()),
+            Some(state) if state.is_evicted && name == "start" => {
+                Some("its state is partly deleted".to_string())
+            }
             Some(state) if state.alias != alias => {
                 Some(format!("the state is that of group {}", state.alias))
             }
@@ -129,8 +137,9 @@ impl Program {
     fn make_machine(&self, group: &CatalogGroup) -> (GroupOptions, Machine) {
         let (run, id, alias) = (&self.run, group.group_id, alias_of(group));
         let (alive, shared) = (Arc::new(()), Shared::default());
+        let machine = Arc::downgrade(&alive);
         let state =
-            State { alias, shared: shared.clone(), run: run.id, machine: Arc::downgrade(&alive) };
+            State { alias, shared: shared.clone(), is_evicted: false, run: run.id, machine };
         let mut books = self.ledger.open();
         books.states.insert((run.place, id), state);
         books.aliases.insert((run.place, id), alias);

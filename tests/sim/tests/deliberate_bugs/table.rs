@@ -535,5 +535,6 @@ pub const TABLE: &[Row] = &[
         )],
     ),
     row(Bug::EvictWhileReplaying, &[catalog_worlds(100)]),
+    row(Bug::EvictWithoutARecord, &[catalog_worlds(40)]),
     row(Bug::EvictBeforeTheRemoval, &[catalog_worlds(40)]),
 ];
