@@ -343,7 +343,7 @@ impl Group {
 
     /// The generation with which a catalog has started the group; 0 if the program has.
     pub(crate) fn generation(&self) -> Generation {
-        self.handle.charter.as_ref().map_or(0, |charter| charter.generation)
+        self.handle.generation()
     }
 
     /// Whether the replica has learned of its removal, also before a restart, and has served no

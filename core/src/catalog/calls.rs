@@ -1,13 +1,14 @@
 //! The calls of a catalog, from the program and from `raftctl`. Each records its decision in one
 //! entry, and then only waits: the nodes carry it out whether or not the caller lives.
 
+use std::sync::OnceLock;
+
 use serde::{Deserialize, Serialize};
 
 use super::adoption::Adoption;
 use super::agent::Agent;
 use super::group::{CatalogGroup, GroupSpec, DATA_BYTES_MAX, MEMBERS_MAX};
 use super::state::{Command, Progress, Record};
-use crate::replica::FORMATION_INDEX;
 use crate::store::command::{decode, encode};
 use crate::types::charter::{Charter, Generation, Site};
 use crate::{Bytes, Code, Error, GroupId, GroupOptions, NodeId, Outcome, Result, Uuid};
@@ -126,18 +127,16 @@ impl Agent {
         decided: &str,
         is_enough: Condition<'_>,
     ) -> Result<CatalogGroup> {
-        let failure = || {
-            let failure = self.replica(group_id, |it| it == generation)?.status().ok()?.failure;
-            // Another call may have moved, deleted or stopped it since.
-            failure.filter(|error| !matches!(error.code, Code::Removed | Code::Stopped))
-        };
-        let ends = |record: &Record| {
-            record.is_settled() && !self.is_starting(group_id, record)
-                || is_enough(record)
-                || failure().is_some()
+        let failure = OnceLock::new();
+        let ends = |record: &Record| match self.has_started(group_id, record) {
+            Ok(has_started) => has_started && record.is_settled() || is_enough(record),
+            Err(error) => {
+                failure.get_or_init(|| error);
+                true
+            }
         };
         let waited = self.wait_record(group_id, generation, decided, &ends).await;
-        let Some(Error { code, message, .. }) = failure() else { return waited };
+        let Some(Error { code, message, .. }) = failure.into_inner() else { return waited };
         let message =
             format!("group {group_id} {decided}, but does not serve on this node: {message}");
         Err(Error::unknown(code, message))
@@ -152,21 +151,17 @@ impl Agent {
         self.wait_serving(group_id, generation, "exists already", &is_moving).await.map(drop)
     }
 
-    /// Whether this node is yet to start its replica of a group, or that is yet to apply an entry.
-    fn is_starting(&self, group_id: GroupId, record: &Record) -> bool {
+    /// Whether this node's replica of a group has applied an entry, if the node is to have one.
+    ///
+    /// **Errors**: why the replica has failed, or that it was stopped before that entry.
+    fn has_started(&self, group_id: GroupId, record: &Record) -> Result<bool> {
         // In this order, since a start ends only when its replica exists.
         let (generation, is_pending) = (record.charter.generation, self.is_pending(group_id));
-        match self.replica(group_id, |it| it == generation).and_then(|it| it.status().ok()) {
-            Some(status) => status.applied_index <= FORMATION_INDEX && status.failure.is_none(),
-            None if !record.is_on(self.node_id()) => false,
-            // A catalog that ends drops its queue, so only the log shows that the group has run.
-            None => {
-                is_pending
-                    || self
-                        .node
-                        .stopped_lineage(group_id)
-                        .is_none_or(|it| it.generation != generation)
-            }
+        match self.node.group(group_id).filter(|it| it.generation() == generation) {
+            _ if !record.is_on(self.node_id()) => Ok(true),
+            Some(replica) => replica.has_started(),
+            None if is_pending => Ok(false),
+            None => self.node.had_started(group_id, generation),
         }
     }
 

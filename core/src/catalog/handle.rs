@@ -112,7 +112,7 @@ impl Catalog {
     /// `InvalidArgument`, `TooLarge`; `Unreachable` if no majority of the members runs;
     /// `NoSpace` if no majority of them, or of the catalog's voters, has space. With an unknown
     /// outcome: `Timeout` if no majority has started it in time; `OpenFailed` if its state machine
-    /// has failed to open on this node.
+    /// has failed to open on this node; `Stopped` if its replica was stopped before it served.
     pub fn create_group(&self, spec: GroupSpec) -> Pending<'static, CatalogGroup> {
         self.call(move |agent| async move { agent.create(spec).await })
     }

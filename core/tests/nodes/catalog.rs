@@ -722,8 +722,24 @@ fn a_creation_reports_a_state_machine_that_fails_to_open_only_on_its_own_node() 
     drop(opening);
     let error = creation.wait().unwrap_err();
     assert_eq!((error.code, error.outcome), (Code::OpenFailed, Outcome::Unknown), "{error}");
-    let repeated = hosts[0].catalog.create_group(GroupSpec::new(ROOM, 1..=3)).wait();
-    assert_eq!(repeated.unwrap_err().code, Code::OpenFailed);
+    let repeat = || hosts[0].catalog.create_group(GroupSpec::new(ROOM, 1..=3)).wait().unwrap_err();
+    assert_eq!(repeat().code, Code::OpenFailed);
+    hosts[0].room().stop().wait().unwrap();
+    assert_eq!(repeat().code, Code::OpenFailed);
+}
+
+#[test]
+fn a_creation_fails_if_its_replica_is_stopped_before_it_has_opened() {
+    let folder = Folder::new();
+    let hosts = hosts(&folder, 3);
+    let opening = hosts[0].program.opening.lock().unwrap();
+    hosts[0].program.refuses_opening.store(true, Ordering::SeqCst);
+    let creation = hosts[0].catalog.create_group(GroupSpec::new(ROOM, 1..=3)).submit().unwrap();
+    hosts[0].room().stop().on_complete(drop).unwrap();
+    let ended = creation.wait();
+    drop(opening);
+    let error = ended.unwrap_err();
+    assert_eq!((error.code, error.outcome), (Code::Stopped, Outcome::Unknown), "{error}");
 }
 
 #[test]

@@ -14,8 +14,8 @@ use crate::diagnostics::metrics::GroupMetrics;
 use crate::diagnostics::overview::GroupView;
 use crate::options::GroupOptions;
 use crate::os::lock::{Mutex, MutexGuard};
-use crate::replica::{Condition, Wanted};
-use crate::types::charter::Charter;
+use crate::replica::{Condition, Wanted, FORMATION_INDEX};
+use crate::types::charter::{Charter, Generation};
 use crate::types::error::{Code, Error, Outcome, Result};
 use crate::types::event::GroupEvent;
 use crate::types::ids::{Index, NodeId, Term};
@@ -211,6 +211,25 @@ impl GroupHandle {
         view.status.role = Role::Stopped;
         drop(view);
         self.out_of_service.store(true, Ordering::Release);
+    }
+
+    /// The generation that a catalog has given the group; 0 if none has started it.
+    pub(crate) fn generation(&self) -> Generation {
+        self.charter.as_ref().map_or(0, |charter| charter.generation)
+    }
+
+    /// Whether the replica has applied an entry, or was removed and has no need to.
+    ///
+    /// **Errors**: why the group has failed, or that it was stopped before that entry.
+    pub(crate) fn has_started(&self) -> Result<bool> {
+        let GroupStatus { applied_index, failure, .. } = self.status();
+        let has_applied = applied_index > FORMATION_INDEX;
+        match failure {
+            None => Ok(has_applied),
+            Some(Error { code: Code::Removed, .. }) => Ok(true),
+            Some(Error { code: Code::Stopped, .. }) if has_applied => Ok(true),
+            Some(error) => Err(error),
+        }
     }
 
     /// Counts `count` calls with a total of `bytes` against the group's limits, or refuses them

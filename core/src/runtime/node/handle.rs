@@ -93,7 +93,7 @@ pub(crate) struct NodeHandle {
     /// replica. That is empty for a tombstone, and once the group is forgotten.
     recovered_groups: Mutex<BTreeMap<GroupId, Lineage>>,
     /// The replicas of a catalog as they were when they last stopped, until they are forgotten.
-    stopped_replicas: Mutex<BTreeMap<GroupId, Lineage>>,
+    stopped_replicas: Mutex<BTreeMap<GroupId, StoppedReplica>>,
     /// What the tombstones say of the program's states: see `event_loop/forget.rs`.
     undeleted_states: Mutex<BTreeMap<GroupId, UndeletedState>>,
     /// The recovered groups in which other members rely on this node's vote. Each stays here until
@@ -153,6 +153,13 @@ pub(in crate::runtime) struct Parts {
     pub(in crate::runtime) checkpoint_store: Option<Arc<WatchedStore>>,
     pub(in crate::runtime) recovered_groups: BTreeMap<GroupId, Lineage>,
     pub(in crate::runtime) awaited_groups: BTreeSet<GroupId>,
+}
+
+struct StoppedReplica {
+    generation: Generation,
+    had_started: Result<bool>,
+    /// Of its log, which may be that of another generation if the replica did not open.
+    lineage: Lineage,
 }
 
 /// The longest frame body in bytes: the largest entry plus its overhead.
@@ -445,13 +452,24 @@ impl NodeHandle {
         Err(Error::rejected(Code::Busy, message))
     }
 
-    pub(in crate::runtime) fn note_stopped(&self, group_id: GroupId, lineage: Lineage) {
-        self.stopped_replicas.lock().insert(group_id, lineage);
+    /// There is no `lineage` if the replica was never opened.
+    pub(in crate::runtime) fn note_stopped(&self, group: &GroupHandle, lineage: Option<Lineage>) {
+        let (group_id, generation) = (group.options.group_id, group.generation());
+        let lineage = lineage.or_else(|| self.stopped_lineage(group_id)).unwrap_or_default();
+        let stopped = StoppedReplica { generation, had_started: group.has_started(), lineage };
+        self.stopped_replicas.lock().insert(group_id, stopped);
+    }
+
+    /// What [`GroupHandle::has_started`] returned when this generation last stopped here.
+    pub(crate) fn had_started(&self, group_id: GroupId, generation: Generation) -> Result<bool> {
+        let replicas = self.stopped_replicas.lock();
+        let stopped = replicas.get(&group_id).filter(|it| it.generation == generation);
+        stopped.map_or(Ok(false), |it| it.had_started.clone())
     }
 
     /// What the log holds of a catalog's group whose replica is not open.
     pub(crate) fn stopped_lineage(&self, group_id: GroupId) -> Option<Lineage> {
-        let stopped = self.stopped_replicas.lock().get(&group_id).copied();
+        let stopped = self.stopped_replicas.lock().get(&group_id).map(|it| it.lineage);
         stopped.or_else(|| self.recovered_lineage(group_id))
     }
 
