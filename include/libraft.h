@@ -3836,7 +3836,8 @@ int32_t libraft_group_options_init_sized(libraft_group_options *options, size_t 
  * calls `destroy`, which it does exactly once. If this function fails, it does so before the
  * function returns.
  * **Errors**: LIBRAFT_ERR_GROUP_EXISTS, LIBRAFT_ERR_INITIAL_MEMBERS_CONFLICT if the only initial
- * member is another node, LIBRAFT_ERR_ADDRESS_INVALID, LIBRAFT_ERR_CLOSED,
+ * member is another node, LIBRAFT_ERR_BUSY while a catalog has yet to delete the state of an
+ * earlier group with this id, LIBRAFT_ERR_ADDRESS_INVALID, LIBRAFT_ERR_CLOSED,
  * LIBRAFT_ERR_INVALID_ARGUMENT, LIBRAFT_ERR_INVALID_SIZE, LIBRAFT_ERR_INVALID_UTF8,
  * LIBRAFT_ERR_INVALID_HANDLE, LIBRAFT_ERR_FORKED. If something goes wrong later, for example in
  * the `open` callback, libraft_group_wait_ready returns that error.

@@ -105,7 +105,8 @@ export class Node implements AsyncDisposable {
    * {@link Group.waitReady} before you use the group.
    *
    * Rejects with `INVALID_ARGUMENT`, `GROUP_EXISTS`, `INITIAL_MEMBERS_CONFLICT`, `ADDRESS_INVALID`
-   * and `CLOSED`. If something fails later, such as `open` of the state machine, `waitReady` and
+   * and `CLOSED`, and with `BUSY` while a catalog has yet to delete the state of an earlier group
+   * with this id. If something fails later, such as `open` of the state machine, `waitReady` and
    * every other call of the group reject with that error.
    *
    * @param machine Your object that holds the state: see {@link StateMachine}.

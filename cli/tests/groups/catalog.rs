@@ -239,3 +239,18 @@ fn a_node_that_has_forgotten_a_group_is_taken_back_by_its_replacement() {
     cluster.until(1, "replace 3 3", "node 3 is back in 2 groups");
     assert_eq!([cluster.read(3, 7), cluster.read(3, 8)], ["hello"; 2]);
 }
+
+#[test]
+fn a_state_that_the_program_has_yet_to_delete_is_shown_until_it_is_forgotten() {
+    let mut cluster = Cluster::with_catalog("undeleted", 3);
+    cluster.refuse_deletions();
+    cluster.raftctl(3, "create 7 1 2 3");
+    cluster.raftctl(1, "set-members 7 1 2");
+    cluster.until(3, "health", "the volume is read-only");
+    cluster.close(3);
+    assert!(cluster.raftctl(3, "inspect").contains("the program has yet to delete its state"));
+    assert_eq!(cluster.json(3, "inspect")["undeleted_states"], json!([7]));
+    assert!(cluster.refused(3, "forget-group 7").contains("delete the state, and repeat this"));
+    cluster.raftctl(3, "forget-group 7 --force");
+    assert_eq!(cluster.json(3, "inspect")["undeleted_states"], json!([]));
+}

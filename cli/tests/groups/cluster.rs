@@ -50,6 +50,7 @@ struct Programs {
     deletions: Mutex<Vec<(u64, u64)>>,
     /// The node on which `start` fails, or 0.
     broken_node: AtomicU64,
+    refuses_deletions: AtomicBool,
     refuse_emptied_nodes: AtomicBool,
 }
 
@@ -66,6 +67,9 @@ impl GroupFactory for Registers {
     }
 
     fn delete(&self, group: &CatalogGroup) -> MachineResult<()> {
+        if self.1.refuses_deletions.load(Ordering::SeqCst) {
+            return Err(MachineError::new("the volume is read-only"));
+        }
         self.1.deletions.lock().expect("no thread has panicked").push((self.0, group.group_id));
         Ok(())
     }
@@ -146,6 +150,11 @@ impl Cluster {
     /// Makes the callback `start` fail on one node, or on none.
     pub fn break_start(&self, node_id: Option<u64>) {
         self.programs.broken_node.store(node_id.unwrap_or(0), Ordering::SeqCst);
+    }
+
+    /// Makes the callback `delete` fail on all nodes.
+    pub fn refuse_deletions(&self) {
+        self.programs.refuses_deletions.store(true, Ordering::SeqCst);
     }
 
     /// For the groups that the catalog starts from now on.
