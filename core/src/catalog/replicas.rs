@@ -11,13 +11,12 @@
 //! replicas in the same way: it would never learn that their groups were deleted.
 //!
 //! A recovered catalog may also lack an eviction that this node has begun. The tombstone records it
-//! too, so `delete` is repeated all the same. That needs the `data` of the group. If the catalog has
-//! lost that as well, a state that may have entries is reported, and its id does not start.
+//! too, so `delete` is repeated all the same: see `event_loop/forget.rs`.
 //!
 //! Only a limited number of the program's callbacks run at a time, and they may hang. Work that
 //! needs none does not wait for them: see [`Replicas::supervise`].
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::pin::pin;
 use std::sync::Arc;
@@ -29,9 +28,10 @@ use super::state::{Command, Eviction, Record, State};
 use super::{adoption, placement, probe};
 use crate::deliberate::{is_on, Bug};
 use crate::machine::{MachineError, MachineResult};
+use crate::os::lock::Mutex;
 use crate::store::waiting::{detach, unless, Latch};
 use crate::types::charter::{Evicted, Generation, UndeletedState, DELETE_BY_HAND};
-use crate::{Bytes, Code, Error, Events, GroupId, GroupOptions, Index, Pending, Result};
+use crate::{Code, Error, Events, GroupId, GroupOptions, Index, Pending, Result};
 
 /// How many groups are started or deleted at a time.
 const BUSY_MAX: usize = 32;
@@ -55,13 +55,16 @@ pub struct Replicas {
     factory: Arc<dyn GroupFactory>,
     /// The replicas that the node holds no longer wait for the catalog to catch up.
     has_waited: Arc<Latch>,
+    /// The evictions that lack only their report, by index. Deleting such a replica again would
+    /// write to a log that may be full.
+    unreported: Arc<Mutex<BTreeMap<GroupId, Index>>>,
 }
 
 /// What this node has to do for a group next.
 enum Step {
     Start(Record),
     Evict(Index, Eviction),
-    /// The program has yet to delete its state, and the catalog has no eviction.
+    /// The program has yet to delete its state, and the catalog has lost that eviction.
     FinishDeletion(UndeletedState),
     /// The record names an earlier directory of this node.
     Rejoin,
@@ -71,7 +74,7 @@ enum Step {
 
 impl Replicas {
     pub fn new(agent: Arc<Agent>, factory: Arc<dyn GroupFactory>) -> Replicas {
-        Replicas { agent, factory, has_waited: Arc::default() }
+        Replicas { agent, factory, has_waited: Arc::default(), unreported: Arc::default() }
     }
 
     /// Returns when the catalog has ended, and no callback runs any more.
@@ -231,12 +234,18 @@ impl Replicas {
             return None;
         }
         let (is_caught_up, state) = (agent.caught_up.is_set(), agent.applied.state());
-        if let Some((index, eviction)) = state.eviction(own.node_id, group_id) {
+        let evicted = state.eviction(own.node_id, group_id);
+        let comes_first = |undeleted: &UndeletedState| {
+            evicted.is_none_or(|(_, it)| {
+                it.generation != undeleted.generation && undeleted.data.is_some()
+            })
+        };
+        if let Some(undeleted) = agent.node.undeleted_state(group_id).filter(comes_first) {
+            return is_caught_up.then_some(Step::FinishDeletion(undeleted));
+        }
+        if let Some((index, eviction)) = evicted {
             let is_due = is_caught_up || is_on(Bug::EvictWhileReplaying);
             return is_due.then(|| Step::Evict(index, eviction.clone()));
-        }
-        if let Some(undeleted) = agent.node.undeleted_state(group_id) {
-            return is_caught_up.then_some(Step::FinishDeletion(undeleted));
         }
         if self.holds_superseded(&state, group_id) {
             return is_caught_up.then_some(Step::Disown(SUPERSEDED));
@@ -304,45 +313,43 @@ impl Replicas {
 
     /// The eviction stays in the catalog until all of it is done, so a crash repeats it.
     async fn evict(&self, group_id: GroupId, index: Index, eviction: Eviction) -> Result<()> {
-        self.delete(group_id, eviction.generation, Some(eviction.data)).await?;
-        let node_id = self.agent.node_id();
-        self.agent.propose(Command::Evicted { node_id, group_id, index }).await.map(drop)
-    }
-
-    /// Besides a recovery of the catalog, this happens when an eviction is repeated, and the report
-    /// of its first attempt is then committed after all. That state has no entries any more.
-    async fn finish_deletion(&self, group_id: GroupId, state: UndeletedState) -> Result<()> {
-        let (applied, generation) = (&self.agent.applied, state.generation);
-        let data = applied.state().record_of(group_id, generation).map(|it| it.data.clone());
-        if data.is_none() && state.may_have_entries {
-            let message = format!(
-                "the program has yet to delete its state of generation {generation}, and the id \
-                 does not start on this node until then. The catalog no longer has the `data` that \
-                 the callback `delete` needs: {DELETE_BY_HAND}"
-            );
-            return Err(Error::rejected(Code::Busy, message));
+        if self.unreported.lock().get(&group_id) != Some(&index) {
+            self.delete(group_id, eviction).await?;
+            self.unreported.lock().insert(group_id, index);
         }
-        self.delete(group_id, generation, data).await?;
-        applied.make_due([group_id]);
+        let node_id = self.agent.node_id();
+        self.agent.propose(Command::Evicted { node_id, group_id, index }).await?;
+        self.unreported.lock().remove(&group_id);
         Ok(())
     }
 
-    /// Deletes the log and the snapshots of a replica. With the group's `data`, it then has the
-    /// program delete its state.
-    async fn delete(
-        &self,
-        group_id: GroupId,
-        generation: Generation,
-        data: Option<Bytes>,
-    ) -> Result<()> {
-        let agent = &self.agent;
+    async fn finish_deletion(&self, group_id: GroupId, state: UndeletedState) -> Result<()> {
+        let UndeletedState { generation, data } = state;
+        let Some(data) = data else {
+            let message = format!(
+                "the program has yet to delete its state of generation {generation}, and the id \
+                 does not start on this node until then. The catalog has lost that deletion, and a \
+                 full log had no room for the `data` that the callback `delete` needs: \
+                 {DELETE_BY_HAND}"
+            );
+            return Err(Error::rejected(Code::Busy, message));
+        };
+        self.delete(group_id, Eviction { generation, data }).await?;
+        self.agent.applied.make_due([group_id]);
+        Ok(())
+    }
+
+    /// Deletes the log and the snapshots of a replica, and then has the program delete its state.
+    async fn delete(&self, group_id: GroupId, eviction: Eviction) -> Result<()> {
+        let (agent, Eviction { generation, data }) = (&self.agent, eviction);
         if let Some(replica) = agent.replica(group_id, |running| running == generation) {
             replica.abandon().await?;
         }
         let is_move = agent.applied.state().record_of(group_id, generation).is_some();
-        let evicted = Evicted { generation, is_move };
-        let forget =
-            || Pending::new(|done| agent.node.forget(group_id, Some(evicted), done.deliver));
+        let evicted = Evicted { generation, data: data.clone(), is_move };
+        let forget = || {
+            Pending::new(|done| agent.node.forget(group_id, Some(evicted.clone()), done.deliver))
+        };
         let (mut forgotten, mut backoff) = (forget().await, agent.backoff());
         let end = agent.deadline().at_most(agent.node.options.election_timeout());
         // A transfer or a callback takes a moment to notice that its group has stopped.
@@ -355,13 +362,11 @@ impl Replicas {
             Err(error) if error.code == Code::GroupNotFound => return Ok(()),
             other => other?,
         }
-        if let Some(data) = data {
-            let group = CatalogGroup { group_id, generation, data, ..CatalogGroup::default() };
-            let (factory, guard) = (self.factory.clone(), agent.node.guard_files(group_id));
-            let delete = move || call("delete", || factory.delete_guarded(&group, guard));
-            agent.scheduler.spawn_blocking(delete).await?;
-            tracing::info!(group = group_id, generation, "the replica was deleted");
-        }
+        let group = CatalogGroup { group_id, generation, data, ..CatalogGroup::default() };
+        let (factory, guard) = (self.factory.clone(), agent.node.guard_files(group_id));
+        let delete = move || call("delete", || factory.delete_guarded(&group, guard));
+        agent.scheduler.spawn_blocking(delete).await?;
+        tracing::info!(group = group_id, generation, "the replica was deleted");
         Pending::new(|done| agent.node.state_deleted(group_id, generation, done.deliver)).await
     }
 }

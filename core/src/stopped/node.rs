@@ -135,8 +135,8 @@ impl StoppedNode {
         self.groups.iter().map(|group| self.describe(group)).collect()
     }
 
-    /// The groups whose replicas a catalog has deleted here, and whose states the program has yet to
-    /// delete. Their ids do not start until it has, or until they are
+    /// The groups whose replicas a catalog has deleted here, and whose states the program has yet
+    /// to delete. Their ids do not start until it has, or until they are
     /// [forgotten](StoppedNode::forget_group).
     pub fn undeleted_states(&self) -> Vec<GroupId> {
         self.undeleted.iter().map(|group| group.group_id).collect()
@@ -311,8 +311,8 @@ impl StoppedNode {
         if !is_deleted {
             let message = format!(
                 "the log of group {group_id} is deleted, but the program has yet to delete its \
-                 state. A catalog that still knows the group does that when the node runs. \
-                 Otherwise delete the state, and repeat this with --force (`force` in a program)"
+                 state. The catalog has it do that when the node runs, unless `health` says \
+                 otherwise. In that case delete the state, and repeat this with --force (`force` in a program)"
             );
             return Err(Error::rejected(Code::MembershipInvalid, message));
         }

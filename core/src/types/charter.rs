@@ -1,5 +1,6 @@
 //! What the catalog has decided about a group when it created it.
 
+use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::types::ids::{NodeId, Uuid};
@@ -49,22 +50,22 @@ impl Lineage {
 }
 
 /// A replica that the catalog has told its node to delete.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub struct Evicted {
     pub generation: Generation,
+    pub data: Bytes,
     /// The group still exists.
     pub is_move: bool,
 }
 
 /// The state of an evicted replica, until the program has deleted it.
-#[derive(Clone, Copy, PartialEq, Eq, prost::Message, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, prost::Message, Serialize, Deserialize)]
 pub struct UndeletedState {
     #[prost(uint64, tag = "1")]
     pub generation: Generation,
-    /// The eviction has deleted the log of a member. Otherwise the replica had never joined, or an
-    /// earlier attempt has deleted its state.
-    #[prost(bool, tag = "2")]
-    pub may_have_entries: bool,
+    /// The group's `data`, which `delete` needs. `None` if the log had no room for it.
+    #[prost(bytes = "bytes", optional, tag = "2")]
+    pub data: Option<Bytes>,
 }
 
 /// What the operator does for an evicted replica if no catalog calls the program's `delete`.

@@ -447,27 +447,34 @@ fn an_unfinished_deletion_is_repeated_although_the_catalog_has_lost_it() {
 }
 
 #[test]
-fn an_unfinished_deletion_of_a_group_that_the_catalog_has_lost_is_left_to_the_operator() {
+fn an_unfinished_deletion_is_repeated_although_the_catalog_has_lost_the_whole_group() {
     let folder = Folder::new();
-    let [host, survivor] = lose_an_unfinished_deletion(&folder, |hosts| {
+    let [host, _survivor] = lose_an_unfinished_deletion(&folder, |hosts| {
         hosts.pop().unwrap().close();
         eventually("a read", || hosts[0].catalog.list_groups().wait().ok());
         create(&hosts[0], &[1]);
     });
-    host.wait_for_problem("raftctl forget-group --force");
-    survivor.catalog.create_group(GroupSpec::new(ROOM, [1])).on_complete(drop).unwrap();
-    eventually("the record", || host.catalog.list_groups().wait().ok()?.pop());
-    let program = host.program.clone();
-    host.close();
-    assert_eq!(program.starts.load(Ordering::SeqCst), 0);
-    assert!(program.deleted.lock().unwrap().is_empty());
-
-    let forget = |force| stopped::forget_group(&node_options(&folder, 1), ROOM, force);
-    assert_eq!(forget(false).unwrap_err().code, Code::MembershipInvalid);
-    forget(true).unwrap();
-    let host = Host::open(&folder, 1);
-    assert!(host.texts().is_empty());
+    create(&host, &[1]);
+    assert_eq!(host.deletions(), 1);
     host.wait_healthy();
+}
+
+#[test]
+fn a_deletion_is_not_repeated_because_its_report_has_failed() {
+    let folder = Folder::new();
+    let mut hosts = hosts(&folder, 3);
+    create(&hosts[0], &[1]);
+    let (host, others) = (hosts.remove(0), hosts);
+    let deleting = host.program.deleting.lock().unwrap();
+    host.catalog.delete_group(ROOM).on_complete(drop).unwrap();
+    eventually("the eviction", || host.node.group(ROOM).is_none().then_some(()));
+    others.into_iter().for_each(Host::close);
+    while host.catalog.group().read_index().on_complete(drop).is_ok() {}
+    drop(deleting);
+    host.wait_for_problem("group 7: ");
+    let _others = [2, 3].map(|node_id| Host::open(&folder, node_id));
+    host.wait_healthy();
+    assert_eq!(host.deletions(), 1);
 }
 
 #[test]

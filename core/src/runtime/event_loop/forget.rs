@@ -6,9 +6,8 @@
 //!
 //! If a catalog has evicted the replica, the program then deletes its state. A tombstone records
 //! that obligation before the deletion begins, because a catalog that is recovered may lose the
-//! eviction. It omits the group's `data`, which would use up the reserve of a full log. The id does
-//! not start until the obligation has ended. So whatever the program keeps under the id meanwhile
-//! is the remains of that replica, and the log has nothing but the tombstone.
+//! eviction. The id does not start until the obligation has ended. So whatever the program keeps
+//! under the id meanwhile is the remains of that replica, and the log has only the tombstone.
 
 use std::collections::BTreeMap;
 
@@ -25,6 +24,9 @@ use crate::types::charter::{is_of_generation, Evicted, Generation, UndeletedStat
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::GroupId;
 use crate::types::message::Envelope;
+
+/// A full log records no longer `data` of a group, which would use up its reserve for votes.
+const FULL_LOG_DATA_BYTES_MAX: usize = 128;
 
 /// The groups whose deletion has begun, and has not succeeded yet.
 #[derive(Default)]
@@ -63,10 +65,10 @@ impl EventLoop {
     /// Calls `done` when the deletion is durable. For a replica that is `evicted`,
     /// `GroupNotFound` means that the id belongs to another group here.
     pub(super) fn forget_group(&mut self, group_id: GroupId, evicted: Option<Evicted>, done: Done) {
-        if let Err(error) = self.check_forgettable(group_id, evicted) {
+        if let Err(error) = self.check_forgettable(group_id, evicted.as_ref()) {
             return self.call_done(done, Err(error));
         }
-        if let Err(error) = self.delete_log(group_id, evicted.map(|it| it.generation)) {
+        if let Err(error) = self.delete_log(group_id, evicted) {
             return self.call_done(done, Err(error));
         }
         self.node.note_forgotten(group_id);
@@ -78,20 +80,21 @@ impl EventLoop {
         self.finish_forgetting(status.durable_lsn);
     }
 
-    fn delete_log(&mut self, group_id: GroupId, evicted: Option<Generation>) -> Result<()> {
-        let evicted = evicted.filter(|_| !is_on(Bug::EvictWithoutARecord));
-        let state = |may_have_entries| {
-            evicted.map(|generation| UndeletedState { generation, may_have_entries })
-        };
+    fn delete_log(&mut self, group_id: GroupId, evicted: Option<Evicted>) -> Result<()> {
+        let state = evicted.map(|Evicted { generation, data, .. }| {
+            let has_room = data.len() <= FULL_LOG_DATA_BYTES_MAX || !self.log.status().full;
+            UndeletedState { generation, data: has_room.then_some(data) }
+        });
+        let state = state.filter(|_| !is_on(Bug::EvictWithoutARecord));
         let stopped = self.stopped_groups.get(&group_id).filter(|it| !is_tombstone(&it.held));
         let Some(StoppedGroup { held, .. }) = stopped else {
-            // An earlier obligation stays: the generation that is evicted now has never started.
+            // An obligation that stands is this one, or has kept this replica from starting.
             return match self.node.undeleted_state(group_id) {
-                None if evicted.is_some() => self.set_undeleted_state(group_id, state(false)),
+                None if state.is_some() => self.set_undeleted_state(group_id, state),
                 _ => Ok(()),
             };
         };
-        let (incarnation, state) = (self.node.identity.incarnation, state(!held.meta.is_empty()));
+        let incarnation = self.node.identity.incarnation;
         let meta = with_undeleted_state(tombstone(held)?.as_deref(), incarnation, state)?;
         let remains = self.log.forget_group(held, meta);
         if let Some(observe) = &mut self.observer {
@@ -141,7 +144,7 @@ impl EventLoop {
         }
     }
 
-    fn check_forgettable(&self, group_id: GroupId, evicted: Option<Evicted>) -> Result<()> {
+    fn check_forgettable(&self, group_id: GroupId, evicted: Option<&Evicted>) -> Result<()> {
         self.failure.clone().map_or(Ok(()), Err)?;
         let refuse =
             |code, why: &str| Err(Error::rejected(code, format!("group {group_id} {why}")));
@@ -149,7 +152,7 @@ impl EventLoop {
         let log = running.and_then(|key| self.groups.get(key)?.held.as_ref());
         let log = log.or(stopped.map(|stopped| &stopped.held));
         let held = log.map(HeldGroup::of).transpose()?;
-        if let Some(Evicted { generation, is_move }) = evicted {
+        if let Some(&Evicted { generation, is_move, .. }) = evicted {
             let is_unused = running.is_none() && log.is_none_or(|log| log.meta.is_empty());
             let is_foreign = match held.as_ref().map_or(0, |held| held.generation) {
                 _ if self.awaits_deletion(group_id, generation) => false,
@@ -197,6 +200,7 @@ impl EventLoop {
                 Err(Error::rejected(Code::GroupNotFound, message))
             }
             (_, Some((stopped, _))) if is_tombstone(&stopped.held) => {
+                self.node.check_state_deleted(group_id)?;
                 refuse(Code::GroupNotFound, "has already been forgotten on this node")
             }
             (_, Some((stopped, held))) if stopped.is_released || is_own_group(&held) => Ok(()),

@@ -436,16 +436,16 @@ impl NodeHandle {
     }
 
     pub(crate) fn undeleted_state(&self, group_id: GroupId) -> Option<UndeletedState> {
-        self.undeleted_states.lock().get(&group_id).copied()
+        self.undeleted_states.lock().get(&group_id).cloned()
     }
 
-    /// **Errors**: `Busy` while a start would open an undeleted state, or its `delete` erase a new one.
+    /// **Errors**: `Busy` while the program has yet to delete its state of an evicted replica.
     pub(in crate::runtime) fn check_state_deleted(&self, group_id: GroupId) -> Result<()> {
         let Some(UndeletedState { generation, .. }) = self.undeleted_state(group_id) else {
             return Ok(());
         };
         let message = format!(
-            "group {group_id} cannot start on this node until the catalog's callback `delete` has \
+            "group {group_id} is blocked on this node until the catalog's callback `delete` has \
              succeeded for its generation {generation}. If the node has no catalog any more, \
              {DELETE_BY_HAND}"
         );
