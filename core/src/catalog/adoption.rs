@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use super::agent::{Agent, Duty, Standing};
 use super::state::{Command, Objection, Record};
-use crate::types::charter::Lineage;
+use crate::types::charter::{Lineage, Position};
 use crate::{Code, Error, Group, GroupId, Index, Outcome, Result, Role, Uuid};
 
 const NOT_RECOVERED: &str =
@@ -79,8 +79,11 @@ impl Adoption<'_> {
             self.refusal(error.code, &format!("the catalog does not serve: {}", error.message))
         })?;
         self.check_fitness(&group).await?;
+        let position =
+            group.status().map(|it| Position { term: it.term, index: it.commit_index })?;
         let member = agent.own_site();
-        match agent.propose(Command::Adopt { group_id, challenge, member, formation }).await {
+        let command = Command::Adopt { group_id, challenge, member, formation, position };
+        match agent.propose(command).await {
             Ok(Some(_)) => Ok(()),
             Ok(None) if self.is_hosted() => Err(self.refusal(Code::GroupExists, NOT_LOST)),
             Ok(None) => {

@@ -19,7 +19,7 @@ use super::state::{Command, Record, State};
 use crate::os::lock::Mutex;
 use crate::runtime::Asker;
 use crate::store::waiting::{join_all, unless, Deadline};
-use crate::types::charter::Site;
+use crate::types::charter::{Position, Site};
 use crate::types::order::tree_of;
 use crate::{
     Cancellation, Change, Code, Group, GroupId, Index, Member, MemberRole, NodeId, Result, Role,
@@ -215,7 +215,9 @@ impl Attempt<'_> {
         if !wanted.is_reached(&group.members()?) {
             return Ok(false);
         }
-        Ok(agent.propose(Command::Settle { group_id: group.group_id(), revision }).await?.is_some())
+        let position = Position { term, index: group.status()?.commit_index };
+        let command = Command::Settle { group_id: group.group_id(), revision, position };
+        Ok(agent.propose(command).await?.is_some())
     }
 
     /// Returns when no step is left for the purpose, or the attempt is outdated.

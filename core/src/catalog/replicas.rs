@@ -30,7 +30,7 @@ use crate::deliberate::{is_on, Bug};
 use crate::machine::{MachineError, MachineResult};
 use crate::os::lock::Mutex;
 use crate::store::waiting::{detach, unless, Latch};
-use crate::types::charter::{Evicted, Generation, UndeletedState, DELETE_BY_HAND};
+use crate::types::charter::{Evicted, Generation, Position, UndeletedState, DELETE_BY_HAND};
 use crate::{Code, Error, Events, GroupId, GroupOptions, Index, Pending, Result};
 
 /// How many groups are started or deleted at a time.
@@ -320,6 +320,8 @@ impl Replicas {
         let node_id = self.agent.node_id();
         self.agent.propose(Command::Evicted { node_id, group_id, index }).await?;
         self.unreported.lock().remove(&group_id);
+        // The catalog may know nothing more of the id, while the node has kept something.
+        self.agent.applied.make_due([group_id]);
         Ok(())
     }
 
@@ -334,19 +336,25 @@ impl Replicas {
             );
             return Err(Error::rejected(Code::Busy, message));
         };
-        self.delete(group_id, Eviction { generation, data }).await?;
+        self.delete(group_id, Eviction { generation, data, removed_by: Position::MAX }).await?;
         self.agent.applied.make_due([group_id]);
         Ok(())
     }
 
     /// Deletes the log and the snapshots of a replica, and then has the program delete its state.
     async fn delete(&self, group_id: GroupId, eviction: Eviction) -> Result<()> {
-        let (agent, Eviction { generation, data }) = (&self.agent, eviction);
+        let (agent, Eviction { generation, data, removed_by }) = (&self.agent, eviction);
         if let Some(replica) = agent.replica(group_id, |running| running == generation) {
             replica.abandon().await?;
         }
-        let is_move = agent.applied.state().record_of(group_id, generation).is_some();
-        let evicted = Evicted { generation, data: data.clone(), is_move };
+        let record = agent.applied.state().record_of(group_id, generation).cloned();
+        let held = agent.node.stopped_lineage(group_id).unwrap_or_default();
+        // No later decision needs a replica of a group that is deleted, or that was replaced.
+        let is_obsolete =
+            record.as_ref().is_none_or(|it| it.has_superseded(group_id, held.formation));
+        let removed_by = if is_obsolete { Position::MAX } else { removed_by };
+        let evicted =
+            Evicted { generation, data: data.clone(), is_move: record.is_some(), removed_by };
         let forget = || {
             Pending::new(|done| agent.node.forget(group_id, Some(evicted.clone()), done.deliver))
         };
@@ -358,7 +366,7 @@ impl Replicas {
             forgotten = forget().await;
         }
         match forgotten {
-            // The state with this id is that of another group.
+            // The state with this id is that of another group, or of a later replica.
             Err(error) if error.code == Code::GroupNotFound => return Ok(()),
             other => other?,
         }

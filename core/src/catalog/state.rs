@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::group::CatalogGroup;
 use crate::deliberate::{is_on, Bug};
 use crate::replica::chartered_formation_id;
-use crate::types::charter::{Charter, Generation, Lineage, Site, GENERATION_MAX};
+use crate::types::charter::{Charter, Generation, Lineage, Position, Site, GENERATION_MAX};
 use crate::{Bytes, GroupId, Index, NodeId, Uuid};
 
 #[derive(Default, Serialize, Deserialize)]
@@ -78,6 +78,8 @@ pub enum Progress {
 pub struct Eviction {
     pub generation: Generation,
     pub data: Bytes,
+    /// Where the group's log had no member on the node; the maximum if the group is deleted.
+    pub removed_by: Position,
 }
 
 #[derive(Default, Serialize, Deserialize)]
@@ -114,9 +116,11 @@ pub enum Command {
         revision: Index,
         problem: String,
     },
+    /// The group has exactly its members at this position of its log.
     Settle {
         group_id: GroupId,
         revision: Index,
+        position: Position,
     },
     /// A node has carried out the eviction that was made at `index`.
     Evicted {
@@ -141,6 +145,7 @@ pub enum Command {
         challenge: Index,
         member: Site,
         formation: [u8; 16],
+        position: Position,
     },
     /// Announces an adoption. A challenge that stands keeps its index.
     Challenge {
@@ -165,9 +170,9 @@ impl State {
             Command::Place { group_id, revision, members } => {
                 self.place(index, group_id, revision, members).map(|()| group_id)
             }
-            Command::Adopt { group_id, challenge, member, formation } => {
-                self.adopt(index, group_id, challenge, member, formation).map(|()| group_id)
-            }
+            Command::Adopt { group_id, challenge, member, formation, position } => self
+                .adopt(index, group_id, challenge, member, formation, position)
+                .map(|()| group_id),
             Command::Challenge { group_id, generation } => {
                 let record = self.groups.get_mut(&group_id);
                 let record = record.filter(|it| it.charter.generation == generation);
@@ -191,8 +196,8 @@ impl State {
                     group_id
                 })
             }
-            Command::Settle { group_id, revision } => {
-                self.settle(index, group_id, revision).map(|()| group_id)
+            Command::Settle { group_id, revision, position } => {
+                self.settle(index, group_id, revision, position).map(|()| group_id)
             }
             Command::Evicted { node_id, group_id, index } => {
                 self.evictions.remove(&(node_id, group_id, index)).map(|_| group_id)
@@ -316,7 +321,7 @@ impl State {
         (record.members, record.revision) = (new, index);
         record.progress = Progress::Working(index);
         if is_on(Bug::EvictBeforeTheRemoval) {
-            self.evict_leaving(index, id);
+            self.evict_leaving(index, id, Position::MAX);
         }
         Some(())
     }
@@ -329,6 +334,7 @@ impl State {
         challenge: Index,
         member: Site,
         formation: [u8; 16],
+        position: Position,
     ) -> Option<()> {
         let record = self.record(id)?;
         if record.adopted.contains(&formation) {
@@ -343,14 +349,14 @@ impl State {
         let record = self.groups.get_mut(&id)?;
         record.adopted.push(formation);
         record.challenge = None;
-        self.evict_leaving(index, id);
+        self.evict_leaving(index, id, position);
         Some(())
     }
 
     fn delete(&mut self, index: Index, id: GroupId, generation: Generation) -> Option<()> {
         let record = self.groups.get_mut(&id).filter(|it| it.charter.generation == generation)?;
         record.leaving = record.nodes().collect();
-        self.evict_leaving(index, id);
+        self.evict_leaving(index, id, Position::MAX);
         self.groups.remove(&id).map(drop)
     }
 
@@ -365,9 +371,9 @@ impl State {
         self.groups.iter_mut().filter_map(rejoin).collect()
     }
 
-    fn settle(&mut self, index: Index, id: GroupId, revision: Index) -> Option<()> {
+    fn settle(&mut self, index: Index, id: GroupId, revision: Index, at: Position) -> Option<()> {
         self.unsettled(id, revision)?.progress = Progress::Settled;
-        self.evict_leaving(index, id);
+        self.evict_leaving(index, id, at);
         Some(())
     }
 
@@ -375,7 +381,7 @@ impl State {
         self.groups.get_mut(&id).filter(|it| it.revision == revision && !it.is_settled())
     }
 
-    fn evict_leaving(&mut self, index: Index, id: GroupId) {
+    fn evict_leaving(&mut self, index: Index, id: GroupId, removed_by: Position) {
         let Some(Record { charter, data, leaving, former_founders, .. }) = self.groups.get_mut(&id)
         else {
             return;
@@ -385,7 +391,8 @@ impl State {
             if is_founder && !former_founders.contains(&node_id) {
                 former_founders.push(node_id);
             }
-            let eviction = Eviction { generation: charter.generation, data: data.clone() };
+            let eviction =
+                Eviction { generation: charter.generation, data: data.clone(), removed_by };
             self.evictions.insert((node_id, id, index), eviction);
             self.probes.remove(&(id, node_id));
         }
@@ -489,7 +496,14 @@ mod tests {
         let site = |node_id| Site { node_id, incarnation: [1; 16], address: String::new() };
         let (group_id, generation, formation) = (7, 1, [9; 16]);
         let charter = Charter { generation, founders: vec![site(1), site(2)], machine_version: 0 };
-        let adopt = |challenge| Command::Adopt { group_id, challenge, member: site(2), formation };
+        let position = Position { term: 1, index: 1 };
+        let adopt = |challenge| Command::Adopt {
+            group_id,
+            challenge,
+            member: site(2),
+            formation,
+            position,
+        };
         let mut state = State::default();
         state.apply(1, Command::Create { group_id, charter, data: Bytes::new() });
         state.apply(2, Command::Challenge { group_id, generation });

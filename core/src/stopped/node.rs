@@ -312,7 +312,8 @@ impl StoppedNode {
             let message = format!(
                 "the log of group {group_id} is deleted, but the program has yet to delete its \
                  state. The catalog has it do that when the node runs, unless `health` says \
-                 otherwise. In that case delete the state, and repeat this with --force (`force` in a program)"
+                 otherwise. In that case delete the state, and repeat this with --force (`force` \
+                 in a program)"
             );
             return Err(Error::rejected(Code::MembershipInvalid, message));
         }

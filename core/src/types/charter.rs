@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::types::ids::{NodeId, Uuid};
+use crate::types::ids::{Index, NodeId, Term, Uuid};
 use crate::types::message::PeerIdentity;
 use crate::types::status::{Member, MemberRole};
 
@@ -56,6 +56,19 @@ pub struct Evicted {
     pub data: Bytes,
     /// The group still exists.
     pub is_move: bool,
+    /// A replica that is a member after this position has joined since, and is not meant.
+    pub removed_by: Position,
+}
+
+/// A position in the log of a group. Since a recovery raises the term, they are ordered across it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Position {
+    pub term: Term,
+    pub index: Index,
+}
+
+impl Position {
+    pub const MAX: Position = Position { term: Term::MAX, index: Index::MAX };
 }
 
 /// The state of an evicted replica, until the program has deleted it.

@@ -177,12 +177,14 @@ fn hosts(folder: &Folder, count: u64) -> Vec<Host> {
     folder.expect_elections();
     let hosts: Vec<Host> = (1..=count).map(|node_id| Host::open(folder, node_id)).collect();
     hosts[0].catalog.wait_ready(TIMEOUT).wait().unwrap();
-    for node_id in 4..=count {
-        let add = vec![Change::add_learner(node_id, folder.address(node_id))];
-        eventually("a new learner", || change(hosts[1].catalog.group(), add.clone()).ok());
-    }
+    (4..=count).for_each(|node_id| add_learner(folder, &hosts[1], node_id));
     hosts.iter().for_each(|host| host.catalog.wait_ready(TIMEOUT).wait().unwrap());
     hosts
+}
+
+fn add_learner(folder: &Folder, member: &Host, node_id: NodeId) {
+    let add = vec![Change::add_learner(node_id, folder.address(node_id))];
+    eventually("a new learner", || change(member.catalog.group(), add.clone()).ok());
 }
 
 fn create(host: &Host, members: &[NodeId]) -> CatalogGroup {
@@ -414,15 +416,39 @@ fn lose_an_unfinished_deletion(
     eventually("a read", || hosts[0].catalog.list_groups().wait().ok());
     hosts[0].catalog.delete_group(ROOM).on_complete(drop).unwrap();
     hosts[0].wait_for_problem("the volume is read-only");
-    hosts.into_iter().for_each(Host::close);
-    stopped::recover(&node_options(folder, 3), CATALOG).unwrap();
-    stopped::forget_group(&node_options(folder, 1), CATALOG, true).unwrap();
-    let hosts = [1, 3].map(|node_id| Host::open(folder, node_id));
+    let hosts = recover_the_catalog(folder, hosts);
     let refusal = hosts[0].node.start_group(room_by_hand(folder), recorder(Behaviour::default()).0);
     assert_eq!(refusal.map(drop).unwrap_err().code, Code::Busy);
-    let add = vec![Change::add_learner(1, folder.address(1))];
-    eventually("a new learner", || change(hosts[1].catalog.group(), add.clone()).ok());
+    add_learner(folder, &hosts[1], 1);
     hosts
+}
+
+/// Recovers it on node 3. Returns node 1, which has forgotten it, and node 3.
+fn recover_the_catalog(folder: &Folder, running: Vec<Host>) -> [Host; 2] {
+    running.into_iter().for_each(Host::close);
+    stopped::recover(&node_options(folder, 3), CATALOG).unwrap();
+    stopped::forget_group(&node_options(folder, 1), CATALOG, true).unwrap();
+    [1, 3].map(|node_id| Host::open(folder, node_id))
+}
+
+#[test]
+fn a_recovered_catalog_keeps_a_replica_that_has_returned_since_its_eviction() {
+    let folder = Folder::new();
+    let mut hosts = hosts(&folder, 3);
+    create(&hosts[0], &[1]);
+    hosts[0].program.refuses_deletion.store(true, Ordering::SeqCst);
+    hosts[2].catalog.move_replica(ROOM, 1, 2).wait().unwrap();
+    hosts.pop().unwrap().close();
+    hosts[0].program.refuses_deletion.store(false, Ordering::SeqCst);
+    eventually("the move back", || hosts[0].catalog.move_replica(ROOM, 2, 1).wait().ok());
+    propose(&hosts[0].room(), "the only copy").unwrap();
+
+    let [host, survivor] = recover_the_catalog(&folder, hosts);
+    add_learner(&folder, &survivor, 1);
+    host.wait_for_problem("a replica that the catalog has not given it");
+    eventually("the repair", || host.catalog.set_members(ROOM, [1]).wait().ok());
+    assert_eq!(host.texts(), ["the only copy"]);
+    assert_eq!(host.deletions(), 0);
 }
 
 fn room_by_hand(folder: &Folder) -> GroupOptions {

@@ -6,8 +6,9 @@ use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
 use libraft::catalog::{Catalog, CatalogGroup, GroupFactory, GroupSpec};
-use libraft::machine::MachineResult;
-use libraft::{Code, GroupOptions, Machine, Node, NodeOptions};
+use libraft::machine::{MachineError, MachineResult};
+use libraft::{stopped, Code, Group, GroupOptions, Machine, Node, NodeOptions};
+use libraft_rig::poll;
 
 use libraft_tests::counter::{alone, count, node_options, Counter, TIMEOUT};
 use libraft_tests::fresh_directory;
@@ -174,6 +175,8 @@ fn a_disk_that_is_too_small_is_named_at_the_opening() {
     });
 }
 
+const UNDELETABLE: u64 = 8;
+
 struct Counters;
 
 impl GroupFactory for Counters {
@@ -181,9 +184,59 @@ impl GroupFactory for Counters {
         Ok((GroupOptions::new(group.group_id), Counter::default().into()))
     }
 
-    fn delete(&self, _: &CatalogGroup) -> MachineResult<()> {
-        Ok(())
+    fn delete(&self, group: &CatalogGroup) -> MachineResult<()> {
+        match group.group_id {
+            UNDELETABLE => Err(MachineError::new("the volume is read-only")),
+            _ => Ok(()),
+        }
     }
+}
+
+fn fill_the_log(node: &Node, group: &Group) {
+    for bytes in [64 << 10, 1] {
+        let data = vec![1; bytes];
+        while !group.propose(&data).wait().is_err_and(|it| it.code == Code::NoSpace) {}
+    }
+    while !node.status().unwrap().full {
+        drop(group.propose(&[1]).wait());
+    }
+}
+
+#[test]
+fn a_lost_deletion_whose_data_did_not_fit_is_left_to_the_operator() {
+    let name = "small_disk::a_lost_deletion_whose_data_did_not_fit_is_left_to_the_operator";
+    in_own_namespace(name, || {
+        let directory = fresh_directory(env!("CARGO_TARGET_TMPDIR"), "undeleted").join("member");
+        let disk = Tmpfs::mount(&directory, 128 * MIB);
+        let start = |catalog_id| {
+            let node = Node::open(node_options(&directory)).unwrap();
+            let options = GroupOptions::new(catalog_id).with_initial_members([(1, "127.0.0.1:0")]);
+            (Catalog::start(&node, options, Counters).unwrap(), node)
+        };
+        let wait_for_problem = |node: &Node, text: &str| {
+            let find = || node.health().unwrap().problems.into_iter().find(|it| it.contains(text));
+            poll(TIMEOUT, Duration::from_millis(10), || find().ok_or(text)).unwrap();
+        };
+        let spec = GroupSpec::new(UNDELETABLE, [1]).with_data(vec![1; 129]);
+        let (catalog, node) = start(1);
+        catalog.create_group(spec.clone()).wait().unwrap();
+        disk.fill();
+        fill_the_log(&node, &node.group(UNDELETABLE).unwrap());
+        catalog.delete_group(UNDELETABLE).on_complete(drop).unwrap();
+        wait_for_problem(&node, "the volume is read-only");
+        disk.clear();
+        node.close().wait().unwrap();
+
+        // A new catalog knows as little as one that is restored from an old backup.
+        let (_, node) = start(2);
+        wait_for_problem(&node, "raftctl forget-group --force");
+        assert_eq!(node.forget_group(UNDELETABLE).wait().unwrap_err().code, Code::Busy);
+        node.close().wait().unwrap();
+        stopped::forget_group(&node_options(&directory), UNDELETABLE, true).unwrap();
+        let (catalog, node) = start(2);
+        catalog.create_group(spec).wait().unwrap();
+        node.close().wait().unwrap();
+    });
 }
 
 #[test]
@@ -207,13 +260,7 @@ fn a_catalog_deletes_a_group_although_the_disk_is_full() {
         other.wait_ready(TIMEOUT).wait().unwrap();
         let group = node.group(9).unwrap();
         disk.fill();
-        for bytes in [64 << 10, 1] {
-            let data = vec![1; bytes];
-            while !group.propose(&data).wait().is_err_and(|it| it.code == Code::NoSpace) {}
-        }
-        while !node.status().unwrap().full {
-            drop(group.propose(&[1]).wait());
-        }
+        fill_the_log(&node, &group);
         let refused = catalog.create_group(GroupSpec::new(10, [1])).wait().unwrap_err();
         assert_eq!(refused.code, Code::NoSpace, "{refused}");
         // Nor may a node that has space use up what the deletion needs, after a heartbeat.

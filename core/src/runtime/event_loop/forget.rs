@@ -20,7 +20,7 @@ use super::EventLoop;
 use crate::deliberate::{is_on, Bug};
 use crate::log::{Lsn, Record, RecoveredGroup};
 use crate::replica::{is_tombstone, tombstone, undeleted_state, with_undeleted_state, HeldGroup};
-use crate::types::charter::{is_of_generation, Evicted, Generation, UndeletedState};
+use crate::types::charter::{is_of_generation, Evicted, Generation, Position, UndeletedState};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::GroupId;
 use crate::types::message::Envelope;
@@ -61,9 +61,16 @@ fn is_own_group(held: &HeldGroup) -> bool {
     held.is_alone() && held.generation == 0
 }
 
+/// The position of a replica's newest membership, if that lists the replica itself.
+fn last_seen_as_member((log, held): (&RecoveredGroup, &HeldGroup)) -> Option<Position> {
+    let is_member = held.members.iter().any(|member| member.raft_id == held.raft_id.raw());
+    let index = log.membership_index;
+    is_member.then(|| Position { term: log.term_near(index), index })
+}
+
 impl EventLoop {
     /// Calls `done` when the deletion is durable. For a replica that is `evicted`,
-    /// `GroupNotFound` means that the id belongs to another group here.
+    /// `GroupNotFound` means that the id belongs to another group here, or to a later replica.
     pub(super) fn forget_group(&mut self, group_id: GroupId, evicted: Option<Evicted>, done: Done) {
         if let Err(error) = self.check_forgettable(group_id, evicted.as_ref()) {
             return self.call_done(done, Err(error));
@@ -152,7 +159,7 @@ impl EventLoop {
         let log = running.and_then(|key| self.groups.get(key)?.held.as_ref());
         let log = log.or(stopped.map(|stopped| &stopped.held));
         let held = log.map(HeldGroup::of).transpose()?;
-        if let Some(&Evicted { generation, is_move, .. }) = evicted {
+        if let Some(&Evicted { generation, is_move, removed_by, .. }) = evicted {
             let is_unused = running.is_none() && log.is_none_or(|log| log.meta.is_empty());
             let is_foreign = match held.as_ref().map_or(0, |held| held.generation) {
                 _ if self.awaits_deletion(group_id, generation) => false,
@@ -174,6 +181,10 @@ impl EventLoop {
                      data to a new group"
                 );
                 return refuse(Code::GroupExists, &why);
+            }
+            // A recovered catalog repeats an eviction, although the node has been added again.
+            if log.zip(held.as_ref()).and_then(last_seen_as_member) > Some(removed_by) {
+                return refuse(Code::GroupNotFound, "has a later replica on this node");
             }
         }
         if running.is_some() {
