@@ -87,6 +87,13 @@ impl HeldGroup {
     }
 }
 
+/// Whether the group was recovered on this node, and has recorded a membership since. Until then
+/// the position of its membership is one in the log of the previous formation.
+pub fn has_outgrown_recovery(group: &RecoveredGroup, held: &HeldGroup) -> bool {
+    let terms_since = group.hard_state.term.saturating_sub(group.term_near(group.membership_index));
+    !held.former_formations.is_empty() && terms_since < RECOVERY_TERMS
+}
+
 /// The records that make this node the only member of a group. Everything in its log counts as
 /// committed from then on. `nonce` must differ from that of any other recovery of this directory.
 ///

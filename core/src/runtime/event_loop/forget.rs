@@ -19,13 +19,16 @@ use super::groups::StoppedGroup;
 use super::EventLoop;
 use crate::deliberate::{is_on, Bug};
 use crate::log::{Lsn, Record, RecoveredGroup};
-use crate::replica::{is_tombstone, tombstone, undeleted_state, with_undeleted_state, HeldGroup};
+use crate::replica::{
+    has_outgrown_recovery, is_tombstone, tombstone, undeleted_state, with_undeleted_state,
+    HeldGroup,
+};
 use crate::types::charter::{is_of_generation, Evicted, Generation, Position, UndeletedState};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::GroupId;
 use crate::types::message::Envelope;
 
-/// A full log records no longer `data` of a group, which would use up its reserve for votes.
+/// The longest `data` of a group that a full log records. More would use up its reserve for votes.
 const FULL_LOG_DATA_BYTES_MAX: usize = 128;
 
 /// The groups whose deletion has begun, and has not succeeded yet.
@@ -170,9 +173,17 @@ impl EventLoop {
             if is_foreign {
                 return refuse(Code::GroupNotFound, "is another group on this node");
             }
-            // No move removes the only member, so this one was made in another formation.
-            let is_recovered = |it: &HeldGroup| it.is_alone() && it.has_predecessor;
-            if is_move && held.as_ref().is_some_and(is_recovered) {
+            let replica = log.zip(held.as_ref());
+            // A recovered catalog repeats an eviction, although the node has been added again.
+            let is_later = replica.and_then(last_seen_as_member) > Some(removed_by);
+            // No move removes the only member, so this one was made in another formation. If that
+            // has run, its position is later whether or not the replica has joined since.
+            let is_recovered = |(log, held): (_, &HeldGroup)| {
+                held.is_alone()
+                    && held.has_predecessor
+                    && (!is_later || has_outgrown_recovery(log, held))
+            };
+            if is_move && replica.is_some_and(is_recovered) {
                 let why = format!(
                     "was recovered on this node, but the catalog has moved it away, so this \
                      replica is not the group's. Its data is kept. If the group has all that you \
@@ -182,8 +193,7 @@ impl EventLoop {
                 );
                 return refuse(Code::GroupExists, &why);
             }
-            // A recovered catalog repeats an eviction, although the node has been added again.
-            if log.zip(held.as_ref()).and_then(last_seen_as_member) > Some(removed_by) {
+            if is_later {
                 return refuse(Code::GroupNotFound, "has a later replica on this node");
             }
         }
