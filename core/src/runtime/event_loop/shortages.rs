@@ -19,7 +19,7 @@ use crate::types::shortage::retry_delay;
 #[derive(Default)]
 pub(super) struct Shortages {
     /// The groups whose log could not be read when they started.
-    starts: BTreeMap<GroupKey, DelayedStart>,
+    starts: BTreeMap<GroupKey, Box<DelayedStart>>,
     /// When the log may repeat the work that has failed.
     log_retry_at: Option<Instant>,
     /// Whether the node lacks a resource, as the replicas were last told.
@@ -42,7 +42,7 @@ impl EventLoop {
         let failures = self.shortages.starts.get(&key).map_or(0, |start| start.failures) + 1;
         let problem = format!("group {group_id} has not started yet: {}", error.message);
         let retry_at = self.now() + retry_delay(failures);
-        self.shortages.starts.insert(key, DelayedStart { problem, failures, retry_at });
+        self.shortages.starts.insert(key, Box::new(DelayedStart { problem, failures, retry_at }));
     }
 
     /// Called at every tick.

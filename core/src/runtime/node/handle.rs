@@ -93,9 +93,9 @@ pub(crate) struct NodeHandle {
     /// replica. That is empty for a tombstone, and once the group is forgotten.
     recovered_groups: Mutex<BTreeMap<GroupId, Lineage>>,
     /// The replicas of a catalog as they were when they last stopped, until they are forgotten.
-    stopped_replicas: Mutex<BTreeMap<GroupId, StoppedReplica>>,
+    stopped_replicas: Mutex<BTreeMap<GroupId, Box<StoppedReplica>>>,
     /// What the tombstones say of the program's states: see `event_loop/forget.rs`.
-    undeleted_states: Mutex<BTreeMap<GroupId, UndeletedState>>,
+    undeleted_states: Mutex<BTreeMap<GroupId, Box<UndeletedState>>>,
     /// The recovered groups in which other members rely on this node's vote. Each stays here until
     /// the program has run and stopped it.
     awaited_groups: Mutex<BTreeSet<GroupId>>,
@@ -430,13 +430,13 @@ impl NodeHandle {
     ) {
         let mut states = self.undeleted_states.lock();
         match state {
-            Some(state) => states.insert(id, state),
+            Some(state) => states.insert(id, Box::new(state)),
             None => states.remove(&id),
         };
     }
 
     pub(crate) fn undeleted_state(&self, group_id: GroupId) -> Option<UndeletedState> {
-        self.undeleted_states.lock().get(&group_id).cloned()
+        self.undeleted_states.lock().get(&group_id).map(|state| (**state).clone())
     }
 
     /// **Errors**: `Busy` while the program has yet to delete its state of an evicted replica.
@@ -457,7 +457,7 @@ impl NodeHandle {
         let (group_id, generation) = (group.options.group_id, group.generation());
         let lineage = lineage.or_else(|| self.stopped_lineage(group_id)).unwrap_or_default();
         let stopped = StoppedReplica { generation, had_started: group.has_started(), lineage };
-        self.stopped_replicas.lock().insert(group_id, stopped);
+        self.stopped_replicas.lock().insert(group_id, Box::new(stopped));
     }
 
     /// What [`GroupHandle::has_started`] returned when this generation last stopped here.

@@ -133,7 +133,7 @@ pub(in crate::runtime) struct ProgramStorage {
 struct Calls {
     next_number: u64,
     /// The abandoned calls, by number.
-    abandoned: BTreeMap<u64, Abandoned>,
+    abandoned: BTreeMap<u64, Box<Abandoned>>,
     /// The number of abandoned calls, including those of other archives.
     abandoned_count: Arc<AtomicUsize>,
     /// No call has returned since one was abandoned.
@@ -268,7 +268,7 @@ impl Calls {
             call.name == name
                 && (call.action == "remove" || call.action == "put" && action == "remove")
         };
-        if let Some(call) = self.abandoned.values().find(conflicts) {
+        if let Some(call) = self.abandoned.values().map(Box::as_ref).find(conflicts) {
             let message = format!("`{action}` must wait until `{}` of {name} returns", call.action);
             return Err(Error::rejected(Code::Busy, message));
         }
@@ -290,7 +290,7 @@ impl Calls {
             now.saturating_duration_since(call.since).as_millis()
         );
         call.cancellation.cancel();
-        self.abandoned.insert(number, call);
+        self.abandoned.insert(number, Box::new(call));
         self.abandoned_count.fetch_add(1, Ordering::Relaxed);
         self.is_silent = true;
         Error::rejected(Code::Timeout, message)
@@ -308,7 +308,7 @@ impl Calls {
     /// Lists the abandoned calls.
     fn describe(&self) -> String {
         let name = |call: &Abandoned| format!("`{}` of {}", call.action, call.name);
-        self.abandoned.values().map(name).collect::<Vec<_>>().join(", ")
+        self.abandoned.values().map(|call| name(call)).collect::<Vec<_>>().join(", ")
     }
 }
 

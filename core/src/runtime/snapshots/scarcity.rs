@@ -41,7 +41,7 @@ struct State {
     tickets: BTreeMap<u64, u64>,
     /// While this lasts, transfers run one at a time.
     turns: Option<Restriction>,
-    pauses: BTreeMap<GroupId, Pause>,
+    pauses: BTreeMap<GroupId, Box<Pause>>,
 }
 
 #[derive(Clone, Copy)]
@@ -128,7 +128,7 @@ impl Admitted<'_> {
         let until = now + cost.min(now - first_failed_at).min(PAUSE_MAX);
         let restriction = Restriction { until, free_bytes };
         let pause = Pause { first_failed_at, room_bytes, restriction, error: error.clone() };
-        state.pauses.insert(self.group_id, pause);
+        state.pauses.insert(self.group_id, Box::new(pause));
         // A snapshot that fits takes no longer alone, so several arrive before the next collision.
         let until = now + time_cost.max(TURNS_MIN);
         let free_bytes = state.tickets.values().copied().max().unwrap_or(0);

@@ -61,7 +61,7 @@ pub(in crate::runtime) struct BackupSchedule {
 
 #[derive(Default)]
 struct State {
-    groups: BTreeMap<GroupKey, ScheduledGroup>,
+    groups: BTreeMap<GroupKey, Box<ScheduledGroup>>,
     has_timer: bool,
     job_count: u64,
 }
@@ -145,7 +145,7 @@ impl BackupSchedule {
         let shares_it = |other: &&ScheduledGroup| {
             other.group.options.backup_to.as_ref().is_some_and(|it| Arc::ptr_eq(it, storage))
         };
-        let archive = match state.groups.values().find(shares_it) {
+        let archive = match state.groups.values().map(Box::as_ref).find(shares_it) {
             Some(other) => other.archive.clone(),
             None => Arc::new(WatchedStorage {
                 storage: storages.add_scheduled(storage.clone()),
@@ -163,7 +163,7 @@ impl BackupSchedule {
             is_running: false,
             pruning: None,
         };
-        state.groups.insert(group.key, scheduled);
+        state.groups.insert(group.key, Box::new(scheduled));
         let had_timer = std::mem::replace(&mut state.has_timer, true);
         drop(state);
         if !had_timer {
@@ -186,7 +186,7 @@ impl BackupSchedule {
         let ended: Vec<_> = ended.iter().filter_map(|key| state.groups.remove(key)).collect();
         for scheduled in state.groups.values_mut() {
             let (hang, is_running) = (scheduled.hang(now), !scheduled.is_free_for(Task::BackUp));
-            let ScheduledGroup { group, timetable, pruning, .. } = scheduled;
+            let ScheduledGroup { group, timetable, pruning, .. } = &mut **scheduled;
             timetable.set_term(group.leader_term(), now_ms);
             let mut report = timetable.report(now_ms, is_running, hang);
             if let Some(Pruning::Beside { since_ms }) = *pruning {
@@ -216,7 +216,7 @@ impl BackupSchedule {
         // Prunes begin one by one, since they may be those of the same archive.
         let mut prunes_alone = false;
         for (key, scheduled) in &state.groups {
-            let ScheduledGroup { is_running, pruning, .. } = *scheduled;
+            let ScheduledGroup { is_running, pruning, .. } = **scheduled;
             running += usize::from(is_running) + usize::from(pruning.is_some());
             if scheduled.hang(now).is_some() {
                 continue;
@@ -262,7 +262,7 @@ impl BackupSchedule {
 
     /// Records what a group's running job has learned.
     fn update(&self, key: GroupKey, record: impl FnOnce(&mut ScheduledGroup)) {
-        self.state.lock().groups.get_mut(&key).map(record);
+        self.state.lock().groups.get_mut(&key).map(Box::as_mut).map(record);
     }
 
     /// Records the end of a group's job.
