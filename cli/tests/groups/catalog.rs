@@ -243,7 +243,7 @@ fn a_node_that_has_forgotten_a_group_is_taken_back_by_its_replacement() {
 #[test]
 fn a_state_that_the_program_has_yet_to_delete_is_shown_until_it_is_forgotten() {
     let mut cluster = Cluster::with_catalog("undeleted", 3);
-    cluster.refuse_deletions();
+    cluster.refuse_deletions(true);
     cluster.raftctl(3, "create 7 1 2 3");
     cluster.raftctl(1, "set-members 7 1 2");
     cluster.until(3, "health", "the volume is read-only");

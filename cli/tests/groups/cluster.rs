@@ -152,9 +152,9 @@ impl Cluster {
         self.programs.broken_node.store(node_id.unwrap_or(0), Ordering::SeqCst);
     }
 
-    /// Makes the callback `delete` fail on all nodes.
-    pub fn refuse_deletions(&self) {
-        self.programs.refuses_deletions.store(true, Ordering::SeqCst);
+    /// Makes the callback `delete` fail on all nodes, or on none.
+    pub fn refuse_deletions(&self, refuses: bool) {
+        self.programs.refuses_deletions.store(refuses, Ordering::SeqCst);
     }
 
     /// For the groups that the catalog starts from now on.

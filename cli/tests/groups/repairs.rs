@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde_json::json;
 
-use crate::cluster::{Cluster, CATALOG};
+use crate::cluster::{eventually, Cluster, CATALOG};
 
 #[test]
 fn a_group_of_the_catalog_that_lost_its_majority_is_recovered_and_gets_its_members_back() {
@@ -229,4 +229,36 @@ fn a_recovered_catalog_that_lacks_its_latest_decisions_loses_no_group() {
     cluster.raftctl(4, "delete-group 10 --yes");
     [1, 4, 5].into_iter().for_each(|node_id| cluster.until_healthy(node_id));
     assert_eq!((cluster.deleted_on(4), cluster.deleted_on(5)), (vec![9, 10], vec![]));
+}
+
+#[test]
+fn a_stale_eviction_spares_a_later_replica_of_a_group_that_was_recovered() {
+    for is_recovered_again in [false, true] {
+        let mut cluster = Cluster::with_catalog(&format!("stale-{is_recovered_again}"), 3);
+        cluster.raftctl(1, "create 7 1");
+        cluster.close(1);
+        cluster.raftctl(1, "recover --group 7 --yes");
+        cluster.open_with_catalog(1);
+        cluster.until(1, "adopt 7 --yes", "group 7 has the voters 1\n");
+        cluster.refuse_deletions(true);
+        cluster.until(3, "set-members 7 2", "group 7 has the voters 2\n");
+        cluster.close(3);
+        cluster.refuse_deletions(false);
+        cluster.until(1, "set-members 7 1", "group 7 has the voters 1\n");
+        cluster.write(1, 7, "the only copy");
+
+        [1, 2].into_iter().for_each(|node_id| cluster.close(node_id));
+        cluster.raftctl(3, &format!("recover --group {CATALOG} --yes"));
+        cluster.raftctl(1, &format!("forget-group {CATALOG} --force"));
+        is_recovered_again.then(|| cluster.raftctl(1, "recover --group 7 --yes"));
+        [1, 3].into_iter().for_each(|node_id| cluster.open_with_catalog(node_id));
+        let add = format!("add 1 {} --learner --group {CATALOG}", cluster.address(1));
+        eventually(|| Some(cluster.run(3, &add)).filter(|run| run.0).ok_or("no learner".into()));
+        cluster.until(1, "health", "a replica that the catalog has not given it");
+        // After a recovery, the group settles only when it is adopted.
+        cluster.run(1, "set-members 7 1 --timeout 2");
+        let last = if is_recovered_again { "adopt 7 --yes" } else { "set-members 7 1" };
+        cluster.until(1, last, "group 7 has the voters 1\n");
+        assert_eq!(cluster.read(1, 7), "the only copy");
+    }
 }

@@ -347,14 +347,14 @@ impl Replicas {
         if let Some(replica) = agent.replica(group_id, |running| running == generation) {
             replica.abandon().await?;
         }
-        let record = agent.applied.state().record_of(group_id, generation).cloned();
         let held = agent.node.stopped_lineage(group_id).unwrap_or_default();
-        // No later decision needs a replica of a group that is deleted, or that was replaced.
-        let is_obsolete =
-            record.as_ref().is_none_or(|it| it.has_superseded(group_id, held.formation));
-        let removed_by = if is_obsolete { Position::MAX } else { removed_by };
-        let evicted =
-            Evicted { generation, data: data.clone(), is_move: record.is_some(), removed_by };
+        let is_superseded = |record: &Record| record.has_superseded(group_id, held.formation);
+        let is_superseded =
+            agent.applied.state().record_of(group_id, generation).map(is_superseded);
+        // The terms of a formation that was replaced may be higher than those of its successor.
+        let removed_by = if is_superseded == Some(true) { Position::MAX } else { removed_by };
+        let is_move = is_superseded.is_some();
+        let evicted = Evicted { generation, data: data.clone(), is_move, removed_by };
         let forget = || {
             Pending::new(|done| agent.node.forget(group_id, Some(evicted.clone()), done.deliver))
         };

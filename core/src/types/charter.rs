@@ -56,7 +56,7 @@ pub struct Evicted {
     pub data: Bytes,
     /// The group still exists.
     pub is_move: bool,
-    /// A replica that is a member after this position has joined since, and is not meant.
+    /// A replica that has a later membership than this has joined since, and is not meant.
     pub removed_by: Position,
 }
 

@@ -431,10 +431,9 @@ fn recover_the_catalog(folder: &Folder, running: Vec<Host>) -> [Host; 2] {
     [1, 3].map(|node_id| Host::open(folder, node_id))
 }
 
-#[test]
-fn a_recovered_catalog_keeps_a_replica_that_has_returned_since_its_eviction() {
-    let folder = Folder::new();
-    let mut hosts = hosts(&folder, 3);
+/// Returns the nodes 1 and 2. Node 3 is closed, and knows only that the room has left node 1.
+fn return_after_an_eviction(folder: &Folder) -> Vec<Host> {
+    let mut hosts = hosts(folder, 3);
     create(&hosts[0], &[1]);
     hosts[0].program.refuses_deletion.store(true, Ordering::SeqCst);
     hosts[2].catalog.move_replica(ROOM, 1, 2).wait().unwrap();
@@ -442,7 +441,23 @@ fn a_recovered_catalog_keeps_a_replica_that_has_returned_since_its_eviction() {
     hosts[0].program.refuses_deletion.store(false, Ordering::SeqCst);
     eventually("the move back", || hosts[0].catalog.move_replica(ROOM, 2, 1).wait().ok());
     propose(&hosts[0].room(), "the only copy").unwrap();
+    hosts
+}
 
+#[test]
+fn a_recovered_catalog_keeps_a_later_replica_although_it_deletes_the_group_elsewhere() {
+    let folder = Folder::new();
+    let [host, survivor] = recover_the_catalog(&folder, return_after_an_eviction(&folder));
+    eventually("the deletion", || survivor.catalog.delete_group(ROOM).wait().ok());
+    add_learner(&folder, &survivor, 1);
+    host.wait_for_problem("a replica that the catalog has not given it");
+    assert_eq!(host.deletions(), 0);
+}
+
+#[test]
+fn a_recovered_catalog_keeps_a_replica_that_has_returned_since_its_eviction() {
+    let folder = Folder::new();
+    let hosts = return_after_an_eviction(&folder);
     let [host, survivor] = recover_the_catalog(&folder, hosts);
     add_learner(&folder, &survivor, 1);
     host.wait_for_problem("a replica that the catalog has not given it");

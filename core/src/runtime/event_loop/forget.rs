@@ -64,11 +64,9 @@ fn is_own_group(held: &HeldGroup) -> bool {
     held.is_alone() && held.generation == 0
 }
 
-/// The position of a replica's newest membership, if that lists the replica itself.
-fn last_seen_as_member((log, held): (&RecoveredGroup, &HeldGroup)) -> Option<Position> {
-    let is_member = held.members.iter().any(|member| member.raft_id == held.raft_id.raw());
-    let index = log.membership_index;
-    is_member.then(|| Position { term: log.term_near(index), index })
+/// The position of a replica's newest membership. That of a removed one is its removal at most.
+fn membership_position(log: &RecoveredGroup) -> Position {
+    Position { term: log.term_near(log.membership_index), index: log.membership_index }
 }
 
 impl EventLoop {
@@ -173,17 +171,16 @@ impl EventLoop {
             if is_foreign {
                 return refuse(Code::GroupNotFound, "is another group on this node");
             }
-            let replica = log.zip(held.as_ref());
             // A recovered catalog repeats an eviction, although the node has been added again.
-            let is_later = replica.and_then(last_seen_as_member) > Some(removed_by);
+            let is_later = log.is_some_and(|log| membership_position(log) > removed_by);
             // No move removes the only member, so this one was made in another formation. If that
             // has run, its position is later whether or not the replica has joined since.
-            let is_recovered = |(log, held): (_, &HeldGroup)| {
+            let is_recovered = log.zip(held.as_ref()).is_some_and(|(log, held)| {
                 held.is_alone()
                     && held.has_predecessor
                     && (!is_later || has_outgrown_recovery(log, held))
-            };
-            if is_move && replica.is_some_and(is_recovered) {
+            });
+            if is_move && is_recovered {
                 let why = format!(
                     "was recovered on this node, but the catalog has moved it away, so this \
                      replica is not the group's. Its data is kept. If the group has all that you \
@@ -193,7 +190,7 @@ impl EventLoop {
                 );
                 return refuse(Code::GroupExists, &why);
             }
-            if is_later {
+            if is_later && !is_recovered {
                 return refuse(Code::GroupNotFound, "has a later replica on this node");
             }
         }
