@@ -87,11 +87,15 @@ impl HeldGroup {
     }
 }
 
-/// Whether the group was recovered on this node, and has recorded a membership since. Until then
-/// the position of its membership is one in the log of the previous formation.
+/// Whether the group was recovered on this node, and has recorded a membership since, as a second
+/// recovery does too. Until then the position of its membership is one in the formation it joined.
 pub fn has_outgrown_recovery(group: &RecoveredGroup, held: &HeldGroup) -> bool {
     let terms_since = group.hard_state.term.saturating_sub(group.term_near(group.membership_index));
-    !held.former_formations.is_empty() && terms_since < RECOVERY_TERMS
+    match held.former_formations.len() {
+        0 => false,
+        1 => terms_since < RECOVERY_TERMS,
+        _ => true,
+    }
 }
 
 /// The records that make this node the only member of a group. Everything in its log counts as
