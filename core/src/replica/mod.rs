@@ -135,7 +135,7 @@ pub use self::data::snapshot::{InitialState, SnapshotMeta, SnapshotTaken, FORMAT
 pub use self::health::{Condition, ConditionKey};
 pub use self::machine::released_log::has_released_log;
 pub use self::machine::skipping::Trust;
-pub(crate) use self::members::recovery::has_outgrown_recovery;
+pub(crate) use self::members::eviction::{exemption, Exemption};
 pub use self::members::recovery::{may_keep_skipped, recover_alone, HeldGroup};
 pub(crate) use self::members::tombstone::with_undeleted_state;
 pub use self::members::tombstone::{has_forgotten, is_tombstone, tombstone, undeleted_state};

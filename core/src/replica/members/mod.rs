@@ -6,6 +6,7 @@
 
 mod attempts;
 mod changes;
+pub mod eviction;
 pub mod formation;
 pub mod founding;
 pub mod initial_members;

@@ -21,7 +21,7 @@ use crate::types::status::{Member, MemberRole};
 /// A recovery raises the term by this much. An operator who compares logs for the next recovery
 /// then never prefers a disk from the previous formation, whose members may have held later
 /// elections.
-const RECOVERY_TERMS: Term = 1_000_000;
+pub(super) const RECOVERY_TERMS: Term = 1_000_000;
 
 /// What the log of a stopped node says about a group.
 #[derive(Clone, Debug)]
@@ -84,17 +84,6 @@ impl HeldGroup {
             member.raft_id == self.raft_id.raw() && member.role == MemberRole::Voter
         };
         self.members.len() > 1 && self.members.iter().any(is_own_vote)
-    }
-}
-
-/// Whether the group was recovered on this node, and has recorded a membership since, as a second
-/// recovery does too. Until then the position of its membership is one in the formation it joined.
-pub fn has_outgrown_recovery(group: &RecoveredGroup, held: &HeldGroup) -> bool {
-    let terms_since = group.hard_state.term.saturating_sub(group.term_near(group.membership_index));
-    match held.former_formations.len() {
-        0 => false,
-        1 => terms_since < RECOVERY_TERMS,
-        _ => true,
     }
 }
 

@@ -20,10 +20,9 @@ use super::EventLoop;
 use crate::deliberate::{is_on, Bug};
 use crate::log::{Lsn, Record, RecoveredGroup};
 use crate::replica::{
-    has_outgrown_recovery, is_tombstone, tombstone, undeleted_state, with_undeleted_state,
-    HeldGroup,
+    exemption, is_tombstone, tombstone, undeleted_state, with_undeleted_state, Exemption, HeldGroup,
 };
-use crate::types::charter::{is_of_generation, Evicted, Generation, Position, UndeletedState};
+use crate::types::charter::{is_of_generation, Evicted, Generation, UndeletedState};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::GroupId;
 use crate::types::message::Envelope;
@@ -64,9 +63,8 @@ fn is_own_group(held: &HeldGroup) -> bool {
     held.is_alone() && held.generation == 0
 }
 
-/// The position of a replica's newest membership. That of a removed one is its removal at most.
-fn membership_position(log: &RecoveredGroup) -> Position {
-    Position { term: log.term_near(log.membership_index), index: log.membership_index }
+fn refuse(group_id: GroupId, code: Code, why: &str) -> Result<()> {
+    Err(Error::rejected(code, format!("group {group_id} {why}")))
 }
 
 impl EventLoop {
@@ -152,35 +150,28 @@ impl EventLoop {
         }
     }
 
-    fn check_forgettable(&self, group_id: GroupId, evicted: Option<&Evicted>) -> Result<()> {
-        self.failure.clone().map_or(Ok(()), Err)?;
-        let refuse =
-            |code, why: &str| Err(Error::rejected(code, format!("group {group_id} {why}")));
+    /// **Errors**: `GroupNotFound` or `GroupExists` if what the node holds is not what is evicted.
+    fn check_evicted(&self, group_id: GroupId, evicted: &Evicted) -> Result<()> {
         let (running, stopped) = (self.keys.get(&group_id), self.stopped_groups.get(&group_id));
         let log = running.and_then(|key| self.groups.get(key)?.held.as_ref());
         let log = log.or(stopped.map(|stopped| &stopped.held));
-        let held = log.map(HeldGroup::of).transpose()?;
-        if let Some(&Evicted { generation, is_move, removed_by, .. }) = evicted {
-            let is_unused = running.is_none() && log.is_none_or(|log| log.meta.is_empty());
-            let is_foreign = match held.as_ref().map_or(0, |held| held.generation) {
-                _ if self.awaits_deletion(group_id, generation) => false,
-                0 => !is_unused && (running.is_some() || !log.is_some_and(is_tombstone)),
-                // An earlier one has had its own eviction, unless the catalog has lost it.
-                held => held > generation || held < generation && !log.is_some_and(is_tombstone),
-            };
-            if is_foreign {
-                return refuse(Code::GroupNotFound, "is another group on this node");
+        let (held, generation) = (log.map(HeldGroup::of).transpose()?, evicted.generation);
+        let is_unused = running.is_none() && log.is_none_or(|log| log.meta.is_empty());
+        let is_foreign = match held.as_ref().map_or(0, |held| held.generation) {
+            _ if self.awaits_deletion(group_id, generation) => false,
+            0 => !is_unused && (running.is_some() || !log.is_some_and(is_tombstone)),
+            // An earlier one has had its own eviction, unless the catalog has lost it.
+            held => held > generation || held < generation && !log.is_some_and(is_tombstone),
+        };
+        if is_foreign {
+            return refuse(group_id, Code::GroupNotFound, "is another group on this node");
+        }
+        match log.zip(held).and_then(|(log, held)| exemption(log, &held, evicted)) {
+            None => Ok(()),
+            Some(Exemption::HasRejoined) => {
+                refuse(group_id, Code::GroupNotFound, "has a later replica on this node")
             }
-            // A recovered catalog repeats an eviction, although the node has been added again.
-            let is_later = log.is_some_and(|log| membership_position(log) > removed_by);
-            // No move removes the only member, so this one was made in another formation. If that
-            // has run, its position is later whether or not the replica has joined since.
-            let is_recovered = log.zip(held.as_ref()).is_some_and(|(log, held)| {
-                held.is_alone()
-                    && held.has_predecessor
-                    && (!is_later || has_outgrown_recovery(log, held))
-            });
-            if is_move && is_recovered {
+            Some(Exemption::WasRecovered) => {
                 let why = format!(
                     "was recovered on this node, but the catalog has moved it away, so this \
                      replica is not the group's. Its data is kept. If the group has all that you \
@@ -188,13 +179,16 @@ impl EventLoop {
                      Otherwise the program can run this replica with `start_group`, and copy its \
                      data to a new group"
                 );
-                return refuse(Code::GroupExists, &why);
-            }
-            if is_later && !is_recovered {
-                return refuse(Code::GroupNotFound, "has a later replica on this node");
+                refuse(group_id, Code::GroupExists, &why)
             }
         }
-        if running.is_some() {
+    }
+
+    fn check_forgettable(&self, group_id: GroupId, evicted: Option<&Evicted>) -> Result<()> {
+        self.failure.clone().map_or(Ok(()), Err)?;
+        evicted.map_or(Ok(()), |evicted| self.check_evicted(group_id, evicted))?;
+        let refuse = |code, why: &str| refuse(group_id, code, why);
+        if self.keys.contains_key(&group_id) {
             return refuse(Code::GroupExists, "runs on this node: stop it before it is forgotten");
         }
         if lingering::is_guarded(self.node.state_id(group_id)) {
@@ -204,6 +198,8 @@ impl EventLoop {
                  runs or has abandoned work: if this lasts, restart the process",
             );
         }
+        let stopped = self.stopped_groups.get(&group_id);
+        let held = stopped.map(|stopped| HeldGroup::of(&stopped.held)).transpose()?;
         match (self.deletions.0.get(&group_id), stopped.zip(held)) {
             (Some(Deletion::Log(..) | Deletion::Snapshots(_) | Deletion::State(..)), _) => {
                 refuse(Code::Busy, "is being forgotten already")
