@@ -251,7 +251,7 @@ impl EventLoop {
         let network_wants_ms = self.network.next_deadline_ms().saturating_sub(self.now_ms());
         let busy = !self.dirty.is_empty()
             || !self.with_commit_updates.is_empty()
-            || self.starts.is_due()
+            || self.starts.is_due(&self.ticks)
             || !self.deliveries.is_empty();
         if busy || !self.node.inbox.may_sleep() {
             return Duration::ZERO;

@@ -21,7 +21,7 @@ use crate::replica::{Event, Liveness, Sleep};
 use crate::types::ids::{NodeId, FEATURE_LEVEL_NODE_HEARTBEATS};
 use crate::types::message::{Envelope, NodeHeartbeat, PeerIdentity};
 
-/// How many groups of the queue wake at each tick.
+/// How many groups of the queue wake at each tick, unless the node is crowded.
 const WAKES_PER_TICK: usize = 256;
 
 pub(super) struct Sleepers {
@@ -222,7 +222,7 @@ impl EventLoop {
 
     fn wake_queued(&mut self) {
         let mut count = 0;
-        while count < self.sleepers.wakes_per_tick {
+        while count < self.ticks.pace(self.sleepers.wakes_per_tick) {
             let Some(key) = self.sleepers.queue.pop_front() else {
                 return self.sleepers.queue.shrink_to_fit();
             };

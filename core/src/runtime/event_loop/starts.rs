@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use super::super::calls::GroupKey;
 use super::groups::Stage;
+use super::ticks::Ticks;
 use super::EventLoop;
 use crate::replica::NodeState;
 
@@ -51,8 +52,8 @@ impl Starts {
         !self.queued.is_empty()
     }
 
-    pub(super) fn is_due(&self) -> bool {
-        self.has_queue() && self.leaderless.len() < LEADERLESS_MAX
+    pub(super) fn is_due(&self, ticks: &Ticks) -> bool {
+        self.has_queue() && self.leaderless.len() < ticks.pace(LEADERLESS_MAX)
     }
 }
 
@@ -75,7 +76,7 @@ impl EventLoop {
     }
 
     pub(super) fn open_due_groups(&mut self) {
-        while self.starts.is_due() {
+        while self.starts.is_due(&self.ticks) {
             self.starts.queued.pop_front().into_iter().for_each(|key| self.open_queued(key));
         }
     }

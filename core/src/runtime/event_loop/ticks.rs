@@ -15,20 +15,33 @@ use crate::replica::{ConditionKey, Event};
 /// clock of an overloaded node runs slow instead.
 const DELAY_PER_GROUP_MAX: Duration = Duration::from_micros(50);
 
+/// A node is *crowded* if a tick takes more than one part in this many of its period. The heartbeats
+/// that follow take several times as long.
+const CROWDED_PARTS: u32 = 20;
+/// A crowded node opens and wakes queued groups this many times more slowly. Each further group
+/// would delay all others, which then stay awake for longer, and send more heartbeats.
+const CROWDED_SLOWDOWN: usize = 4;
+
 pub(super) struct Ticks {
     started: Instant,
     next: Instant,
     /// Ticks since the start.
     count: u64,
+    is_crowded: bool,
 }
 
 impl Ticks {
     pub(super) fn new(now: Instant) -> Ticks {
-        Ticks { started: now, next: now, count: 0 }
+        Ticks { started: now, next: now, count: 0, is_crowded: false }
     }
 
     pub(super) fn count(&self) -> u64 {
         self.count
+    }
+
+    /// How many queued groups to take on at a time, if `most` suit a node that is not crowded.
+    pub(super) fn pace(&self, most: usize) -> usize {
+        most.div_ceil(if self.is_crowded { CROWDED_SLOWDOWN } else { 1 })
     }
 
     pub(super) fn until_next(&self, now: Instant) -> Duration {
@@ -51,8 +64,11 @@ impl Ticks {
 
     /// Postpones the next tick if this one, which has just ended, took long. The answers to its
     /// heartbeats take about twice as long.
-    fn leave_time(&mut self, now: Instant, begun: Instant, delay_max: Duration) {
-        self.next = self.next.max(now + delay_max.min(2 * now.saturating_duration_since(begun)));
+    fn finish(&mut self, now: Instant, begun: Instant, period: Duration, delay_max: Duration) {
+        let length = now.saturating_duration_since(begun);
+        self.next = self.next.max(now + delay_max.min(2 * length));
+        // Only the groups that are awake count, not a pause of the process.
+        self.is_crowded = length.min(delay_max) > period / CROWDED_PARTS;
     }
 }
 
@@ -65,7 +81,8 @@ impl EventLoop {
             return self.node.note_tick(now);
         }
         let late = now.saturating_duration_since(self.ticks.next + self.delay_max());
-        if !self.ticks.take(now, Duration::from_millis(self.node.options.tick_ms)) {
+        let period = Duration::from_millis(self.node.options.tick_ms);
+        if !self.ticks.take(now, period) {
             return;
         }
         self.tick_space();
@@ -110,7 +127,7 @@ impl EventLoop {
             self.shrink_buffers();
         }
         self.tick_sleepers();
-        self.ticks.leave_time(self.now(), now, self.delay_max());
+        self.ticks.finish(self.now(), now, period, self.delay_max());
         self.node.note_tick(now);
         self.publish_node();
     }
@@ -186,5 +203,21 @@ impl EventLoop {
 
     pub(super) fn now(&self) -> Instant {
         self.node.system.now()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_long_tick_of_many_groups_slows_the_queues_and_only_until_the_next() {
+        let (begun, ms) = (Instant::now(), Duration::from_millis);
+        let mut ticks = Ticks::new(begun);
+        let paces = [(1, 2_000), (20, 2_000), (1, 2_000), (20, 3)].map(|(length_ms, awake)| {
+            ticks.finish(begun + ms(length_ms), begun, ms(100), awake * DELAY_PER_GROUP_MAX);
+            ticks.pace(256)
+        });
+        assert_eq!(paces, [256, 64, 256, 256]);
     }
 }
