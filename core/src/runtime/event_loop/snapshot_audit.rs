@@ -74,7 +74,7 @@ impl EventLoop {
         };
         let before = std::mem::replace(&mut *self.node.audit_failure.lock(), failure.clone());
         match (before, failure) {
-            (None, Some(failure)) => tracing::error!("{failure}"),
+            (None, Some(failure)) => tracing::warn!("{failure}"),
             (Some(_), None) => tracing::info!("the snapshot directory can be read again"),
             _ => {}
         }
