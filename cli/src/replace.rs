@@ -119,8 +119,8 @@ impl<'a> Plan<'a> {
         if !with_both.is_empty() {
             return Err(format!(
                 "nodes {old} and {new} both vote in the groups {}, which would lose a voter. Give \
-                 these another node first, with `raftctl move` or `raftctl replace --group`. \
-                 Nothing was changed",
+                 these another node first: with `raftctl move` if `raftctl groups` lists them, and \
+                 otherwise with `raftctl replace --group`. Nothing was changed",
                 some_of(&with_both)
             )
             .into());

@@ -202,6 +202,7 @@ pub fn recover(target: &StoppedTarget, group_id: Option<u64>, yes: bool) -> Outc
             .ok_or_else(|| format!("the node holds nothing of group {id}"))?,
     };
     let (group_id, position) = (group.group_id, position(group));
+    node.check_recoverable(group_id)?;
     let say = |line: &str| explain(target.json, line);
     say(&format!(
         "group {group_id} had the voters {}. The log of node {node_id} ends at {position}.",

@@ -20,6 +20,9 @@ pub enum CatalogCommand {
         /// Only the groups that form or move
         #[arg(long)]
         unsettled: bool,
+        /// Instead, the replicas that nodes have yet to delete, after a move or a deletion
+        #[arg(long, conflicts_with = "unsettled")]
+        evicted: bool,
     },
     /// Create an empty group through the catalog
     ///

@@ -18,7 +18,8 @@ const DATA_CHARS_MAX: usize = 40;
 
 pub fn run(command: CatalogCommand) -> Outcome<()> {
     match command {
-        CatalogCommand::Groups { target, node, unsettled } => list(&target, node, unsettled),
+        CatalogCommand::Groups { target, node, evicted: true, .. } => list_evicted(&target, node),
+        CatalogCommand::Groups { target, node, unsettled, .. } => list(&target, node, unsettled),
         CatalogCommand::Create { target, group, nodes, data, machine_version } => {
             let spec = GroupSpec::new(group, nodes)
                 .with_data(data.unwrap_or_default().into_encoded_bytes());
@@ -63,6 +64,30 @@ fn list(target: &Target, node: Option<u64>, unsettled: bool) -> Outcome<()> {
     }
     for group in groups.iter().filter(|group| !group.problem.is_empty()) {
         println!("* group {}: {}", group.group_id, shown(&group.problem));
+    }
+    Ok(())
+}
+
+fn list_evicted(target: &Target, node: Option<u64>) -> Outcome<()> {
+    let mut replicas = Catalog::connect(&target.directory)?.call(&Request::ListEvicted)?;
+    replicas.retain(|replica| node.is_none_or(|node| is_on(replica, node)));
+    if target.json {
+        let json_of = |it: &CatalogGroup| json!({ "node_id": it.leaving.first(), "group_id": it.group_id, "generation": it.generation });
+        println!("{}", json!({ "evicted": replicas.iter().map(json_of).collect::<Vec<Value>>() }));
+        return Ok(());
+    }
+    let mut rows = vec![["NODE", "GROUP", "GENERATION", "DATA"].map(str::to_string).to_vec()];
+    rows.extend(replicas.iter().map(|it| {
+        vec![
+            listed(&it.leaving),
+            it.group_id.to_string(),
+            it.generation.to_string(),
+            short_data(it),
+        ]
+    }));
+    match replicas.is_empty() {
+        true => println!("no replica waits to be deleted"),
+        false => print_table(&rows),
     }
     Ok(())
 }

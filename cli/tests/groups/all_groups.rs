@@ -152,5 +152,9 @@ fn health_names_the_emptied_node_that_a_majority_lacks() {
     cluster.raftctl(1, "create 7 1 2");
     cluster.lose(2);
     cluster.open_with_catalog(2);
-    cluster.until(1, "health", "group 7: node 2 runs, but with another data directory");
+    cluster.until(
+        1,
+        "health",
+        "group 7: node 2 cannot answer for its member: it runs with another",
+    );
 }

@@ -41,6 +41,21 @@ fn a_group_of_the_catalog_that_lost_its_majority_is_recovered_and_gets_its_membe
 }
 
 #[test]
+fn the_recovery_of_a_removed_replica_is_refused_before_anything_is_announced() {
+    let mut cluster = Cluster::new("removed");
+    for node_id in [1, 2] {
+        cluster.open(node_id);
+        cluster.start_group(node_id, 7, &[1, 2]);
+    }
+    cluster.write(1, 7, "hello");
+    cluster.until(1, "transfer 2", "node 2 ");
+    cluster.raftctl(2, "remove 2");
+    cluster.close(2);
+    let said = cluster.refused(2, "recover --yes");
+    assert!(said.starts_with("raftctl: this node was removed from the group"), "{said}");
+}
+
+#[test]
 fn a_recovered_replica_that_was_moved_away_is_kept_and_does_not_displace_its_group() {
     let mut cluster = Cluster::with_catalog("recovered-away", 4);
     cluster.raftctl(1, "create 7 2 3 4");
@@ -61,6 +76,35 @@ fn a_recovered_replica_that_was_moved_away_is_kept_and_does_not_displace_its_gro
     kept.stop().wait().unwrap();
     cluster.raftctl(1, "delete-group 7 --yes");
     cluster.until_deleted(4, &[7]);
+}
+
+/// Its second recovery has a higher position than the move, as if it had joined again.
+#[test]
+fn an_outdated_replica_that_was_recovered_twice_does_not_pass_for_a_later_one() {
+    let mut cluster = Cluster::with_catalog("recovered-again", 4);
+    cluster.raftctl(1, "create 7 2 3 4");
+    cluster.write(4, 7, "outdated");
+    cluster.close(4);
+    cluster.raftctl(1, "set-members 7 3");
+    let latest = cluster.write(3, 7, "latest");
+    let evicted = cluster.json(1, "groups --evicted --node 4");
+    assert_eq!(evicted["evicted"][0]["group_id"], 7, "{evicted}");
+
+    cluster.raftctl(4, "recover --group 7 --yes");
+    cluster.open(4);
+    cluster.start_group(4, 7, &[]);
+    assert_eq!(cluster.read(4, 7), "outdated");
+    cluster.close(4);
+    cluster.raftctl(4, "recover --group 7 --yes");
+    cluster.open_with_catalog_timeout(4, Duration::from_secs(2));
+    cluster.until(4, "health", "group 7 was recovered on this node, but the catalog has moved it");
+    cluster.until(4, "adopt 7 --yes", "the catalog runs no replica here");
+    assert_eq!((cluster.read(3, 7), cluster.deleted_on(4)), (latest, vec![]));
+
+    cluster.close(4);
+    cluster.raftctl(4, "forget-group 7 --force");
+    cluster.open_with_catalog(4);
+    cluster.until(1, "groups --evicted", "no replica waits to be deleted");
 }
 
 #[test]
@@ -251,12 +295,17 @@ fn a_stale_eviction_spares_a_later_replica_of_a_group_that_was_recovered() {
         cluster.raftctl(3, &format!("recover --group {CATALOG} --yes"));
         cluster.raftctl(1, &format!("forget-group {CATALOG} --force"));
         is_recovered_again.then(|| cluster.raftctl(1, "recover --group 7 --yes"));
-        [1, 3].into_iter().for_each(|node_id| cluster.open_with_catalog(node_id));
+        cluster.open_with_catalog_timeout(1, Duration::from_secs(2));
+        cluster.open_with_catalog(3);
         let add = format!("add 1 {} --learner --group {CATALOG}", cluster.address(1));
         eventually(|| Some(cluster.run(3, &add)).filter(|run| run.0).ok_or("no learner".into()));
         cluster.until(1, "health", "a replica that the catalog has not given it");
         // After a recovery, the group settles only when it is adopted.
-        cluster.run(1, "set-members 7 1 --timeout 2");
+        eventually(|| {
+            cluster.run(1, "set-members 7 1");
+            let members = &cluster.json(3, "groups")["groups"][0]["members"];
+            (*members == json!([1])).then_some(()).ok_or(format!("its members are {members}"))
+        });
         let last = if is_recovered_again { "adopt 7 --yes" } else { "set-members 7 1" };
         cluster.until(1, last, "group 7 has the voters 1\n");
         assert_eq!(cluster.read(1, 7), "the only copy");

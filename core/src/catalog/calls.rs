@@ -42,6 +42,8 @@ pub enum Request {
     },
     /// Replaces the group by the replica that was recovered on this node.
     Adopt(GroupId),
+    /// The replicas that nodes are yet to delete. Each has its node in `leaving`.
+    ListEvicted,
 }
 
 impl Request {
@@ -74,6 +76,10 @@ impl Agent {
             Request::Probe { group_id, node_id } => vec![self.probe(group_id, node_id).await?],
             Request::Adopt(group_id) => vec![self.adopt(group_id).await?],
             Request::List => self.list().await?,
+            Request::ListEvicted => {
+                self.read().await?;
+                self.applied.state().evicted_replicas().collect()
+            }
         };
         Ok(encode(&groups))
     }

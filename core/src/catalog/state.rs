@@ -246,6 +246,17 @@ impl State {
         self.evictions_from(node_id, group_id).next()
     }
 
+    /// All replicas that nodes are yet to delete, by node. Each is a group that is `leaving` it.
+    pub fn evicted_replicas(&self) -> impl Iterator<Item = CatalogGroup> + '_ {
+        self.evictions.iter().map(|(&(node_id, group_id, _), eviction)| CatalogGroup {
+            group_id,
+            generation: eviction.generation,
+            leaving: vec![node_id],
+            data: eviction.data.clone(),
+            ..CatalogGroup::default()
+        })
+    }
+
     /// Whether a node is yet to delete a replica of this generation of a group.
     pub fn is_evicted(&self, node_id: NodeId, group_id: GroupId, generation: Generation) -> bool {
         self.evictions_from(node_id, group_id).any(|(_, it)| it.generation == generation)

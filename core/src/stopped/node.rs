@@ -6,7 +6,7 @@ use crate::directory::{check_user, Access, Claim, Directory, Identity, Mark, Sec
 use crate::disk::FileSystem;
 use crate::log::{
     check_journal_exists, check_sled_usable, CheckpointPlace, Log, LogOptions, LogStatus,
-    ProgramStore, RecoveredGroup, SLED_FOLDER,
+    ProgramStore, Record, RecoveredGroup, SLED_FOLDER,
 };
 use crate::options::NodeOptions;
 use crate::os::process::with_signals_blocked;
@@ -229,13 +229,7 @@ impl StoppedNode {
     ///
     /// **Errors**: `GroupNotFound`; `MembershipInvalid` if the node is not a member.
     pub fn recover(&mut self, group_id: GroupId) -> Result<()> {
-        let group = self.group(group_id)?;
-        let log_id = group.log_id;
-        let nonce = getrandom::u64().map_err(|error| {
-            Error::rejected(Code::Io, format!("the system gave no random numbers: {error}"))
-        })?;
-        let records =
-            recover_alone(group, &*self.log.reader(log_id), self.identity.node_id, nonce)?;
+        let (log_id, records) = (self.group(group_id)?.log_id, self.recovery_records(group_id)?);
         // Otherwise a former member could mark the recovered directory.
         Secret::revoke(&self.data())?;
         for record in records {
@@ -250,6 +244,19 @@ impl StoppedNode {
             );
             Error::unknown(error.code, message)
         })
+    }
+
+    /// Fails as [`StoppedNode::recover`] would, and changes nothing.
+    pub fn check_recoverable(&self, group_id: GroupId) -> Result<()> {
+        self.recovery_records(group_id).map(drop)
+    }
+
+    fn recovery_records(&self, group_id: GroupId) -> Result<Vec<Record>> {
+        let group = self.group(group_id)?;
+        let nonce = getrandom::u64().map_err(|error| {
+            Error::rejected(Code::Io, format!("the system gave no random numbers: {error}"))
+        })?;
+        recover_alone(group, &*self.log.reader(group.log_id), self.identity.node_id, nonce)
     }
 
     fn update_mark(&mut self, group_id: GroupId) -> Result<()> {

@@ -390,8 +390,10 @@ impl<C> Diagnosis<'_, C> {
 
     fn describe_waiting(&self) -> String {
         let why = if self.cx.options.charter.is_some() {
-            ". If `raftctl health` on its other members shows no leader, or it has none, the group \
-             has lost its majority: recover it, or delete it (docs/operations.md)"
+            ". If this lasts, run `raftctl health` on all nodes. If one holds a replica that the \
+             catalog has not given it, the catalog has lost a move: `raftctl set-members` repairs \
+             that. Otherwise, if no member has a leader, see \"A group of the catalog has lost its \
+             majority\" in docs/operations.md"
         } else if self.cx.meta.is_tombstone() && self.cx.meta.generation != 0 {
             ": a catalog has deleted its replica here. Use the catalog, or another id"
         } else if self.cx.meta.is_tombstone() {

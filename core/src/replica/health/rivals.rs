@@ -32,6 +32,9 @@ const ADVICE: &str = "This replica has stopped, and keeps its data. If the other
     start it without `initial_members`, and add it if the group does not take it back. If this side \
     is to be kept: stop all nodes of the other side for good, and only then run `raftctl recover` \
     here";
+const ADVICE_WITH_CATALOG: &str = "This replica has stopped, and keeps its data. If the other side \
+    is to be kept, run `raftctl adopt` there: this node then deletes the replica. If this side is to \
+    be kept, see \"A group of the catalog has lost its majority\" in docs/operations.md";
 
 #[derive(Default, Serialize, Deserialize)]
 pub struct Rivals {
@@ -117,9 +120,10 @@ impl<C> HealthHandler<'_, C> {
             // This formation continued after the recovery, and may have acknowledged writes.
             return Ok(());
         }
+        let advice = if self.cx.options.charter.is_some() { ADVICE_WITH_CATALOG } else { ADVICE };
         Err(self.record_stop(format!(
             "the group was recovered without this member, on node {node}. This member may hold \
-             entries that the group lacks. {ADVICE}"
+             entries that the group lacks. {advice}"
         )))
     }
 

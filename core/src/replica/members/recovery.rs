@@ -122,7 +122,10 @@ pub fn recover_alone(
         .members
         .retain(|member| member.raft_id() == meta.raft_id && member.node_id == node_id);
     let [own] = &mut membership.members[..] else {
-        return Err(refuse("this node is no longer a member of the group"));
+        let message = "this node was removed from the group, so its log cannot continue it: recover \
+                       the group on one of its members. If all of those are lost, restore a backup, \
+                       and keep this directory and the program's state, which may be newer";
+        return Err(refuse(message));
     };
     (own.role, own.outgoing) = (ConfiguredRole::Voter as i32, false);
     membership.has_predecessor = true;

@@ -70,7 +70,10 @@ fn emptied_members(group: &GroupHandle, peers: &[PeerIdentity]) -> Vec<String> {
             && of_node().all(|member| member.incarnation != peer.incarnation)
     };
     let describe = |peer: &PeerIdentity| {
-        format!("node {} runs, but with another data directory, which has no vote", peer.node_id)
+        format!(
+            "node {} cannot answer for its member: it runs with another data directory",
+            peer.node_id
+        )
     };
     peers.iter().filter(is_emptied).map(describe).collect()
 }
