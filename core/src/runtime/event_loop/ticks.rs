@@ -15,8 +15,8 @@ use crate::replica::{ConditionKey, Event};
 /// clock of an overloaded node runs slow instead.
 const DELAY_PER_GROUP_MAX: Duration = Duration::from_micros(50);
 
-/// A node is *crowded* if a tick takes more than one part in this many of its period. The heartbeats
-/// that follow take several times as long.
+/// A node is *crowded* if a tick takes longer than its period divided by this. The heartbeats that
+/// follow take several times as long.
 const CROWDED_PARTS: u32 = 20;
 /// A crowded node opens and wakes queued groups this many times more slowly. Each further group
 /// would delay all others, which then stay awake for longer, and send more heartbeats.
