@@ -93,8 +93,8 @@ struct Offers {
     last_at: Tick,
 }
 
-/// How often a member has become unable to supply snapshots or entries, counted once for each term
-/// in which this replica led.
+/// How often a member has had an impairment that [`may_recur`], counted once for each term in which
+/// this replica led.
 #[derive(Clone, Copy, Default, Serialize, Deserialize)]
 struct Relapses {
     count: u32,
@@ -208,8 +208,7 @@ impl<C> Handover<C> {
             let Some(impairment) = roster.report_of_peer(id).map(|it| it.impairment) else {
                 continue;
             };
-            use Impairment::{LogUnreadable, SnapshotLost, SnapshotsFail};
-            if let Some(LogUnreadable | SnapshotLost | SnapshotsFail) = impairment {
+            if impairment.is_some_and(may_recur) {
                 let relapses = self.relapses.entry(id).or_default();
                 let is_new = relapses.last_term != term && !relapses.is_lasting;
                 let count = relapses.count.saturating_add(is_new.into());
@@ -276,6 +275,13 @@ impl<C> Handover<C> {
         let others = roster.membership().voters().filter(|voter| voter.raft_id() != roster.own_id);
         others.filter_map(rank).max().map(|(.., raft_id)| raft_id)
     }
+}
+
+/// Whether an impairment makes a leader give way, and may vanish only because the member is idle or
+/// no longer leads.
+fn may_recur(impairment: Impairment) -> bool {
+    use Impairment::{DiskHangs, LogUnreadable, MachineStuck, SnapshotLost, SnapshotsFail};
+    matches!(impairment, DiskHangs | LogUnreadable | MachineStuck | SnapshotLost | SnapshotsFail)
 }
 
 fn can_take_over(roster: &Roster<'_>, turns: &Turns, voter: RaftId) -> bool {

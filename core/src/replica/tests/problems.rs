@@ -909,3 +909,23 @@ fn a_learner_that_has_the_last_snapshot_may_neither_stop_nor_be_removed() {
     let error = world.outcome(removal).clone().unwrap_err();
     assert!(error.message.contains("node 3 may have the last usable snapshot"), "{error}");
 }
+
+/// Node 3 seems fit whenever it has nothing to apply.
+#[test]
+fn a_preferred_member_whose_machine_keeps_getting_stuck_does_not_keep_taking_over() {
+    let (mut world, all) = (World::default(), [1, 2, 3]);
+    for node_id in all {
+        let priority = i64::from(node_id == 3);
+        world.add(options_with(node_id, &all, |group| group.priority = priority)).unwrap();
+    }
+    live(&mut world, 60, &[], &[]);
+    assert_eq!(world.status(1).leader.map(|leader| leader.node_id), Some(3));
+    let mut term_after_a_round = || {
+        world.propose(1, "slow");
+        live(&mut world, 30, &[], &[3]);
+        live(&mut world, 40, &[], &[]);
+        world.status(1).term
+    };
+    let terms: Vec<u64> = (0..12).map(|_| term_after_a_round()).collect();
+    assert!(terms[0] < terms[1] && terms[6] == terms[11], "{terms:?}");
+}
