@@ -103,8 +103,8 @@ impl Agent {
         if group_id == self.group.group_id() {
             return Err(exists("is the catalog itself: choose another id"));
         }
-        if self.node.group(group_id).is_some_and(|group| group.charter.is_none()) {
-            return Err(exists("runs on this node, outside the catalog: choose another id"));
+        if self.has_ordinary_group(group_id) {
+            return Err(exists("is on this node, outside the catalog: choose another id"));
         }
         self.read().await?;
         if self.applied.state().record(group_id).is_some() {

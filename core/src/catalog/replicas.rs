@@ -277,10 +277,12 @@ impl Replicas {
         let replicas = self.clone();
         let start = move || {
             let Replicas { agent, factory, .. } = &replicas;
-            if agent.node.group(group_id).is_some() {
-                let message = "the catalog has given this node the group, but another one with \
-                               its id runs here: create it with another id. The callback `start` must \
-                               not start a group or a store itself";
+            // A replica that fails to start would still keep the program from starting its own.
+            if agent.node.group(group_id).is_some() || agent.has_ordinary_group(group_id) {
+                let message = "the catalog has given this node the group, but another one has its \
+                               id here: delete it in the catalog, which keeps the other one, and \
+                               use another id. The callback `start` must not start a group or a \
+                               store itself";
                 return Err(Error::rejected(Code::GroupExists, message));
             }
             agent.node.check_not_fenced(group_id)?;

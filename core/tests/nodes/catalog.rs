@@ -684,6 +684,23 @@ fn the_catalog_leaves_another_group_with_the_same_id_alone() {
 }
 
 #[test]
+fn a_group_of_the_program_starts_after_a_restart_although_the_catalog_has_its_id() {
+    let folder = Folder::new();
+    let mut hosts = hosts(&folder, 3);
+    let alone = GroupOptions::new(ROOM).with_initial_members([(3, folder.address(3))]);
+    let own = hosts[2].node.start_group(alone.clone(), recorder(Behaviour::default()).0).unwrap();
+    propose(&own, "mine").unwrap();
+    create(&hosts[0], &[1, 2, 3]);
+    hosts.remove(2).close();
+
+    let back = Host::open(&folder, 3);
+    back.catalog.wait_ready(TIMEOUT).wait().unwrap();
+    let (machine, probe) = recorder(Behaviour::default());
+    read(&back.node.start_group(alone, machine).unwrap()).unwrap();
+    assert_eq!(probe.texts(), ["mine"]);
+}
+
+#[test]
 fn a_directory_that_was_away_during_a_deletion_stops_its_replica_and_keeps_the_data() {
     let folder = Folder::with_key();
     let mut hosts = hosts(&folder, 3);
