@@ -126,9 +126,14 @@ impl<'a> Plan<'a> {
             .into());
         }
         if plain_groups.is_empty() && !changes_catalog && !has_replicas {
-            return Err(
-                format!("node {old} is not a member of any group that this node knows").into()
-            );
+            return Err(match catalog.filter(|_| old == new) {
+                Some((catalog_id, _)) => format!(
+                    "node {old} is not a member of the catalog. Add it with `raftctl add {old} \
+                     {address} --group {catalog_id}`, and it returns to the catalog's groups"
+                ),
+                None => format!("node {old} is not a member of any group that this node knows"),
+            }
+            .into());
         }
         let concurrency = arguments.concurrency.into();
         Ok(Plan { directory, old, new, address, concurrency, plain_groups, changes_catalog })

@@ -188,8 +188,8 @@ impl<C> HealthHandler<'_, C> {
 fn describe_split_brain(one: NodeId, other: NodeId) -> String {
     format!(
         "the group runs twice: node {one} and node {other} belong to different formations of it, \
-         and each has a leader. Both may have acknowledged writes: stop the clients, back up both \
-         sides into separate archives, and decide which one to keep. If one of the two nodes was only just added by \
-         mistake, `raftctl remove` it instead"
+         and each has a leader, or had one seconds ago. Both may have acknowledged writes: stop the \
+         clients, back up both sides into separate archives, and decide which one to keep. If one \
+         of the two nodes was only just added by mistake, `raftctl remove` it instead"
     )
 }

@@ -100,7 +100,10 @@ pub fn recover_alone(
 ) -> Result<Vec<Record>> {
     let refuse = |message: &str| Error::rejected(Code::MembershipInvalid, message);
     if group.meta.is_empty() || group.membership.is_empty() {
-        return Err(refuse("the group has never formed on this node: use `raftctl forget-group`"));
+        let message = "the group has never formed on this node: recover it on another member, or \
+                       restore a backup if none has it. If it has formed nowhere, use `raftctl \
+                       forget-group`";
+        return Err(refuse(message));
     }
     if group.unrestored.is_some_and(|(snapshot, _)| !snapshot.is_nil()) {
         let message = "this node was restoring a snapshot: recover the group on another one, if there is any, or \
