@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde_json::json;
 
-use crate::cluster::{Cluster, CATALOG};
+use crate::cluster::{eventually, Cluster, CATALOG};
 use crate::page::{self, documented, without_numbers};
 
 #[test]
@@ -253,4 +253,33 @@ fn a_state_that_the_program_has_yet_to_delete_is_shown_until_it_is_forgotten() {
     assert!(cluster.refused(3, "forget-group 7").contains("delete the state, and repeat this"));
     cluster.raftctl(3, "forget-group 7 --force");
     assert_eq!(cluster.json(3, "inspect")["undeleted_states"], json!([]));
+}
+
+#[test]
+fn a_group_sleeps_until_the_catalog_takes_its_emptied_member_back() {
+    let mut cluster = Cluster::with_catalog("emptied-asleep", 3);
+    cluster.raftctl(1, "create 7 1 2 3");
+    (1..=3).for_each(|node_id| drop(cluster.start_group(node_id, 8, &[1, 2, 3])));
+    [7, 8].into_iter().for_each(|group_id| drop(cluster.write(3, group_id, "hello")));
+    cluster.lose(3);
+    // Group 8 keeps the node connected. The catalog's own group stays awake to call it back.
+    cluster.open(3);
+    cluster.start_group(3, 8, &[1, 2, 3]);
+    assert_eq!(cluster.read(3, 8), "hello");
+    cluster.write(1, 7, "again");
+    eventually(|| match cluster.node(1).status().unwrap().sleeping_groups {
+        2 => Ok(()),
+        count => Err(format!("{count} groups sleep")),
+    });
+    cluster.close(3);
+    cluster.open_with_catalog(3);
+    assert_eq!(cluster.read(3, 7), "again");
+}
+
+#[test]
+fn a_new_group_does_not_wait_behind_groups_that_cannot_form() {
+    let cluster = Cluster::with_catalog("behind", 3);
+    // Node 2 runs, but not these groups. They look for a leader in turns of 20 s.
+    (1_000..2_500).for_each(|group_id| drop(cluster.start_group(1, group_id, &[1, 2])));
+    assert_eq!(cluster.raftctl(1, "create 7 1"), "group 7 has the voters 1\n");
 }

@@ -167,6 +167,13 @@ impl<C> Context<C> {
         }
     }
 
+    /// Counts a message that every group of an emptied node gets until it has returned. Health
+    /// reports that cause, so thousands of groups need not log it.
+    pub fn drop_stale_message(&mut self) {
+        self.dropped_messages += 1;
+        tracing::debug!(group = self.group_id(), "a message is for another incarnation");
+    }
+
     #[cfg(test)]
     pub fn dropped_messages(&self) -> u64 {
         self.dropped_messages

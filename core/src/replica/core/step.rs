@@ -447,9 +447,7 @@ impl<C> Replica<C> {
             _ if is_rival && !matches!(body, PeerMessage::Refused { .. }) => {
                 self.health_handler().on_rival(peer, &envelope)?;
             }
-            _ if is_stale && !is_on(Bug::IgnoreTheIncarnation) => {
-                self.cx.drop_message("it is addressed to another incarnation of this node");
-            }
+            _ if is_stale && !is_on(Bug::IgnoreTheIncarnation) => self.cx.drop_stale_message(),
             PeerMessage::Refused { code, message } => {
                 self.on_refused(peer, &envelope, *code, message)?
             }

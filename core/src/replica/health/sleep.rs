@@ -144,6 +144,10 @@ impl<C> Diagnosis<'_, C> {
                     has_standby |= !is_voter;
                 }
                 NodeState::Absent if !reports.answers(id) => lacks_voter |= is_voter,
+                // The node was emptied. Without a catalog, only heartbeats tell it of the group.
+                NodeState::Live(_) if self.cx.options.charter.is_some() && !reports.answers(id) => {
+                    lacks_voter |= is_voter
+                }
                 _ => return None,
             }
         }

@@ -188,8 +188,7 @@ impl EventLoop {
             offered_snapshot: None,
         };
         self.groups.insert(key, Box::new(hosted));
-        self.starts.push(key);
-        self.open_due_groups();
+        self.queue_start(key);
         self.publish_node();
     }
 

@@ -278,6 +278,8 @@ impl EventLoop {
         // forming lists no incarnations, which must not unpack all leaders that sleep.
         let has_candidate = self.peers.listed().any(is_candidate);
         let groups = self.groups.iter().take_while(|_| has_candidate);
+        // A catalog takes the node back into its groups, a few at a time: see `placement.rs`.
+        let groups = groups.filter(|(_, hosted)| hosted.group.charter.is_none());
         for (key, hosted) in groups.filter(|(_, it)| it.leads && it.peers.iter().any(is_candidate))
         {
             let Stage::Running(replica) = &hosted.stage else { continue };

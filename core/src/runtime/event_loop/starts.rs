@@ -11,7 +11,8 @@ use super::super::calls::GroupKey;
 use super::groups::Stage;
 use super::ticks::Ticks;
 use super::EventLoop;
-use crate::replica::NodeState;
+use crate::replica::{is_tombstone, NodeState};
+use crate::types::charter::Site;
 
 /// Enough to keep the nodes busy during a sync of the log.
 const LEADERLESS_MAX: usize = 256;
@@ -25,13 +26,12 @@ pub(super) struct Starts {
     queued: VecDeque<GroupKey>,
     /// The groups that have not had a leader yet, each with the tick at which it was opened.
     leaderless: BTreeMap<GroupKey, u64>,
+    /// How many of those had looked for an election timeout at the last tick. They may be what
+    /// crowds the node, and must not slow the queue for as long as they are stuck.
+    overdue: usize,
 }
 
 impl Starts {
-    pub(super) fn push(&mut self, key: GroupKey) {
-        self.queued.push_back(key);
-    }
-
     /// Whether a group may open out of turn, because a call waits for it. A program may also wait
     /// for all of its groups at once.
     pub(super) fn has_reserve(&self) -> bool {
@@ -53,7 +53,8 @@ impl Starts {
     }
 
     pub(super) fn is_due(&self, ticks: &Ticks) -> bool {
-        self.has_queue() && self.leaderless.len() < ticks.pace(LEADERLESS_MAX)
+        let window = LEADERLESS_MAX.min(self.overdue + ticks.pace(LEADERLESS_MAX));
+        self.has_queue() && self.leaderless.len() < window
     }
 }
 
@@ -70,9 +71,26 @@ impl EventLoop {
             0 => true,
             elections => elections < PATIENCE_ELECTIONS && !lacks_node(key),
         });
+        let is_overdue = |opened_at: &&u64| now - **opened_at >= election_ticks;
+        self.starts.overdue = self.starts.leaderless.values().filter(is_overdue).count();
         if self.starts.queued.is_empty() {
             self.starts.queued.shrink_to_fit();
         }
+    }
+
+    /// Queues a group that has been started. One that a catalog has just created goes first, since
+    /// `create_group` waits for it.
+    pub(super) fn queue_start(&mut self, key: GroupKey) {
+        let Some(hosted) = self.groups.get(&key) else { return };
+        let is_own = |site: &Site| site.incarnation == self.node.identity.incarnation.0;
+        let is_founder = hosted.group.charter.iter().any(|it| it.founders.iter().any(is_own));
+        let stopped = self.stopped_groups.get(&hosted.queue.group_id);
+        match is_founder && stopped.is_none_or(|it| is_tombstone(&it.held)) {
+            true if self.starts.has_reserve() => self.open_queued(key),
+            true => self.starts.prefer(key),
+            false => self.starts.queued.push_back(key),
+        }
+        self.open_due_groups();
     }
 
     pub(super) fn open_due_groups(&mut self) {
