@@ -247,8 +247,9 @@ impl<C> Handover<C> {
                 Reason::Pause(wanted) => is_well && wanted.accepts(&peer.reported),
                 // A preferred member that has handed over for its snapshot must take that first.
                 Reason::Outranked { priority } => {
-                    let is_worthwhile = is_linked || priority == DRAINED;
-                    is_idle && has_recovered && is_worthwhile && peer.reported.priority > priority
+                    // A drained node takes nothing back, so it need not wait out a relapse.
+                    let is_worthwhile = is_linked && has_recovered || priority == DRAINED;
+                    is_idle && is_worthwhile && peer.reported.priority > priority
                 }
                 Reason::Balance(equal) => id == equal && is_idle && has_recovered && is_linked,
             };

@@ -928,4 +928,8 @@ fn a_preferred_member_whose_machine_keeps_getting_stuck_does_not_keep_taking_ove
     };
     let terms: Vec<u64> = (0..12).map(|_| term_after_a_round()).collect();
     assert!(terms[0] < terms[1] && terms[6] == terms[11], "{terms:?}");
+
+    [1, 2].into_iter().for_each(|node_id| world.step(node_id, Event::Drain { is_drained: true }));
+    live(&mut world, 30, &[], &[]);
+    assert_eq!(world.status(1).leader.map(|leader| leader.node_id), Some(3), "a drain prevails");
 }
