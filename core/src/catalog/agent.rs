@@ -160,12 +160,11 @@ impl Agent {
         (group.generation() != 0 && is_wanted(group.generation())).then_some(group)
     }
 
-    /// Whether the id is that of a group which the program starts itself: it runs, or the node was
-    /// opened with it.
+    /// Whether the id is that of a group which the program starts itself: it runs, or the log has it.
     pub fn has_ordinary_group(&self, id: GroupId) -> bool {
         let is_ordinary = |held: Lineage| held.generation == 0 && !held.formation.is_nil();
         self.node.group(id).is_some_and(|group| group.charter.is_none())
-            || self.node.recovered_lineage(id).is_some_and(is_ordinary)
+            || self.node.stopped_lineage(id).is_some_and(is_ordinary)
     }
 
     /// Whether this node is yet to start or delete a group, or to find that there is no need.

@@ -674,8 +674,11 @@ fn the_catalog_leaves_another_group_with_the_same_id_alone() {
     drop(probe);
 
     create(&hosts[0], &[1, 2, 3]);
-    let refused = eventually("the refusal", || status(&hosts[2].room()).failure);
-    assert_eq!(refused.code, Code::GroupExists);
+    eventually("the refusal", || {
+        let problems = hosts[2].node.health().unwrap().problems;
+        problems.iter().find(|problem| problem.contains("another one has its id")).map(drop)
+    });
+    assert!(hosts[2].node.group(ROOM).is_none());
     hosts[0].catalog.delete_group(ROOM).wait().unwrap();
     assert_eq!(hosts[2].deletions(), 0);
     let (machine, probe) = recorder(Behaviour::default());

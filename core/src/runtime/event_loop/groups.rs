@@ -493,9 +493,7 @@ impl EventLoop {
         // Update the node's status first, so that it no longer counts the group when `stop`
         // returns.
         self.publish_node();
-        if hosted.group.charter.is_some() {
-            self.node.note_stopped(&hosted.group, hosted.held.as_ref().map(live_lineage));
-        }
+        self.node.note_stopped(&hosted.group, hosted.held.as_ref().map(live_lineage));
         self.close_machine(&hosted, || {});
         if let Some(held) = hosted.held {
             let must_be_durable = hosted.must_be_durable;

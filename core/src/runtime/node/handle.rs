@@ -92,7 +92,7 @@ pub(crate) struct NodeHandle {
     /// The groups that the log held when the node was opened, each with the lineage of its
     /// replica. That is empty for a tombstone, and once the group is forgotten.
     recovered_groups: Mutex<BTreeMap<GroupId, Lineage>>,
-    /// The replicas of a catalog as they were when they last stopped, until they are forgotten.
+    /// The replicas as they were when they last stopped, until they are forgotten.
     stopped_replicas: Mutex<BTreeMap<GroupId, Box<StoppedReplica>>>,
     /// What the tombstones say of the program's states: see `event_loop/forget.rs`.
     undeleted_states: Mutex<BTreeMap<GroupId, Box<UndeletedState>>>,
@@ -467,7 +467,7 @@ impl NodeHandle {
         stopped.map_or(Ok(false), |it| it.had_started.clone())
     }
 
-    /// What the log holds of a catalog's group whose replica is not open.
+    /// What the log holds of a group whose replica is not open.
     pub(crate) fn stopped_lineage(&self, group_id: GroupId) -> Option<Lineage> {
         let stopped = self.stopped_replicas.lock().get(&group_id).map(|it| it.lineage);
         stopped.or_else(|| self.recovered_lineage(group_id))
