@@ -129,7 +129,8 @@ impl<'a> Plan<'a> {
             return Err(match catalog.filter(|_| old == new) {
                 Some((catalog_id, _)) => format!(
                     "node {old} is not a member of the catalog. Add it with `raftctl add {old} \
-                     {address} --group {catalog_id}`, and it returns to the catalog's groups"
+                     {address} --group {catalog_id} --learner`, and it returns to the catalog's \
+                     groups. Leave out `--learner` if it is to vote in the catalog"
                 ),
                 None => format!("node {old} is not a member of any group that this node knows"),
             }
