@@ -72,7 +72,10 @@ fn list_evicted(target: &Target, node: Option<u64>) -> Outcome<()> {
     let mut replicas = Catalog::connect(&target.directory)?.call(&Request::ListEvicted)?;
     replicas.retain(|replica| node.is_none_or(|node| is_on(replica, node)));
     if target.json {
-        let json_of = |it: &CatalogGroup| json!({ "node_id": it.leaving.first(), "group_id": it.group_id, "generation": it.generation });
+        let json_of = |CatalogGroup { group_id, generation, leaving, .. }: &CatalogGroup| {
+            let node_id = leaving.first();
+            json!({ "node_id": node_id, "group_id": group_id, "generation": generation })
+        };
         println!("{}", json!({ "evicted": replicas.iter().map(json_of).collect::<Vec<Value>>() }));
         return Ok(());
     }

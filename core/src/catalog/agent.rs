@@ -160,7 +160,7 @@ impl Agent {
         (group.generation() != 0 && is_wanted(group.generation())).then_some(group)
     }
 
-    /// Whether the id is that of a group which the program starts itself: it runs, or the log has it.
+    /// Whether a group that the program starts itself has this id, running or in the log.
     pub fn has_ordinary_group(&self, id: GroupId) -> bool {
         let is_ordinary = |held: Lineage| held.generation == 0 && !held.formation.is_nil();
         self.node.group(id).is_some_and(|group| group.charter.is_none())

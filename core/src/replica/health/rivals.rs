@@ -32,9 +32,11 @@ const ADVICE: &str = "This replica has stopped, and keeps its data. If the other
     start it without `initial_members`, and add it if the group does not take it back. If this side \
     is to be kept: stop all nodes of the other side for good, and only then run `raftctl recover` \
     here";
-const ADVICE_WITH_CATALOG: &str = "This replica has stopped, and keeps its data. If the other side \
-    is to be kept, run `raftctl adopt` there: this node then deletes the replica. If this side is to \
-    be kept, see \"A group of the catalog has lost its majority\" in docs/operations.md";
+const ADVICE_WITH_CATALOG: &str =
+    "This replica has stopped, and keeps its data. If the other side \
+    is to be kept: copy this directory if you may need it, and run `raftctl adopt` there, which \
+    deletes this replica. If this side is to be kept, see \"A group of the catalog has lost its \
+    majority\" in docs/operations.md";
 
 #[derive(Default, Serialize, Deserialize)]
 pub struct Rivals {
