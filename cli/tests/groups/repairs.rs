@@ -55,14 +55,20 @@ fn the_recovery_of_a_removed_replica_is_refused_before_anything_is_announced() {
     assert!(said.starts_with("raftctl: this node was removed from the group"), "{said}");
 }
 
-#[test]
-fn a_recovered_replica_that_was_moved_away_is_kept_and_does_not_displace_its_group() {
-    let mut cluster = Cluster::with_catalog("recovered-away", 4);
+/// Group 7 has moved to node 3 while node 4 was closed. Also returns the group's latest value.
+fn moved_while_down(name: &str) -> (Cluster, String) {
+    let mut cluster = Cluster::with_catalog(name, 4);
     cluster.raftctl(1, "create 7 2 3 4");
     cluster.write(4, 7, "outdated");
     cluster.close(4);
     cluster.raftctl(1, "set-members 7 3");
     let latest = cluster.write(3, 7, "latest");
+    (cluster, latest)
+}
+
+#[test]
+fn a_recovered_replica_that_was_moved_away_is_kept_and_does_not_displace_its_group() {
+    let (mut cluster, latest) = moved_while_down("recovered-away");
 
     cluster.raftctl(4, "recover --group 7 --yes");
     cluster.open_with_catalog_timeout(4, Duration::from_secs(2));
@@ -81,12 +87,7 @@ fn a_recovered_replica_that_was_moved_away_is_kept_and_does_not_displace_its_gro
 /// Its second recovery has a higher position than the move, as if it had joined again.
 #[test]
 fn an_outdated_replica_that_was_recovered_twice_does_not_pass_for_a_later_one() {
-    let mut cluster = Cluster::with_catalog("recovered-again", 4);
-    cluster.raftctl(1, "create 7 2 3 4");
-    cluster.write(4, 7, "outdated");
-    cluster.close(4);
-    cluster.raftctl(1, "set-members 7 3");
-    let latest = cluster.write(3, 7, "latest");
+    let (mut cluster, latest) = moved_while_down("recovered-again");
     let evicted = cluster.json(1, "groups --evicted --node 4");
     assert_eq!(evicted["evicted"][0]["group_id"], 7, "{evicted}");
 
