@@ -17,6 +17,9 @@ const ENTRY_OVERHEAD_BYTES: u64 = 16;
 /// How many times a failed read is retried. A segment may be recycled during a read. By then the
 /// index has the new location of its entries, and another segment is not recycled so soon.
 const ATTEMPTS_MAX: usize = 4;
+/// An entry is a slice of its record, and keeps all of it in memory. So entries are copied if their
+/// record is more than this many times as large.
+const HELD_BYTES_RATIO: u64 = 4;
 
 pub(super) struct Reader {
     pub group: Arc<GroupIndex>,
@@ -36,10 +39,24 @@ impl Collected {
         Collected { entries: Vec::new(), bytes: 0, bytes_max, is_full: false }
     }
 
+    /// Adds those of the entries `first` to `last` of a record or a chunk that fit. `None` if it is
+    /// damaged, or lacks `first`.
+    fn take_from(&mut self, payload: &Bytes, first: Index, last: Index) -> Option<()> {
+        let before = self.entries.len();
+        take_entries(payload, first, last, |entry| self.take(entry))?;
+        let taken = &mut self.entries[before..];
+        if taken.iter().map(counted_bytes).sum::<u64>() * HELD_BYTES_RATIO < payload.len() as u64 {
+            for entry in taken.iter_mut() {
+                entry.data = Bytes::copy_from_slice(&entry.data);
+                entry.context = Bytes::copy_from_slice(&entry.context);
+            }
+        }
+        (!taken.is_empty() || self.is_full).then_some(())
+    }
+
     /// Adds an entry if it fits. Returns `false` when the limit is reached.
     fn take(&mut self, entry: Entry) -> bool {
-        let bytes = (entry.data.len() + entry.context.len()) as u64 + ENTRY_OVERHEAD_BYTES;
-        self.bytes += bytes;
+        self.bytes += counted_bytes(&entry);
         if self.bytes > self.bytes_max && !self.entries.is_empty() {
             self.is_full = true;
             return false;
@@ -47,6 +64,10 @@ impl Collected {
         self.entries.push(entry);
         true
     }
+}
+
+fn counted_bytes(entry: &Entry) -> u64 {
+    (entry.data.len() + entry.context.len()) as u64 + ENTRY_OVERHEAD_BYTES
 }
 
 impl EntryReader for Reader {
@@ -89,13 +110,8 @@ impl Reader {
         let store = &*self.checkpoint;
         let missing =
             || damaged(store, &format!("entry {next} of log {} is missing", self.group.log_id));
-        let before = collected.entries.len();
         let (_, payload) = chunk_at(store, self.group.log_id, next)?.ok_or_else(missing)?;
-        take_entries(&payload, next, last, |entry| collected.take(entry)).ok_or_else(missing)?;
-        if collected.entries.len() == before && !collected.is_full {
-            return Err(missing());
-        }
-        Ok(())
+        collected.take_from(&payload, next, last).ok_or_else(missing)
     }
 
     pub(super) fn read_run(
@@ -116,14 +132,7 @@ impl Reader {
                 Bytes::from(payload)
             }
         };
-        let before = collected.entries.len();
-        let taken = take_entries(&payload, next, last, |entry| collected.take(entry));
-        let found = collected.entries.len() > before || collected.is_full;
-        if taken.is_some() && found {
-            Ok(())
-        } else {
-            Err(self.not_written(next))
-        }
+        collected.take_from(&payload, next, last).ok_or_else(|| self.not_written(next))
     }
 
     /// Reads the payload of a frame, and checks that the frame still belongs to the run: the

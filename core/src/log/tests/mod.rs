@@ -130,6 +130,19 @@ fn what_was_appended_and_synced_survives_reopening() {
 }
 
 #[test]
+fn a_few_entries_that_are_read_do_not_keep_their_whole_record_in_memory() {
+    let (mut log, _) = open(&MemoryDisk::new(), 1).unwrap();
+    let log_id = log.create_group(1);
+    log.append(log_id, entries(1, 100, 1, 100), true);
+    log.barrier().unwrap();
+    let are_copies = |bytes_max| {
+        let read = log.reader(log_id).read(1, 101, bytes_max).unwrap();
+        read.iter().all(|entry| entry.data.is_unique())
+    };
+    assert_eq!([1_000, 10_000].map(are_copies), [true, false]);
+}
+
+#[test]
 fn a_commit_alone_costs_no_barrier_but_is_written_with_the_next_one_and_at_close() {
     let disk = MemoryDisk::new();
     let (mut log, _) = open(&disk, 1).unwrap();
