@@ -4056,7 +4056,7 @@ int32_t libraft_group_propose_wait(libraft_group *group,
 /**
  * Waits until it makes sense to propose again after LIBRAFT_ERR_BUSY or LIBRAFT_ERR_NO_SPACE. When
  * this returns, there is room for the proposal that was refused last, and at least half of the
- * limits on pending calls is free. Nothing is reserved: other threads may propose first. Waits for
+ * limits on pending calls is free. The room is shared: other threads may propose first. Waits for
  * up to `timeout_ms` milliseconds, or without limit if that is LIBRAFT_WAIT_FOREVER.
  *
  * A follower does not know when a leader that refused its proposals accepts them again. So it

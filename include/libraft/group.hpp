@@ -171,7 +171,7 @@ class Group {
 
   /// Completes when it is worth proposing again after Code::busy or Code::no_space: there is room
   /// for the proposal that was refused last, and at least half of the limits on pending calls is
-  /// free. Nothing is reserved: others may propose first. A follower waits longer after each
+  /// free. The room is shared: others may propose first. A follower waits longer after each
   /// refusal by its leader.
   ///
   /// Errors: Code::busy if 1,024 calls wait for room already; Code::timeout; what stopped the

@@ -114,7 +114,7 @@ export class Group {
   /**
    * Resolves when it is worth proposing again after `BUSY` or `NO_SPACE`. There is then room for
    * the proposal that was refused last, and at least half of the limits on pending proposals is
-   * free. Nothing is reserved: others may propose first. A follower waits longer after each refusal
+   * free. The room is shared: others may propose first. A follower waits longer after each refusal
    * by its leader.
    *
    * Rejects with the error that stopped the group, with `TIMEOUT` after `timeoutMs`, or with `BUSY`

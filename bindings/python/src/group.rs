@@ -126,7 +126,7 @@ impl Group {
     /// Waits after Code.BUSY or Code.NO_SPACE until it is worth proposing again.
     ///
     /// Returns a Future of None. When it is done, there is room for the proposal that was refused
-    /// last, and at least half of the limits on pending proposals is free. Nothing is reserved:
+    /// last, and at least half of the limits on pending proposals is free. The room is shared:
     /// others may propose first. A follower waits longer after each refusal by its leader.
     ///
     /// The Future raises the group's failure if it has one. It raises UnavailableError after

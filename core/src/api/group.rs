@@ -138,8 +138,8 @@ impl Group {
 
     /// Waits before a retry. Completes when the group has formed, there is room for the proposal
     /// that was refused last with `Busy` or `NoSpace`, and at least half of the limits on pending
-    /// calls is free. Only the first wait after a refusal is for that proposal. Nothing is
-    /// reserved, so other threads may propose first.
+    /// calls is free. Only the first wait after a refusal is for that proposal. The room is the
+    /// group's, so other threads may propose first.
     ///
     /// A follower does not know when a leader that refused its proposals accepts them again. So it
     /// waits longer after each refusal, up to an election timeout.

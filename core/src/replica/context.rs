@@ -3,7 +3,7 @@
 use serde::Serialize;
 
 use super::data::clock::{Clock, Tick};
-use super::data::memory::Memory;
+use super::data::memory::MemoryShares;
 use super::data::meta::Meta;
 use super::data::options::ReplicaOptions;
 use super::outbox::{Outbox, Ticket};
@@ -19,14 +19,13 @@ pub struct Context<C> {
     /// A part that changes it also records it: see [`Context::record_meta`].
     pub meta: Meta,
     pub outbox: Outbox<C>,
-    /// Its shares of the node's memory. The group's own limits apply too.
-    pub shares: Memory,
+    pub shares: MemoryShares,
     dropped_messages: u64,
     refusals_sent: u64,
 }
 
 /// Everything but the options: see `core/packed.rs`.
-pub type ContextState<C> = (Clock, Meta, Outbox<C>, Memory, u64, u64);
+pub type ContextState<C> = (Clock, Meta, Outbox<C>, MemoryShares, u64, u64);
 
 impl<C> Context<C> {
     /// Serializes as a [`ContextState`].
@@ -46,7 +45,7 @@ impl<C> Context<C> {
             clock: Clock::new(&options),
             meta: Meta::new(options.incarnation),
             outbox: Outbox::new(),
-            shares: Memory::UNLIMITED,
+            shares: MemoryShares::UNLIMITED,
             dropped_messages: 0,
             refusals_sent: 0,
             options,

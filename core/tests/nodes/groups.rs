@@ -13,7 +13,7 @@ use libraft::{Change, Code, Group, GroupOptions, InitialMember, Node, NodeOption
 
 const GROUPS: u64 = 50;
 
-fn start(node: &Node, members: &[InitialMember], group_id: u64) -> (Group, Probe) {
+pub fn start(node: &Node, members: &[InitialMember], group_id: u64) -> (Group, Probe) {
     let (machine, probe) = recorder(Behaviour::default());
     let options = GroupOptions { group_id, ..keeping_nothing(group_options(members)) };
     (node.start_group(options, machine).unwrap(), probe)
@@ -300,32 +300,6 @@ fn a_node_is_not_healthy_while_a_leader_addresses_it_for_a_group_that_does_not_r
 }
 
 #[test]
-fn busy_groups_share_the_memory_of_their_node_and_leave_room_for_a_quiet_one() {
-    const PENDING_BYTES_MAX: u64 = 1 << 20;
-    let folder = Folder::new();
-    let memory_bytes_max = 4 * PENDING_BYTES_MAX;
-    let node = Node::open(NodeOptions { memory_bytes_max, ..node_options(&folder, 1) }).unwrap();
-    let mut members = members_of(std::slice::from_ref(&node));
-    let (quiet, _) = start(&node, &members, 1);
-    // These never form, so their proposals stay pending.
-    members.push(InitialMember { node_id: 2, address: folder.address(2) });
-    let busy = [2, 3, 4, 5].map(|group_id| start(&node, &members, group_id).0);
-    let fill = |group: &Group| group.propose(&[0; 1024]).on_complete(drop);
-    while busy.iter().filter(|group| fill(group).is_ok()).count() > 0 {
-        let pending_bytes: u64 = busy.iter().map(|it| it.status().unwrap().pending_bytes).sum();
-        assert!(pending_bytes <= PENDING_BYTES_MAX);
-    }
-    for group in &busy {
-        assert!(fill(group).unwrap_err().message.contains("`memory_bytes_max`"));
-        assert!(group.status().unwrap().pending_bytes > PENDING_BYTES_MAX / 6);
-    }
-    quiet.propose_batch(vec![[0; 1024]; 64]).wait().unwrap();
-
-    busy[1..].iter().for_each(|group| group.stop().wait().unwrap());
-    fill(&busy[0]).unwrap();
-}
-
-#[test]
 fn groups_whose_members_are_down_do_not_keep_later_ones_from_starting() {
     let folder = Folder::new();
     let options = NodeOptions { tick_ms: 100, election_ticks: 5, ..node_options(&folder, 1) };
@@ -369,23 +343,4 @@ fn a_proposal_on_a_new_member_is_not_lost_in_its_first_snapshot() {
         early.wait().unwrap();
         assert_eq!(probe.texts(), ["old", "early"]);
     }
-}
-
-#[test]
-fn a_log_is_replayed_in_batches_that_fit_the_memory_of_the_node() {
-    let folder = Folder::new();
-    let node = Node::open(NodeOptions { memory_bytes_max: 1 << 20, ..node_options(&folder, 1) });
-    let node = node.unwrap();
-    let members = members_of(std::slice::from_ref(&node));
-    let (group, _) = start(&node, &members, 1);
-    group.propose_batch(vec![[1; 1024]; 1024]).wait().unwrap();
-    group.stop().wait().unwrap();
-
-    let (called, batches) = mpsc::channel();
-    let count: Hook = Box::new(move || called.send(()).or(Ok(())));
-    let (machine, _) = recorder(Behaviour { before_apply: Some(count), ..Behaviour::default() });
-    let group = node.start_group(group_options(&members), machine).unwrap();
-    group.wait_ready(TIMEOUT).wait().unwrap();
-    // A group's share for batches is a sixteenth of the node's memory.
-    assert!(batches.try_iter().count() >= 16);
 }

@@ -19,6 +19,7 @@ mod groups;
 mod large_entries;
 mod leaders;
 mod membership;
+mod memory;
 mod on_disk;
 mod options;
 mod outsiders;

@@ -225,9 +225,16 @@ impl<C> Calls<C> {
         self.room.is_late(now)
     }
 
+    /// The size of the largest call for which a caller waits for room.
+    pub fn wanted_bytes_max(&self) -> u64 {
+        self.room.wanted_bytes_max()
+    }
+
     /// Whether a waiter would have no room even if all of this group's calls completed.
     pub fn waits_for_other_groups(&self, cx: &Context<C>) -> bool {
-        self.proposals.bytes() == 0 && self.room.wanted_bytes_max() > cx.shares.pending_bytes
+        self.proposals.bytes() == 0
+            && self.wanted_bytes_max() > cx.shares.pending_bytes
+            && !cx.shares.admits_oversized_call
     }
 
     /// Like `expire`, for the calls that wait for room.

@@ -261,16 +261,16 @@ impl<C> CallHandler<'_, C> {
         if room.is_empty() || self.consensus.leader() == RaftId::NONE {
             return;
         }
-        let group = &self.cx.options.group;
-        let count_max = group.pending_count_max;
-        let bytes_max = group.pending_bytes_max.min(self.cx.shares.pending_bytes);
+        let (group, shares) = (&self.cx.options.group, &self.cx.shares);
         let fits = |used: u64, wanted: u64, max: u64| {
             used <= max / 2 && used.saturating_add(wanted) <= max
         };
         let is_overloaded = overload(self.cx, self.machine).is_some();
         let has_room = |wanted: Wanted| {
-            fits(proposals.count() + reads.count(), wanted.count, count_max)
-                && fits(proposals.bytes(), wanted.bytes, bytes_max)
+            let has_turn = wanted.bytes > shares.pending_bytes && shares.admits_oversized_call;
+            fits(proposals.count() + reads.count(), wanted.count, group.pending_count_max)
+                && fits(proposals.bytes(), wanted.bytes, group.pending_bytes_max)
+                && (has_turn || fits(proposals.bytes(), wanted.bytes, shares.pending_bytes))
                 && !(self.consensus.leads() && is_overloaded)
         };
         room.complete(

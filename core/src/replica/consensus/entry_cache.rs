@@ -42,8 +42,7 @@ impl EntryCache {
         self.largest_bytes
     }
 
-    #[cfg(test)]
-    fn get(&self, index: Index) -> Option<&Entry> {
+    pub fn get(&self, index: Index) -> Option<&Entry> {
         let first = self.first_index()?;
         self.entries.get(index.checked_sub(first)? as usize)
     }

@@ -302,6 +302,10 @@ impl ReplicaStorage {
         self.cache.range(low, high, bytes_max).ok_or_else(uncached_end)
     }
 
+    pub fn cached_entry(&self, index: Index) -> Option<&Entry> {
+        self.cache.get(index)
+    }
+
     pub(super) fn largest_cached_bytes(&self) -> u64 {
         self.cache.largest_bytes()
     }

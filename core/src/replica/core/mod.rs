@@ -18,7 +18,7 @@ use super::context::Context;
 use super::data::effect::Effects;
 use super::data::event::Event;
 use super::data::membership::{Member, Membership};
-use super::data::memory::Memory;
+use super::data::memory::{Memory, MemoryShares};
 use super::data::options::ReplicaOptions;
 use super::data::sleep::{Liveness, Sleep};
 use super::data::snapshot::SnapshotMeta;
@@ -104,6 +104,9 @@ impl<C> Replica<C> {
     /// Moves the effects of all events since the last call into `effects`.
     pub fn drain(&mut self, effects: &mut Effects<C>) {
         self.guarded(Replica::advance);
+        if self.diagnosis().is_out_of_service() {
+            self.machine.stop_feeding();
+        }
         self.cx.outbox.drain(effects);
     }
 
@@ -174,16 +177,24 @@ impl<C> Replica<C> {
     /// What it holds of the node's memory.
     pub(crate) fn memory(&self) -> Memory {
         let unapplied_bytes = if self.leads() { self.machine.unapplied_bytes() } else { 0 };
+        // The batches of a replica that has failed are dropped, and never finish.
+        let has_batches = !self.diagnosis().is_out_of_service();
         Memory {
             cache_bytes: self.phase.consensus().map_or(0, |raft| raft.log().cached_bytes()),
             pending_bytes: self.calls.pending().1,
             backlog_bytes: self.calls.forwarded_bytes() + unapplied_bytes,
-            batch_bytes: self.machine.batch_bytes(),
+            batch_bytes: if has_batches { self.machine.batch_bytes() } else { 0 },
+            oversized_entry: self.machine.oversized_entry(),
         }
     }
 
+    /// The size of the largest call for which a caller waits for room.
+    pub(crate) fn wanted_call_bytes(&self) -> u64 {
+        self.calls.wanted_bytes_max()
+    }
+
     /// Limits that from the next drain on. There is no limit at first.
-    pub(crate) fn set_shares(&mut self, shares: Memory) {
+    pub(crate) fn set_shares(&mut self, shares: MemoryShares) {
         self.cx.shares = shares;
     }
 

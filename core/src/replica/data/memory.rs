@@ -1,9 +1,11 @@
-//! What a replica holds of its node's memory, or may hold.
+//! What a replica holds of its node's memory, and what it may hold.
 
 use serde::{Deserialize, Serialize};
 
-/// In bytes, by kind.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+use crate::types::ids::Index;
+
+/// What a replica holds, by kind.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Memory {
     pub cache_bytes: u64,
     /// This node's proposals, until they complete.
@@ -11,15 +13,41 @@ pub struct Memory {
     /// On the leader: the proposals of followers that wait, and the committed entries that are not
     /// applied yet.
     pub backlog_bytes: u64,
-    /// The entries that the state machine has been given, or that are being read for it.
+    /// The entries that the state machine has been given, or that are being read for it, apart
+    /// from an oversized one.
     pub batch_bytes: u64,
+    pub oversized_entry: Option<OversizedEntry>,
 }
 
-impl Memory {
-    pub const UNLIMITED: Memory = Memory {
+/// The state machine's next entry, which alone exceeds [`MemoryShares::batch_bytes`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum OversizedEntry {
+    /// It stays in the log until the node admits it.
+    Wanted { bytes: u64 },
+    /// It is being read or applied, and the state machine has no other.
+    Held { index: Index, bytes: u64 },
+}
+
+/// The limits of a replica's [`Memory`]. The group's own limits apply too.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MemoryShares {
+    pub cache_bytes: u64,
+    pub pending_bytes: u64,
+    pub backlog_bytes: u64,
+    pub batch_bytes: u64,
+    /// Whether the node would accept one call that is larger than `pending_bytes`.
+    pub admits_oversized_call: bool,
+    /// Whether the state machine may get one entry that is larger than `batch_bytes`.
+    pub admits_oversized_entry: bool,
+}
+
+impl MemoryShares {
+    pub const UNLIMITED: MemoryShares = MemoryShares {
         cache_bytes: u64::MAX,
         pending_bytes: u64::MAX,
         backlog_bytes: u64::MAX,
         batch_bytes: u64::MAX,
+        admits_oversized_call: true,
+        admits_oversized_entry: true,
     };
 }

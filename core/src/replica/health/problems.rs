@@ -9,6 +9,7 @@ use crate::log::Admission;
 use crate::replica::calls::{overload, WAIT_SAMPLES};
 use crate::replica::data::clock::Tick;
 use crate::replica::data::membership::{ConfiguredRole, Member};
+use crate::replica::data::memory::OversizedEntry;
 use crate::replica::data::report::Impairment;
 use crate::replica::data::snapshot::FORMATION_INDEX;
 use crate::replica::members::{Phase, Roster};
@@ -445,6 +446,14 @@ impl<C> Diagnosis<'_, C> {
     }
 
     fn describe_stuck_machine(&self) -> Option<String> {
+        let seconds = self.seconds_since(self.machine_stuck_since()?);
+        if let Some(OversizedEntry::Wanted { bytes }) = self.machine.oversized_entry() {
+            return Some(format!(
+                "the state machine of this node has applied nothing for {seconds:.1} s, because \
+                 those of other groups hold the memory that its next entry of {bytes} bytes needs: \
+                 look for groups whose `apply` is slow or blocked, or raise `memory_bytes_max`"
+            ));
+        }
         let what = match () {
             () if !self.machine.is_open() => "has been opening",
             () if self.is_restoring() => "has had a snapshot to restore",
@@ -454,7 +463,6 @@ impl<C> Diagnosis<'_, C> {
             }
             () => "has applied nothing",
         };
-        let seconds = self.seconds_since(self.machine_stuck_since()?);
         Some(format!("the state machine of this node {what} for {seconds:.1} s"))
     }
 

@@ -25,16 +25,13 @@ pub use self::state::Opened;
 use super::consensus::Consensus;
 use super::context::Context;
 use super::data::effect::{MachineWork, BATCH_ENTRIES_MAX};
-use super::data::entry::asks_for_comparison;
+use super::data::entry::{asks_for_comparison, entry_bytes};
 use super::data::membership::Membership;
+use super::data::memory::OversizedEntry;
 use super::outbox::{Outbox, Ticket};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{Index, Uuid};
 use crate::types::packed::vacant;
-
-/// A batch for the state machine ends before it exceeds this or [`BATCH_ENTRIES_MAX`], but has at
-/// least one entry.
-const BATCH_BYTES_MAX: u64 = 1 << 20;
 
 #[derive(Default, Serialize, Deserialize)]
 pub struct Machine {
@@ -47,6 +44,10 @@ pub struct Machine {
     restored_with: Ticket,
     search: StateSearch,
     queue: ApplyQueue,
+    /// An entry that was read, and is larger than the room that was counted for the read. The next
+    /// drain submits it or drops it.
+    #[serde(with = "vacant")]
+    unadmitted: Option<Box<Entry>>,
     /// No entry is applied until this metadata record is durable.
     gated_by: Ticket,
     /// Its own state is durable up to here.
@@ -218,17 +219,33 @@ impl Machine {
         self.queue.held_bytes()
     }
 
+    /// See [`Memory::oversized_entry`](crate::replica::Memory::oversized_entry).
+    pub fn oversized_entry(&self) -> Option<OversizedEntry> {
+        self.queue.oversized()
+    }
+
+    /// Ends a drain in which the replica is out of service, in place of [`Machine::next_batch`].
+    pub fn stop_feeding(&mut self) {
+        self.unadmitted = None;
+        self.queue.forget_oversized();
+    }
+
     /// The next batch for [`Machine::submit`], if there is one in memory. Otherwise it is read.
     pub fn next_batch<C>(
         &mut self,
         cx: &mut Context<C>,
         consensus: &Consensus,
     ) -> Option<Vec<Entry>> {
+        let unadmitted = self.unadmitted.take();
+        self.queue.release_oversized();
         let (low, high) = self.wanted(&cx.outbox)?;
+        let unadmitted = unadmitted.filter(|entry| entry.index == low);
+        let first = unadmitted.as_deref().or_else(|| consensus.log().cached_entry(low));
+        let bytes_max = self.queue.admit(first.map(entry_bytes), &cx.shares)?;
+        if let Some(entry) = unadmitted {
+            return Some(vec![*entry]);
+        }
         let entries_max = if low <= cx.meta.failed_through { 1 } else { BATCH_ENTRIES_MAX };
-        // A state machine without work gets at least one entry, however large.
-        let room_bytes = cx.shares.batch_bytes.checked_sub(self.batch_bytes())?;
-        let bytes_max = BATCH_BYTES_MAX.min(room_bytes);
         let cached = consensus.log().cached(low, high.min(low + entries_max), bytes_max);
         if let Err(high) = cached {
             self.queue.on_read_begun(low, bytes_max);
@@ -252,7 +269,8 @@ impl Machine {
         low: Index,
         entries: Result<Vec<Entry>>,
     ) -> Result<(Vec<Entry>, usize)> {
-        let is_next = self.queue.on_read_ended(low) && self.submitted() + 1 == low;
+        let bytes_max = self.queue.on_read_ended(low).filter(|_| self.submitted() + 1 == low);
+        let is_next = bytes_max.is_some();
         // The entries may have been compacted during the read, or replaced by entries that are not
         // on the disk yet. If raft-rs still wants them, it asks again and sees the current log.
         let is_stale =
@@ -268,6 +286,10 @@ impl Machine {
         if entries.is_empty() || !entries.iter().zip(low..).all(|(entry, at)| entry.index == at) {
             let message = format!("the log did not return entry {low}, which is to be applied");
             return Err(Error::unknown(Code::Internal, message));
+        }
+        if bytes_max < Some(entry_bytes(&entries[0])) {
+            self.unadmitted = Some(Box::new(entries[0].clone()));
+            return Ok((entries, 0));
         }
         let count = entries.iter().take_while(|entry| entry.index <= self.applying()).count();
         Ok((entries, count))

@@ -11,12 +11,15 @@ use serde::{Deserialize, Serialize};
 
 use crate::replica::data::entry::{asks_for_comparison, entry_bytes, ProposalId};
 use crate::replica::data::membership::Membership;
+use crate::replica::data::memory::{MemoryShares, OversizedEntry};
 use crate::types::ids::{Index, RaftId, Term};
 use crate::types::message::AppliedEntry;
 use crate::types::packed::vacant;
 
 /// Limit on batches outstanding at the state machine.
 const OUTSTANDING_MAX: usize = 4;
+/// A batch ends before it exceeds this, but has at least one entry.
+const BATCH_BYTES_MAX: u64 = 1 << 20;
 
 /// An entry that was submitted to the state machine.
 #[derive(Clone, Copy, Debug)]
@@ -60,6 +63,9 @@ pub struct ApplyQueue {
     /// The first index of the disk read that the state machine is waiting for, if any, and its
     /// limit in bytes.
     reading: Option<(Index, u64)>,
+    /// The index and size of the last entry that had no room, so that it is read only once it has.
+    deferred: Option<(Index, u64)>,
+    oversized: Option<OversizedEntry>,
 }
 
 impl ApplyQueue {
@@ -98,10 +104,61 @@ impl ApplyQueue {
         self.unapplied_bytes
     }
 
-    /// The memory of the outstanding batches, and of the one that is being read.
+    /// The memory of the outstanding batches and of the one that is being read, unless that is an
+    /// oversized entry.
     pub fn held_bytes(&self) -> u64 {
+        if self.oversized.is_some() {
+            return 0;
+        }
         let reading = self.reading.map_or(0, |(_, bytes_max)| bytes_max);
         self.outstanding.iter().map(|batch| batch.held_bytes).sum::<u64>() + reading
+    }
+
+    pub fn oversized(&self) -> Option<OversizedEntry> {
+        self.oversized
+    }
+
+    /// Gives up the oversized entry, unless the state machine has it or it is being read.
+    pub fn release_oversized(&mut self) {
+        if self.is_idle() {
+            self.oversized = None;
+        }
+    }
+
+    pub fn forget_oversized(&mut self) {
+        self.oversized = None;
+    }
+
+    fn is_idle(&self) -> bool {
+        self.outstanding.is_empty() && self.reading.is_none()
+    }
+
+    /// The limit in bytes of the next batch, or `None` if there is no room for its first entry.
+    /// `first_bytes` is the size of that entry, if it is in memory.
+    pub fn admit(&mut self, first_bytes: Option<u64>, shares: &MemoryShares) -> Option<u64> {
+        if self.oversized.is_some() {
+            return None;
+        }
+        let index = self.submitted + 1;
+        let known_bytes = first_bytes.or(self.deferred.filter(|it| it.0 == index).map(|it| it.1));
+        // An entry that is read ahead in vain is read twice. It probably resembles the last ones.
+        let bytes = known_bytes.unwrap_or_else(|| {
+            let last = self.outstanding.back();
+            last.map_or(0, |batch| batch.held_bytes / batch.entries.len().max(1) as u64)
+        });
+        let room_bytes = shares.batch_bytes.saturating_sub(self.held_bytes());
+        if bytes <= room_bytes {
+            return Some(room_bytes.min(BATCH_BYTES_MAX).max(bytes));
+        }
+        self.deferred = known_bytes.map(|bytes| (index, bytes));
+        if !self.is_idle() {
+            return None;
+        }
+        self.oversized = Some(match shares.admits_oversized_entry {
+            true => OversizedEntry::Held { index, bytes },
+            false => OversizedEntry::Wanted { bytes },
+        });
+        shares.admits_oversized_entry.then_some(bytes)
     }
 
     /// Records committed entries that raft-rs has handed out.
@@ -124,13 +181,9 @@ impl ApplyQueue {
         self.reading = Some((low, bytes_max));
     }
 
-    /// A disk read has completed. Returns whether it was for the state machine.
-    pub fn on_read_ended(&mut self, low: Index) -> bool {
-        let own = self.reading.is_some_and(|(first, _)| first == low);
-        if own {
-            self.reading = None;
-        }
-        own
+    /// A disk read has completed. Returns its limit in bytes, if it was for the state machine.
+    pub fn on_read_ended(&mut self, low: Index) -> Option<u64> {
+        self.reading.take_if(|(first, _)| *first == low).map(|(_, bytes_max)| bytes_max)
     }
 
     /// Records the next entries as submitted. Returns those that the state machine sees, without

@@ -7,10 +7,12 @@ use std::sync::{Arc, Mutex};
 use bytes::Bytes;
 use raft::eraftpb::Entry;
 
+use super::random::Chance;
 use crate::log::{Admission, EntryReader, HardState, Record, RecoveredGroup};
 use crate::machine::MachineKind;
 use crate::options::{GroupOptions, InitialMember, NodeOptions};
 use crate::replica::*;
+use crate::replica::{MemoryShares, OversizedEntry};
 use crate::types::change::Change;
 use crate::types::error::{Code, Error, Result};
 use crate::types::event::GroupEvent;
@@ -184,6 +186,27 @@ pub struct World {
     pub traces: bool,
     /// Each replica is packed and unpacked after each drain, which must change nothing.
     pub packs: bool,
+    /// Draws the share for batches before each drain, so that many entries exceed it.
+    pub scarcity: Option<Chance>,
+}
+
+fn drain_with_little_memory(
+    replica: &mut Replica<u64>,
+    chance: &mut Chance,
+    effects: &mut Effects<u64>,
+) {
+    let (batch_bytes, admits_oversized_entry) = (20 + chance.below(100), chance.one_in(2));
+    let shares = MemoryShares { batch_bytes, admits_oversized_entry, ..MemoryShares::UNLIMITED };
+    let before = replica.memory();
+    replica.set_shares(shares);
+    replica.drain(effects);
+    let after = replica.memory();
+    assert!(after.batch_bytes <= batch_bytes.max(before.batch_bytes), "{after:?} in {shares:?}");
+    match after.oversized_entry {
+        Some(OversizedEntry::Wanted { .. }) => assert!(!admits_oversized_entry),
+        held @ Some(_) => assert!(admits_oversized_entry || held == before.oversized_entry),
+        None => {}
+    }
 }
 
 pub fn options(node_id: NodeId, initial: &[NodeId]) -> ReplicaOptions {
@@ -346,7 +369,10 @@ impl World {
         let Some(node) = self.nodes.get_mut(&node_id) else { return };
         let Some(replica) = node.replica.as_mut() else { return };
         let mut effects = Effects::new();
-        replica.drain(&mut effects);
+        match &mut self.scarcity {
+            Some(chance) => drain_with_little_memory(replica, chance, &mut effects),
+            None => replica.drain(&mut effects),
+        }
         if self.packs {
             node.replica = node.replica.take().map(|replica| match Box::new(replica).pack() {
                 Ok(packed) => *Replica::unpack(packed),

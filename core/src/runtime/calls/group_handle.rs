@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::super::memory::{Budget, GROUP_BYTES_MIN};
+use super::super::memory::{Budget, PendingBytes, Refusal};
 use super::saving_state::OldStateSave;
 use super::subscriptions::Subscriptions;
 use super::{Done, GroupKey};
@@ -38,11 +38,8 @@ pub(crate) struct GroupHandle {
     pub(crate) proposal_timeout_ticks: u64,
     /// If set, calls are refused with the failure in `view`.
     out_of_service: AtomicBool,
-    budget: Arc<Budget>,
     pending_count: AtomicUsize,
-    pending_bytes: AtomicUsize,
-    /// The size of the large call that began what is pending, until less than that is pending.
-    large_bytes: AtomicUsize,
+    pending_bytes: PendingBytes,
     /// The size of the last call that was refused because the limits were reached.
     refused_count: AtomicUsize,
     refused_bytes: AtomicUsize,
@@ -168,11 +165,9 @@ impl GroupHandle {
             proposal_timeout_ticks: ticks(options.proposal_timeout_ms, tick_ms),
             options: Arc::new(options),
             charter: None,
-            budget: Arc::new(Budget::new(u64::MAX)),
             out_of_service: AtomicBool::new(false),
             pending_count: AtomicUsize::new(0),
-            pending_bytes: AtomicUsize::new(0),
-            large_bytes: AtomicUsize::new(0),
+            pending_bytes: PendingBytes::new(key, Arc::new(Budget::new(u64::MAX, Arc::new(drop)))),
             refused_count: AtomicUsize::new(0),
             refused_bytes: AtomicUsize::new(0),
             room_waiters: AtomicUsize::new(0),
@@ -187,7 +182,7 @@ impl GroupHandle {
     }
 
     pub(crate) fn on_node(self, budget: Arc<Budget>, charter: Option<Arc<Charter>>) -> GroupHandle {
-        GroupHandle { budget, charter, ..self }
+        GroupHandle { pending_bytes: PendingBytes::new(self.key, budget), charter, ..self }
     }
 
     /// Returns the error that put the group out of service on this node, if there is one.
@@ -236,15 +231,13 @@ impl GroupHandle {
     /// with `Busy`, or with `TooLarge` if they can never fit.
     pub(crate) fn reserve(&self, count: usize, bytes: usize) -> Result<()> {
         let counted = self.pending_count.fetch_add(count, Ordering::Relaxed) + count;
-        let weighed = self.pending_bytes.fetch_add(bytes, Ordering::Relaxed) + bytes;
         let options = &self.options;
-        let is_within_limits = counted as u64 <= options.pending_count_max
-            && weighed as u64 <= options.pending_bytes_max;
-        let is_within_share = bytes == 0 || self.add_to_budget(bytes, weighed);
-        if is_within_limits && is_within_share {
-            return Ok(());
-        }
-        self.release(count, bytes);
+        let added = match counted as u64 <= options.pending_count_max {
+            true => self.pending_bytes.add(bytes as u64, options.pending_bytes_max),
+            false => Err(Refusal::Limit),
+        };
+        let Err(refusal) = added else { return Ok(()) };
+        self.pending_count.fetch_sub(count, Ordering::Relaxed);
         if count as u64 > options.pending_count_max || bytes as u64 > options.pending_bytes_max {
             let message = format!(
                 "a batch of {count} entries with {bytes} bytes exceeds the limits of {} \
@@ -255,38 +248,26 @@ impl GroupHandle {
         }
         self.refused_count.store(count, Ordering::Relaxed);
         self.refused_bytes.store(bytes, Ordering::Relaxed);
-        if is_within_limits {
-            let message = format!(
-                "group {} has {} bytes pending, and no room for {bytes} more in the share of \
-                 `memory_bytes_max` that the node's other groups leave it: wait for room",
-                options.group_id,
-                weighed - bytes
-            );
-            return Err(Error::rejected(Code::Busy, message));
-        }
-        Err(Error::rejected(
-            Code::Busy,
-            format!(
-                "{} calls with {} bytes are pending in group {} (limits: {} and {}): wait for completions",
+        let (group_id, pending_bytes) = (options.group_id, self.pending_bytes.get());
+        let message = match refusal {
+            Refusal::Limit => format!(
+                "{} calls with {pending_bytes} bytes are pending in group {group_id} (limits: {} \
+                 and {}): wait for completions",
                 counted - count,
-                weighed - bytes,
-                options.group_id,
                 options.pending_count_max,
                 options.pending_bytes_max
             ),
-        ))
-    }
-
-    /// Returns whether the call fits. The group then holds `own_bytes`.
-    fn add_to_budget(&self, bytes: usize, own_bytes: usize) -> bool {
-        let small_bytes_max = GROUP_BYTES_MIN as usize;
-        if !self.budget.pending.add(bytes as u64, own_bytes as u64) {
-            return own_bytes <= self.large_bytes.load(Ordering::Relaxed) + small_bytes_max;
-        }
-        if own_bytes == bytes && bytes > small_bytes_max {
-            self.large_bytes.store(bytes, Ordering::Relaxed);
-        }
-        true
+            Refusal::Share => format!(
+                "group {group_id} has {pending_bytes} bytes pending, and no room for {bytes} more \
+                 in the share of `memory_bytes_max` that the node's other groups leave it: wait \
+                 for room"
+            ),
+            Refusal::Turn => format!(
+                "a call of {bytes} bytes exceeds the share of `memory_bytes_max` that group \
+                 {group_id} has on this node, and other such calls come first: wait for room"
+            ),
+        };
+        Err(Error::rejected(Code::Busy, message))
     }
 
     /// Counts the next step of a call that was accepted already, and so cannot be refused.
@@ -324,12 +305,12 @@ impl GroupHandle {
 
     pub(crate) fn release(&self, count: usize, bytes: usize) {
         self.pending_count.fetch_sub(count, Ordering::Relaxed);
-        let held = self.pending_bytes.fetch_sub(bytes, Ordering::Relaxed) as u64;
-        let left = held - bytes as u64;
-        self.budget.pending.replace(held, left);
-        if left < self.large_bytes.load(Ordering::Relaxed) as u64 {
-            self.large_bytes.store(0, Ordering::Relaxed);
-        }
+        self.pending_bytes.remove(bytes as u64);
+    }
+
+    /// The group has stopped, and holds nothing of the node's budget any more.
+    pub(crate) fn leave_budget(&self) {
+        self.pending_bytes.close();
     }
 
     pub(crate) fn status(&self) -> GroupStatus {
@@ -348,7 +329,7 @@ impl GroupHandle {
         status.received_snapshot_bytes = received.bytes;
         status.received_snapshot_total_bytes = received.total_bytes;
         status.pending_proposals = self.pending_count.load(Ordering::Relaxed) as u64;
-        status.pending_bytes = self.pending_bytes.load(Ordering::Relaxed) as u64;
+        status.pending_bytes = self.pending_bytes.get();
         status
     }
 
@@ -598,20 +579,6 @@ mod tests {
         group.reserve(1, 4).expect("a refused call takes no room");
         group.release(1, 6);
         group.reserve(1, 6).expect("a completed call gives its room back");
-    }
-
-    #[test]
-    fn a_small_call_fits_beside_a_large_one_and_when_other_groups_have_filled_the_pool() {
-        let budget = Arc::new(Budget::new(16 << 20));
-        let [busy, large, quiet] = [1, 2, 3].map(|id| {
-            GroupHandle::new(id, GroupOptions::new(id), 100).on_node(budget.clone(), None)
-        });
-        while busy.reserve(1, 1023).is_ok() {}
-        large.reserve(1, 8 << 20).unwrap();
-        for group in [large, quiet] {
-            group.reserve(1, 4096).unwrap();
-            assert_eq!(group.reserve(1, 16 << 10).unwrap_err().code, Code::Busy);
-        }
     }
 
     #[test]

@@ -111,6 +111,10 @@ pub(crate) enum Command {
         low: Index,
         entries: Result<Vec<Entry>>,
     },
+    /// The node's budget may have room for what the group waits for.
+    RoomFreed {
+        key: GroupKey,
+    },
     /// A background thread needs a connection to another node.
     Dial(Arc<DialRequest>),
     /// A call to the program's connector has returned.

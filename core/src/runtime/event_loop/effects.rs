@@ -65,7 +65,7 @@ impl EventLoop {
             let Some(hosted) = self.groups.get_mut(&key) else { continue };
             hosted.dirty = false;
             let Stage::Running(replica) = &mut hosted.stage else { continue };
-            replica.set_shares(self.node.budget.shares(hosted.memory));
+            replica.set_shares(self.node.budget.shares(&hosted.memory));
             replica.drain(&mut effects);
             if hosted.asleep.is_some() {
                 replica.shrink();

@@ -13,6 +13,7 @@ use super::super::calls::group_handle::GroupHandle;
 use super::super::calls::inbox::{stopped, Command, MachineAnswer, NewMachine};
 use super::super::calls::GroupKey;
 use super::super::machine::queue::{describe, MachineQueue, Work};
+use super::super::memory::Account;
 use super::super::node::NodeHandle;
 use super::super::snapshots::fetch::fetch_backup;
 use super::super::snapshots::restore::Restore;
@@ -53,8 +54,7 @@ pub(super) struct HostedGroup {
     pub(super) published: Option<(u64, ConditionKey)>,
     /// Bytes of proposals that the replica has not appended yet.
     pub(super) queued_bytes: u64,
-    /// What the node's budget counts for the replica.
-    pub(super) memory: Memory,
+    pub(super) memory: Account,
     pub(super) waiting_calls: WaitingCalls,
     pub(super) commit_updates: CommitUpdates,
     /// The other members, as last reported by the replica.
@@ -145,6 +145,11 @@ impl EventLoop {
             Command::EntriesRead { key, low, entries } => {
                 self.step(key, Event::EntriesRead { low, entries });
             }
+            Command::RoomFreed { key } => {
+                if let Some(hosted) = self.groups.get_mut(&key).filter(|it| it.asleep.is_none()) {
+                    hosted.mark_dirty(&mut self.dirty);
+                }
+            }
             #[cfg(feature = "injected-faults")]
             Command::InjectGap { key, done } => {
                 if let Some(held) = self.groups.get(&key).and_then(|hosted| hosted.held.as_ref()) {
@@ -169,6 +174,7 @@ impl EventLoop {
         self.keys.insert(group.options.group_id, key);
         self.missed_groups.started(group.options.group_id);
         let hosted = HostedGroup {
+            memory: Account::new(key, queue.pool),
             group,
             queue,
             stage: Stage::Queued,
@@ -179,7 +185,6 @@ impl EventLoop {
             asleep: None,
             published: None,
             queued_bytes: 0,
-            memory: Memory::default(),
             waiting_calls: WaitingCalls::default(),
             commit_updates: CommitUpdates::default(),
             peers: Listing::default(),
@@ -465,6 +470,7 @@ impl EventLoop {
         self.starts.finish(key);
         self.shares.count(&mut hosted.leads, false);
         self.node.budget.count(&mut hosted.memory, Memory::default());
+        hosted.group.leave_budget();
         self.refuse_waiting(key, &error);
     }
 

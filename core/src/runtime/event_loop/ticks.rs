@@ -109,6 +109,7 @@ impl EventLoop {
         if self.ticks.count % self.node.options.election_ticks == 0 {
             self.detect_returned_nodes();
             self.balance_leaders();
+            self.node.budget.expire_turns();
             let mut histograms = self.node.round_trips.lock();
             for (node_id, length) in self.network.round_trips() {
                 histograms.entry(node_id).or_default().observe(length);
@@ -168,10 +169,11 @@ impl EventLoop {
                 }
             }
             replica.step(Event::Tick { jitter: self.random.next() });
+            self.node.budget.note_waiter(&hosted.memory, replica.wanted_call_bytes());
             if hosted.dirty {
                 continue;
             }
-            replica.set_shares(self.node.budget.shares(hosted.memory));
+            replica.set_shares(self.node.budget.shares(&hosted.memory));
             replica.drain(&mut effects);
             self.node.budget.count(&mut hosted.memory, replica.memory());
             // Health can change without any event, and its descriptions include durations.

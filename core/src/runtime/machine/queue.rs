@@ -122,7 +122,7 @@ pub(in crate::runtime) struct MachineQueue {
     pub(in crate::runtime) kind: MachineKind,
     /// Whether `apply` may run on the event loop.
     pub(in crate::runtime) quick: bool,
-    pub(super) pool: ThreadPool,
+    pub(in crate::runtime) pool: ThreadPool,
     state_id: StateId,
     /// The program has a request that it has not answered.
     has_open_request: AtomicBool,

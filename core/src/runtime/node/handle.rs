@@ -222,9 +222,15 @@ impl NodeHandle {
         let (store, has_storage) = (snapshots.clone(), options.snapshot_storage.is_some());
         let machine_snapshots =
             MachineSnapshots::new(store, saves, sends, system.clone(), has_storage);
+        // The inbox holds groups, which hold the budget.
+        let of_budget = Arc::downgrade(&inbox);
+        let notify = move |key| {
+            // This fails only after close, when nothing waits for room.
+            let _ = of_budget.upgrade().map(|inbox| inbox.command(Command::RoomFreed { key }));
+        };
         NodeHandle {
             state_owner: Owner::new(system.process(), identity.incarnation, &options.directory),
-            budget: Arc::new(Budget::new(options.memory_bytes_max)),
+            budget: Arc::new(Budget::new(options.memory_bytes_max, Arc::new(notify))),
             options_of_replicas: Arc::new(NodeOptions {
                 advertised_address: advertised_address.clone(),
                 ..options.clone()

@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, RwLock};
 
-use libraft::{Code, Node, NodeOptions, Outcome};
+use libraft::{Node, NodeOptions};
 
 use super::*;
 use crate::support::{recorder, Behaviour};
@@ -39,11 +39,11 @@ fn writes_wait_for_the_share_of_memory_that_a_stuck_neighbour_leaves() {
     let unformed = GroupOptions { group_id: 2, ..options(&folder, 2) };
     let stuck = node.start_group(unformed, recorder(Behaviour::default()).0).unwrap();
     stuck.propose(&vec![1; 8 << 20]).on_complete_quick(drop).unwrap();
+    while stuck.propose(&[1; 100_000]).on_complete_quick(drop).is_ok() {}
 
     let put = |number| store.put(format!("{number}"), vec![1; 100_000]).submit().unwrap();
     let puts: Vec<_> = (0..100).map(put).collect();
     puts.into_iter().for_each(|put| assert!(put.wait().unwrap() > 1));
 
-    let too_large = store.put("large", vec![1; 2 << 20]).wait().unwrap_err();
-    assert_eq!((too_large.code, too_large.outcome), (Code::Busy, Outcome::Rejected));
+    store.put("larger than its share", vec![1; 2 << 20]).wait().unwrap();
 }

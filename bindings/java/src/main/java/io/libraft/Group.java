@@ -103,7 +103,7 @@ public final class Group {
     /**
      * Waits until it is worth proposing again after {@link ErrorCode#BUSY} or {@link
      * ErrorCode#NO_SPACE}. There is then room for the proposal that was refused last, and at least
-     * half of the limits on pending proposals is free. Nothing is reserved: others may propose
+     * half of the limits on pending proposals is free. The room is shared: others may propose
      * first. A follower waits longer after each refusal by its leader.
      *
      * @param timeout the longest time to wait, in whole milliseconds

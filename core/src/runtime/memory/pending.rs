@@ -1,0 +1,177 @@
+//! The bytes of a group's pending calls, counted against its own limit and the node's budget.
+
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::Arc;
+
+use super::super::calls::GroupKey;
+use super::{Budget, GROUP_BYTES_MIN};
+
+/// A bit of [`PendingBytes::shared`]: the budget no longer counts the group.
+const CLOSED: u64 = 1 << 63;
+
+/// Any thread may add and remove calls.
+pub(crate) struct PendingBytes {
+    key: GroupKey,
+    budget: Arc<Budget>,
+    /// The calls that are counted in the group's share.
+    shared: AtomicU64,
+    /// The call that holds the group's turn, or 0.
+    oversized: AtomicU64,
+}
+
+/// Why a call does not fit.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Refusal {
+    /// The group's own limit is reached.
+    Limit,
+    /// The group's other calls fill its share.
+    Share,
+    /// It is oversized, and the group's turn has not come.
+    Turn,
+}
+
+impl PendingBytes {
+    pub(crate) fn new(key: GroupKey, budget: Arc<Budget>) -> PendingBytes {
+        PendingBytes { key, budget, shared: 0.into(), oversized: 0.into() }
+    }
+
+    pub(crate) fn get(&self) -> u64 {
+        (self.shared.load(Ordering::Relaxed) & !CLOSED) + self.oversized.load(Ordering::Relaxed)
+    }
+
+    /// Counts a call, unless it exceeds `bytes_max` or the budget.
+    pub(crate) fn add(&self, bytes: u64, bytes_max: u64) -> Result<(), Refusal> {
+        if bytes == 0 {
+            return Ok(());
+        }
+        let before = self.shared.fetch_add(bytes, Ordering::Relaxed);
+        if before & CLOSED != 0 {
+            // The event loop refuses it, with the reason for which the group has stopped.
+            return Ok(());
+        }
+        let (own_bytes, pool) = (before + bytes, &self.budget.pending);
+        pool.replace(before, own_bytes);
+        let share_bytes = pool.assured_share(own_bytes);
+        let result = if own_bytes + self.oversized.load(Ordering::Relaxed) > bytes_max {
+            Err(Refusal::Limit)
+        } else if bytes > share_bytes {
+            self.take_turn(bytes)
+        } else if own_bytes > share_bytes {
+            Err(Refusal::Share)
+        } else {
+            if bytes > GROUP_BYTES_MIN {
+                self.budget.oversized_calls.withdraw(self.key, bytes);
+            }
+            return Ok(());
+        };
+        self.remove_shared(bytes);
+        result
+    }
+
+    fn take_turn(&self, bytes: u64) -> Result<(), Refusal> {
+        let turns = &self.budget.oversized_calls;
+        if !turns.take(self.key, bytes) {
+            return Err(Refusal::Turn);
+        }
+        self.oversized.store(bytes, Ordering::Relaxed);
+        // The lock of `turns` orders this after a `close` that has not seen the turn.
+        if self.shared.load(Ordering::Relaxed) & CLOSED != 0 {
+            turns.leave(self.key);
+        }
+        Ok(())
+    }
+
+    /// A call has completed. Calls of the same size are interchangeable.
+    pub(crate) fn remove(&self, bytes: u64) {
+        let (oversized, order) = (&self.oversized, Ordering::Relaxed);
+        if bytes <= GROUP_BYTES_MIN || oversized.compare_exchange(bytes, 0, order, order).is_err() {
+            return self.remove_shared(bytes);
+        }
+        self.budget.oversized_calls.leave(self.key);
+        // The group's next oversized call may wait for this one.
+        self.budget.oversized_calls.notify(self.key);
+    }
+
+    fn remove_shared(&self, bytes: u64) {
+        let before = self.shared.fetch_sub(bytes, Ordering::Relaxed);
+        if before & CLOSED == 0 {
+            self.budget.pending.replace(before, before - bytes);
+        }
+    }
+
+    /// Returns everything to the budget. A call that races with the stop of its group completes
+    /// without the group, and is never removed.
+    pub(crate) fn close(&self) {
+        let before = self.shared.fetch_or(CLOSED, Ordering::Relaxed);
+        if before & CLOSED == 0 {
+            self.budget.pending.replace(before, 0);
+            self.budget.oversized_calls.leave(self.key);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::Account;
+    use super::*;
+    use crate::machine::ThreadPool;
+
+    const MIB: u64 = 1 << 20;
+
+    /// 16 MiB are for the shares, and 4 MiB for oversized calls.
+    fn groups<const COUNT: usize>() -> [PendingBytes; COUNT] {
+        let budget = Arc::new(Budget::new(64 * MIB, Arc::new(drop)));
+        std::array::from_fn(|key| PendingBytes::new(key as GroupKey, budget.clone()))
+    }
+
+    fn add(group: &PendingBytes, bytes: u64) -> Result<(), Refusal> {
+        group.add(bytes, u64::MAX)
+    }
+
+    #[test]
+    fn a_call_as_large_as_the_pool_passes_busy_groups_and_leaves_room_for_a_small_one() {
+        let [quiet, busy @ ..] = groups::<20>();
+        busy.iter().for_each(|group| while add(group, 1 << 10).is_ok() {});
+        assert_eq!(add(&quiet, 16 * MIB), Ok(()));
+        assert_eq!(add(&quiet, 16 * MIB), Err(Refusal::Turn));
+        assert_eq!(add(&quiet, 4 << 10), Ok(()));
+        assert_eq!(add(&quiet, 16 << 10), Err(Refusal::Share));
+        assert_eq!(quiet.add(1, 16 * MIB), Err(Refusal::Limit));
+        quiet.remove(16 * MIB);
+        assert_eq!(quiet.get(), 4 << 10);
+    }
+
+    #[test]
+    fn many_groups_with_one_large_call_each_stay_within_the_pools() {
+        let groups = groups::<100>();
+        let admitted = groups.iter().filter(|group| add(group, MIB).is_ok()).count();
+        assert_eq!(admitted, 15 + 4);
+        assert_eq!(add(&groups[99], 1 << 10), Ok(()));
+    }
+
+    #[test]
+    fn the_replica_is_told_of_room_exactly_when_its_call_would_be_admitted() {
+        for (others, of_each) in [(0, 0), (1, 8 * MIB), (3, 9 * MIB), (4, 9 * MIB), (19, MIB)] {
+            for wanted in [1, MIB, 8 * MIB, 64 * MIB] {
+                let [own, rest @ ..] = groups::<20>();
+                rest[..others].iter().for_each(|group| add(group, of_each).unwrap());
+                let shares = own.budget.shares(&Account::new(own.key, ThreadPool::Common));
+                let has_room = wanted <= shares.pending_bytes || shares.admits_oversized_call;
+                assert_eq!(has_room, add(&own, wanted).is_ok(), "{others} and {wanted}");
+            }
+        }
+    }
+
+    #[test]
+    fn calls_that_race_with_the_stop_of_their_group_leave_nothing_in_the_budget() {
+        let [last, stopped @ ..] = groups::<9>();
+        for group in &stopped {
+            [MIB, 2 * MIB, 9 * MIB].into_iter().for_each(|bytes| add(group, bytes).unwrap());
+            group.close();
+            group.remove(MIB);
+            [MIB, 9 * MIB].into_iter().for_each(|bytes| add(group, bytes).unwrap());
+        }
+        assert_eq!(last.budget.pending.share(0), 8 * MIB);
+        assert_eq!(add(&last, 9 * MIB), Ok(()));
+    }
+}

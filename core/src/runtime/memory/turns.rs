@@ -1,0 +1,219 @@
+//! A pool for what exceeds a group's share. A group holds one such item at a time, and the groups
+//! are served in the order in which they have asked.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use super::super::calls::GroupKey;
+use crate::os::lock::{Mutex, MutexGuard};
+
+/// So many groups hold a turn at once, however large their items are. Fewer that are stuck do not
+/// stop the others.
+const HOLDERS_MIN: u64 = 4;
+
+pub(crate) type Notify = Arc<dyn Fn(GroupKey) + Send + Sync>;
+
+pub(super) struct Turns {
+    /// A turn is granted while less is used, so the last one may exceed it.
+    bytes_max: u64,
+    state: Mutex<State>,
+    notify: Notify,
+}
+
+#[derive(Default)]
+struct State {
+    claims: BTreeMap<GroupKey, Claim>,
+    /// The groups that wait, by ticket. It is empty unless the pool is full.
+    queue: BTreeMap<u64, GroupKey>,
+    next_ticket: u64,
+    used_bytes: u64,
+}
+
+struct Claim {
+    bytes: u64,
+    stage: Stage,
+    /// It was made, repeated or granted since the last [`Turns::expire`].
+    is_recent: bool,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Stage {
+    Waiting {
+        ticket: u64,
+    },
+    /// The room is reserved, and the group has yet to take it.
+    Granted,
+    Held,
+}
+
+impl Turns {
+    /// `notify` is called for each group whose turn has come.
+    pub(super) fn new(bytes_max: u64, notify: Notify) -> Turns {
+        Turns { bytes_max, state: Mutex::default(), notify }
+    }
+
+    /// Whether a group that asks now gets its turn at once.
+    pub(super) fn is_free(&self) -> bool {
+        self.state.lock().used_bytes < self.bytes_max
+    }
+
+    /// Whether [`Turns::take`] would succeed.
+    pub(super) fn admits(&self, key: GroupKey) -> bool {
+        let state = self.state.lock();
+        let claim = state.claims.get(&key);
+        claim.map_or(state.used_bytes < self.bytes_max, |claim| claim.stage == Stage::Granted)
+    }
+
+    /// Joins the queue, or keeps the group's place in it.
+    pub(super) fn ask(&self, key: GroupKey, bytes: u64) {
+        let mut state = self.state.lock();
+        state.join(key, bytes);
+        self.advance(state);
+    }
+
+    /// Takes the group's turn, until [`Turns::leave`]. If that has not come, it asks for one.
+    pub(super) fn take(&self, key: GroupKey, bytes: u64) -> bool {
+        let mut state = self.state.lock();
+        let reserved_bytes = match state.claims.get(&key) {
+            None if state.used_bytes < self.bytes_max => 0,
+            Some(claim) if claim.stage == Stage::Granted => self.counted(claim),
+            _ => {
+                state.join(key, bytes);
+                return false;
+            }
+        };
+        let claim = Claim { bytes, stage: Stage::Held, is_recent: true };
+        state.used_bytes = state.used_bytes - reserved_bytes + self.counted(&claim);
+        state.claims.insert(key, claim);
+        self.advance(state);
+        true
+    }
+
+    /// Gives up the group's turn, or its place in the queue.
+    pub(super) fn leave(&self, key: GroupKey) {
+        let mut state = self.state.lock();
+        self.remove(&mut state, key);
+        self.advance(state);
+    }
+
+    /// The group has found room for `bytes` elsewhere. It no longer waits, unless for more.
+    pub(super) fn withdraw(&self, key: GroupKey, bytes: u64) {
+        let mut state = self.state.lock();
+        if state.claims.get(&key).is_some_and(|it| it.stage != Stage::Held && it.bytes <= bytes) {
+            self.remove(&mut state, key);
+            self.advance(state);
+        }
+    }
+
+    /// Drops the groups that, since the last call, have neither asked again nor taken the turn that
+    /// they had.
+    pub(super) fn expire(&self) {
+        let mut state = self.state.lock();
+        let mut expired = Vec::new();
+        for (key, claim) in &mut state.claims {
+            if !std::mem::take(&mut claim.is_recent) && claim.stage != Stage::Held {
+                expired.push(*key);
+            }
+        }
+        expired.into_iter().for_each(|key| self.remove(&mut state, key));
+        self.advance(state);
+    }
+
+    pub(super) fn notify(&self, key: GroupKey) {
+        (self.notify)(key);
+    }
+
+    fn counted(&self, claim: &Claim) -> u64 {
+        claim.bytes.min(self.bytes_max.div_ceil(HOLDERS_MIN))
+    }
+
+    fn remove(&self, state: &mut State, key: GroupKey) {
+        let Some(claim) = state.claims.remove(&key) else { return };
+        match claim.stage {
+            Stage::Waiting { ticket } => drop(state.queue.remove(&ticket)),
+            Stage::Granted | Stage::Held => state.used_bytes -= self.counted(&claim),
+        }
+    }
+
+    /// Grants turns while there is room.
+    fn advance(&self, mut state: MutexGuard<'_, State>) {
+        let mut granted = Vec::new();
+        while state.used_bytes < self.bytes_max {
+            let Some((_, key)) = state.queue.pop_first() else { break };
+            let Some(claim) = state.claims.get_mut(&key) else { continue };
+            (claim.stage, claim.is_recent) = (Stage::Granted, true);
+            state.used_bytes += self.counted(claim);
+            granted.push(key);
+        }
+        drop(state);
+        granted.into_iter().for_each(|key| self.notify(key));
+    }
+}
+
+impl State {
+    fn join(&mut self, key: GroupKey, bytes: u64) {
+        match self.claims.get_mut(&key) {
+            Some(claim) if matches!(claim.stage, Stage::Waiting { .. }) => {
+                (claim.bytes, claim.is_recent) = (bytes, true);
+            }
+            // Asking does not prolong a turn, or a group that cannot use it would keep it for good.
+            Some(_) => {}
+            None => {
+                let ticket = self.next_ticket;
+                self.next_ticket += 1;
+                self.queue.insert(ticket, key);
+                let stage = Stage::Waiting { ticket };
+                self.claims.insert(key, Claim { bytes, stage, is_recent: true });
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The groups 1 to 4 hold the pool. Also returns the groups that were notified.
+    fn full() -> (Turns, Arc<Mutex<Vec<GroupKey>>>) {
+        let notified = Arc::new(Mutex::new(Vec::new()));
+        let list = notified.clone();
+        let turns = Turns::new(100, Arc::new(move |key| list.lock().push(key)));
+        assert!((1..=4).all(|key| turns.take(key, 1_000)));
+        (turns, notified)
+    }
+
+    #[test]
+    fn a_group_that_has_had_its_turn_waits_behind_the_others() {
+        let (turns, notified) = full();
+        assert!(!turns.take(6, 50) && !turns.take(5, 50) && !turns.take(2, 50));
+        turns.leave(1);
+        assert!(!turns.take(1, 50) && !turns.take(5, 50) && turns.take(6, 50));
+        [2, 3].into_iter().for_each(|key| turns.leave(key));
+        assert_eq!(*notified.lock(), [6, 5, 1]);
+    }
+
+    #[test]
+    fn groups_that_stop_asking_lose_their_places_together_and_an_unused_turn_ends() {
+        let (turns, notified) = full();
+        (5..100).for_each(|key| turns.ask(key, 50));
+        turns.leave(1);
+        for _ in 0..2 {
+            [5, 99].into_iter().for_each(|key| turns.ask(key, 50));
+            turns.expire();
+        }
+        assert_eq!(*notified.lock(), [5, 99]);
+        assert!(!turns.admits(5) && turns.admits(99) && !turns.is_free());
+    }
+
+    #[test]
+    fn a_group_that_has_found_room_elsewhere_passes_its_turn_on() {
+        let (turns, notified) = full();
+        [5, 6].into_iter().for_each(|key| turns.ask(key, 50));
+        turns.leave(1);
+        turns.withdraw(2, 1_000);
+        turns.withdraw(5, 49);
+        assert_eq!(*notified.lock(), [5]);
+        turns.withdraw(5, 50);
+        assert_eq!(*notified.lock(), [5, 6]);
+    }
+}
