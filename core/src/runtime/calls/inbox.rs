@@ -111,6 +111,13 @@ pub(crate) enum Command {
         low: Index,
         entries: Result<Vec<Entry>>,
     },
+    /// A read has not begun, because the results of others wait in this inbox.
+    ReadPostponed {
+        key: GroupKey,
+        low: Index,
+        high: Index,
+        bytes_max: u64,
+    },
     /// The node's budget may have room for what the group waits for.
     RoomFreed {
         key: GroupKey,

@@ -1,9 +1,7 @@
 //! Steps replicas and executes their effects: records go to the log, messages to peers, work to
 //! state machines, and completions to the program.
 
-use super::super::background::catch_panic;
 use super::super::calls::completions::{Call, Delivered};
-use super::super::calls::inbox::Command;
 use super::super::calls::GroupKey;
 use super::super::machine::queue::Work;
 use super::super::snapshots::restore::Restore;
@@ -214,24 +212,6 @@ impl EventLoop {
             }
             self.deliveries.extend(self.node.events.record(&hosted.group, group_event));
         }
-    }
-
-    /// Reads entries for a lagging follower or state machine, on a background thread, since the
-    /// disk may be slow.
-    fn read_entries(&mut self, key: GroupKey, low: u64, high: u64, bytes_max: u64) {
-        let held = self.groups.get(&key).and_then(|hosted| hosted.held.as_ref());
-        let Some(held) = held else { return };
-        let reader = self.log.reader(held.log_id);
-        let inbox = self.node.inbox.clone();
-        let jobs = match &self.node.checkpoint_store {
-            Some(store) if self.log.is_checkpointed(held.log_id, low) => &store.background_reads,
-            _ => &self.node.background.log_reads,
-        };
-        jobs.run(move || {
-            let entries = catch_panic("reading the log", || reader.read(low, high, bytes_max));
-            // This fails only after close, when the result is no longer needed.
-            let _ = inbox.command(Command::EntriesRead { key, low, entries });
-        });
     }
 
     /// Updates the status that the group's handles show.

@@ -142,8 +142,9 @@ impl EventLoop {
             Command::Audited(audit) => self.on_audited(audit),
             Command::BackUp { key, call } => self.back_up(key, call),
             Command::SaveState { key, saving } => self.save_state(key, saving),
-            Command::EntriesRead { key, low, entries } => {
-                self.step(key, Event::EntriesRead { low, entries });
+            Command::EntriesRead { key, low, entries } => self.entries_read(key, low, entries),
+            Command::ReadPostponed { key, low, high, bytes_max } => {
+                self.read_entries(key, low, high, bytes_max);
             }
             Command::RoomFreed { key } => {
                 if let Some(hosted) = self.groups.get_mut(&key).filter(|it| it.asleep.is_none()) {

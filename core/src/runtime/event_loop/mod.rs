@@ -18,6 +18,7 @@ mod liveness;
 pub(super) mod lock;
 mod messages;
 mod missed_groups;
+mod reads;
 mod sendings;
 mod shares;
 mod shortages;
@@ -60,6 +61,7 @@ use heap::HeapUse;
 use identify::Identifications;
 use messages::Peers;
 use missed_groups::MissedGroups;
+use reads::UnclaimedReads;
 use shares::Shares;
 use shortages::Shortages;
 use shutdown::Shutdown;
@@ -110,6 +112,7 @@ pub(super) struct EventLoop {
     shares: Shares,
     starts: Starts,
     heap_use: HeapUse,
+    unclaimed_reads: UnclaimedReads,
     /// Groups whose replicas may have effects.
     dirty: Vec<GroupKey>,
     disk: Disk,
@@ -173,6 +176,7 @@ impl EventLoop {
             shares: Shares::default(),
             starts: Starts::default(),
             heap_use: HeapUse::default(),
+            unclaimed_reads: UnclaimedReads::default(),
             deletions: Deletions::default(),
             identifications: Identifications::default(),
             missed_groups: MissedGroups::default(),

@@ -1,0 +1,82 @@
+//! Reads entries for a lagging follower or state machine, on a background thread, since the disk
+//! may be slow.
+
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::Arc;
+
+use raft::eraftpb::Entry;
+
+use super::super::background::catch_panic;
+use super::super::calls::inbox::Command;
+use super::super::calls::GroupKey;
+use super::EventLoop;
+use crate::replica::Event;
+use crate::types::error::Result;
+use crate::types::ids::Index;
+
+/// No read begins while the results in the inbox have this size. A read returns at least one entry,
+/// so a loop that waits for a sync could otherwise find one of any size for each group.
+const UNCLAIMED_BYTES_MAX: u64 = 16 << 20;
+
+/// The bytes that were read, and that the event loop has yet to take.
+#[derive(Clone, Default)]
+pub(super) struct UnclaimedReads(Arc<AtomicU64>);
+
+impl UnclaimedReads {
+    /// `None` if the read must be postponed.
+    fn read(&self, read: impl FnOnce() -> Result<Vec<Entry>>) -> Option<Result<Vec<Entry>>> {
+        let entries = (self.0.load(Ordering::Relaxed) < UNCLAIMED_BYTES_MAX).then(read)?;
+        self.0.fetch_add(data_bytes(&entries), Ordering::Relaxed);
+        Some(entries)
+    }
+
+    fn claim(&self, entries: &Result<Vec<Entry>>) {
+        self.0.fetch_sub(data_bytes(entries), Ordering::Relaxed);
+    }
+}
+
+fn data_bytes(entries: &Result<Vec<Entry>>) -> u64 {
+    entries.iter().flatten().map(|entry| entry.data.len() as u64).sum()
+}
+
+impl EventLoop {
+    pub(super) fn read_entries(&mut self, key: GroupKey, low: Index, high: Index, bytes_max: u64) {
+        let held = self.groups.get(&key).and_then(|hosted| hosted.held.as_ref());
+        let Some(held) = held else { return };
+        let reader = self.log.reader(held.log_id);
+        let (inbox, unclaimed) = (self.node.inbox.clone(), self.unclaimed_reads.clone());
+        let jobs = match &self.node.checkpoint_store {
+            Some(store) if self.log.is_checkpointed(held.log_id, low) => &store.background_reads,
+            _ => &self.node.background.log_reads,
+        };
+        jobs.run(move || {
+            let read = || catch_panic("reading the log", || reader.read(low, high, bytes_max));
+            // This fails only after close, when the result is no longer needed.
+            let _ = inbox.command(match unclaimed.read(read) {
+                Some(entries) => Command::EntriesRead { key, low, entries },
+                None => Command::ReadPostponed { key, low, high, bytes_max },
+            });
+        });
+    }
+
+    pub(super) fn entries_read(&mut self, key: GroupKey, low: Index, entries: Result<Vec<Entry>>) {
+        self.unclaimed_reads.claim(&entries);
+        self.step(key, Event::EntriesRead { low, entries });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn reads_pause_until_the_event_loop_takes_a_result() {
+        let unclaimed = UnclaimedReads::default();
+        let entry = Entry { data: vec![0; 6 << 20].into(), ..Entry::default() };
+        let read = || unclaimed.read(|| Ok(vec![entry.clone()]));
+        let results: Vec<_> = (0..10).filter_map(|_| read()).collect();
+        assert_eq!(results.len(), 3);
+        unclaimed.claim(&results[0]);
+        assert!(read().is_some() && read().is_none());
+    }
+}
