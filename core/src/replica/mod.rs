@@ -124,7 +124,7 @@ pub use self::data::event::{
     SAVE_WAIT_ELECTIONS_MAX,
 };
 pub use self::data::membership::{ConfiguredRole, Member, Membership};
-pub use self::data::memory::{Memory, MemoryShares, OversizedEntry};
+pub use self::data::memory::{Memory, MemoryShares, OversizedEntry, GROUP_BYTES_MIN};
 pub(crate) use self::data::meta::chartered_formation_id;
 pub(crate) use self::data::meta::restored_snapshot_id;
 #[cfg(test)]

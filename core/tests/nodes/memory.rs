@@ -1,18 +1,22 @@
 //! Tests of `memory_bytes_max`, which the groups of a node share.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{mpsc, Arc, RwLock};
+use std::sync::{mpsc, Arc, Mutex, RwLock};
+use std::time::Duration;
 
 use libraft::machine::MachineError;
 use libraft::{Code, Group, GroupOptions, InitialMember, Node, NodeOptions, Store};
 
 use crate::groups::start;
 use crate::support::{
-    eventually, group_options, members_of, node_options, recorder, Behaviour, Folder, Hook, TIMEOUT,
+    eventually, group_options, members_of, node_options, recorder, status, Behaviour, Folder, Hook,
+    TIMEOUT,
 };
 
 /// On a node with 1 MiB, it exceeds a group's share for batches.
 const LARGE_ENTRY: [u8; 40 << 10] = [1; 40 << 10];
+/// There, it exceeds a group's share for pending proposals.
+static LARGE_CALL: [u8; 200 << 10] = [1; 200 << 10];
 
 fn open(folder: &Folder, memory_bytes_max: u64) -> Node {
     // Health reports a wait after an election timeout.
@@ -122,29 +126,70 @@ fn a_state_machine_that_fails_at_a_large_entry_passes_its_turn_on() {
 
 #[test]
 fn a_large_call_gets_its_turn_beside_groups_that_make_one_after_another() {
-    static CALL: [u8; 200 << 10] = [1; 200 << 10];
     /// Each completion makes the next call, before any other thread can take the room.
     fn repeat(group: Group) {
         let next = group.clone();
-        let _ = group.propose(&CALL).on_complete_quick(move |_| repeat(next));
+        let _ = group.propose(&LARGE_CALL).on_complete_quick(move |_| repeat(next));
     }
 
     let folder = Folder::new();
     let node = open(&folder, 1 << 20);
     let quiet = start_with(&node, 1, Box::new(|| Ok(())));
-    // These never form, so each call stays pending until its timeout.
-    let mut unformed = GroupOptions { proposal_timeout_ms: 200, ..alone(&node, 0) };
-    unformed.initial_members.push(InitialMember { node_id: 2, address: folder.address(2) });
-    for group_id in 2..=5 {
-        let options = GroupOptions { group_id, ..unformed.clone() };
-        let group = node.start_group(options, recorder(Behaviour::default()).0).unwrap();
-        repeat(group);
-    }
+    let slow = || {
+        std::thread::sleep(Duration::from_millis(20));
+        Ok(())
+    };
+    (2..=5).for_each(|group_id| repeat(start_with(&node, group_id, Box::new(slow))));
 
     eventually("its turn", || {
-        let is_made = quiet.propose(&CALL).wait().is_ok();
+        let is_made = quiet.propose(&LARGE_CALL).wait().is_ok();
         quiet.wait_for_room(TIMEOUT).wait().unwrap();
         is_made.then_some(())
     });
     node.close().wait().unwrap();
+}
+
+#[test]
+fn groups_without_a_leader_and_calls_that_were_given_up_leave_turns_for_the_others() {
+    let folder = Folder::new();
+    let node = open(&folder, 1 << 20);
+    let healthy = start_with(&node, 1, Box::new(|| Ok(())));
+    let mut members = members_of(std::slice::from_ref(&node));
+    members.push(InitialMember { node_id: 2, address: folder.address(2) });
+    let unformed: Vec<Group> = (2..20).map(|group_id| start(&node, &members, group_id).0).collect();
+    for group in &unformed {
+        if group.propose(&LARGE_CALL).on_complete(drop).is_err() {
+            group.wait_for_room(TIMEOUT).on_complete(drop).unwrap();
+        }
+    }
+    (0..20).for_each(|_| drop(healthy.propose(&LARGE_CALL).wait().unwrap()));
+}
+
+#[test]
+fn state_machines_that_save_do_not_hold_the_turns_of_the_others() {
+    let folder = Folder::new();
+    let node = open(&folder, 1 << 20);
+    let gate = Arc::new(RwLock::new(()));
+    let closed = gate.write().unwrap();
+    let start_saving = |group_id| {
+        let (gate, (begun, has_begun)) = (gate.clone(), mpsc::channel());
+        let pass: Hook = Box::new(move || {
+            let _ = begun.send(());
+            gate.read().map(drop).or(Ok(()))
+        });
+        let before_save = Some(Arc::new(Mutex::new(pass)));
+        let (machine, _) = recorder(Behaviour { before_save, ..Behaviour::default() });
+        let group = node.start_group(alone(&node, group_id), machine).unwrap();
+        group.propose(b"small").wait().unwrap();
+        group.take_snapshot().on_complete(drop).unwrap();
+        has_begun.recv_timeout(TIMEOUT).unwrap();
+        let index = status(&group).commit_index;
+        let call = group.propose(&LARGE_ENTRY).submit().unwrap();
+        eventually("the commit", || (status(&group).commit_index > index).then_some(()));
+        (group, call)
+    };
+    let saving: Vec<_> = (1..=4).map(start_saving).collect();
+    start_with(&node, 5, Box::new(|| Ok(()))).propose(&LARGE_ENTRY).wait().unwrap();
+    drop(closed);
+    saving.into_iter().for_each(|(_group, call)| drop(call.wait().unwrap()));
 }

@@ -15,11 +15,12 @@ use self::pending::Proposals;
 pub use self::pending::WAIT_SAMPLES;
 pub use self::proposing::CallHandler;
 use self::reads::Reads;
-use self::room::RoomWaiters;
+use self::room::{fits, RoomWaiters};
 use super::context::Context;
 use super::data::clock::Tick;
 use super::data::entry::{Payload, ProposalId};
 use super::data::event::Wanted;
+use super::data::memory::GROUP_BYTES_MIN;
 use super::data::options::ReplicaOptions;
 use super::machine::{Batch, Machine};
 use super::outbox::Outbox;
@@ -225,15 +226,16 @@ impl<C> Calls<C> {
         self.room.is_late(now)
     }
 
-    /// The size of the largest call for which a caller waits for room.
-    pub fn wanted_bytes_max(&self) -> u64 {
-        self.room.wanted_bytes_max()
+    /// The size of the largest call for which a caller waits for room, if it is oversized.
+    pub fn oversized_bytes(&self, cx: &Context<C>) -> Option<u64> {
+        let (used, wanted) = (self.proposals.bytes(), self.room.wanted_bytes_max());
+        (wanted > GROUP_BYTES_MIN && !fits(used, wanted, cx.shares.pending_bytes)).then_some(wanted)
     }
 
     /// Whether a waiter would have no room even if all of this group's calls completed.
     pub fn waits_for_other_groups(&self, cx: &Context<C>) -> bool {
         self.proposals.bytes() == 0
-            && self.wanted_bytes_max() > cx.shares.pending_bytes
+            && self.oversized_bytes(cx).is_some()
             && !cx.shares.admits_oversized_call
     }
 

@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 
+use super::room::fits;
 use super::{lags, overload, Calls};
 use crate::deliberate::{is_on, Bug};
 use crate::log::Admission;
@@ -9,6 +10,7 @@ use crate::replica::consensus::Consensus;
 use crate::replica::context::Context;
 use crate::replica::data::entry::{ProposalId, PROPOSAL_ID_BYTES_MAX};
 use crate::replica::data::event::Wanted;
+use crate::replica::data::memory::GROUP_BYTES_MIN;
 use crate::replica::machine::Machine;
 use crate::replica::members::{Members, Roster};
 use crate::types::error::{Code, Error};
@@ -183,8 +185,11 @@ impl<C> CallHandler<'_, C> {
         let bytes_max = group.proposal_bytes_max as usize + PROPOSAL_ID_BYTES_MAX;
         let followers = (self.members.membership().members.len() as u64).saturating_sub(1).max(1);
         let waiting_bytes = self.calls.forwarded.bytes();
+        // What the next drain appends may exceed the share, or a large proposal would never pass.
+        let must_wait = self.append_room() == 0 || self.consensus.transferee().is_some();
+        let held_bytes = waiting_bytes + if must_wait { total_bytes(&proposals) } else { 0 };
         let is_full = waiting_bytes / followers > group.pending_bytes_max
-            || waiting_bytes > self.cx.shares.backlog_bytes;
+            || held_bytes > self.cx.shares.backlog_bytes;
         let id_of = |data: &Bytes| {
             let (id, id_bytes) = ProposalId::read(data)?;
             (id.raft_id == from && (id_bytes + 1..=bytes_max).contains(&data.len())).then_some(id)
@@ -262,12 +267,9 @@ impl<C> CallHandler<'_, C> {
             return;
         }
         let (group, shares) = (&self.cx.options.group, &self.cx.shares);
-        let fits = |used: u64, wanted: u64, max: u64| {
-            used <= max / 2 && used.saturating_add(wanted) <= max
-        };
         let is_overloaded = overload(self.cx, self.machine).is_some();
         let has_room = |wanted: Wanted| {
-            let has_turn = wanted.bytes > shares.pending_bytes && shares.admits_oversized_call;
+            let has_turn = wanted.bytes > GROUP_BYTES_MIN && shares.admits_oversized_call;
             fits(proposals.count() + reads.count(), wanted.count, group.pending_count_max)
                 && fits(proposals.bytes(), wanted.bytes, group.pending_bytes_max)
                 && (has_turn || fits(proposals.bytes(), wanted.bytes, shares.pending_bytes))

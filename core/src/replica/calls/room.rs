@@ -4,11 +4,18 @@ use serde::{Deserialize, Serialize};
 
 use crate::replica::data::clock::{Clock, Tick};
 use crate::replica::data::event::Wanted;
+use crate::replica::data::memory::GROUP_BYTES_MIN;
 use crate::replica::outbox::Done;
 use crate::types::error::{Code, Error};
 use crate::types::ids::Index;
 use crate::types::message::Completion;
 use crate::types::packed::vacant;
+
+/// Whether a waiter has room under a limit. Half of it must be free, so that callers resume in
+/// batches.
+pub fn fits(used: u64, wanted: u64, max: u64) -> bool {
+    used <= max / 2 && used.saturating_add(wanted) <= max
+}
 
 struct Waiter<C> {
     call: C,
@@ -60,8 +67,10 @@ impl<C> RoomWaiters<C> {
         has_room: impl Fn(Wanted) -> bool,
         done: &mut Done<C>,
     ) {
-        // Under overload many calls wait, so they are examined only once there is some room.
-        if now >= self.paused_until && has_room(Wanted::default()) {
+        // Under overload many calls wait, so they are examined only once there is some room, in the
+        // group's share or for an oversized call.
+        let smallest = [0, GROUP_BYTES_MIN + 1].map(|bytes| Wanted { count: 0, bytes });
+        if now >= self.paused_until && smallest.into_iter().any(&has_room) {
             let result = || Ok(Completion { index, ..Completion::default() });
             done.extend(self.take(|waiter| has_room(waiter.wanted)).map(|call| (call, result())));
         }

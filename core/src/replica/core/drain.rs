@@ -276,9 +276,11 @@ impl<C> Replica<C> {
 
     /// Hands committed entries to the state machine, as many as it can take.
     fn feed_machine(&mut self) {
-        while let Some(batch) =
-            self.phase.consensus().and_then(|raft| self.machine.next_batch(&mut self.cx, raft))
-        {
+        while let Some(consensus) = self.phase.consensus() {
+            let is_paused = self.snapshots.is_pausing();
+            let Some(batch) = self.machine.next_batch(&mut self.cx, consensus, is_paused) else {
+                return;
+            };
             self.submit(&batch);
         }
     }

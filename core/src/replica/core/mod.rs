@@ -188,9 +188,11 @@ impl<C> Replica<C> {
         }
     }
 
-    /// The size of the largest call for which a caller waits for room.
-    pub(crate) fn wanted_call_bytes(&self) -> u64 {
-        self.calls.wanted_bytes_max()
+    /// The size of an oversized call for which a caller waits for room, unless it must wait for a
+    /// leader anyway.
+    pub(crate) fn oversized_call_bytes(&self) -> Option<u64> {
+        let has_leader = self.phase.consensus().is_some_and(|raft| raft.leader() != RaftId::NONE);
+        self.calls.oversized_bytes(&self.cx).filter(|_| has_leader)
     }
 
     /// Limits that from the next drain on. There is no limit at first.

@@ -4,6 +4,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::types::ids::Index;
 
+/// What a group may always hold of each kind but the cache: enough to renew a store's leases. It is
+/// about the fixed cost of a group. Only a larger call or entry can be oversized.
+pub const GROUP_BYTES_MIN: u64 = 16 << 10;
+
 /// What a replica holds, by kind.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Memory {
@@ -35,7 +39,7 @@ pub struct MemoryShares {
     pub pending_bytes: u64,
     pub backlog_bytes: u64,
     pub batch_bytes: u64,
-    /// Whether the node would accept one call that is larger than `pending_bytes`.
+    /// Whether the node would accept one large call that does not fit into `pending_bytes`.
     pub admits_oversized_call: bool,
     /// Whether the state machine may get one entry that is larger than `batch_bytes`.
     pub admits_oversized_entry: bool,

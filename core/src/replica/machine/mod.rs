@@ -29,6 +29,7 @@ use super::data::entry::{asks_for_comparison, entry_bytes};
 use super::data::membership::Membership;
 use super::data::memory::OversizedEntry;
 use super::outbox::{Outbox, Ticket};
+use crate::machine::MachineKind;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{Index, Uuid};
 use crate::types::packed::vacant;
@@ -235,13 +236,16 @@ impl Machine {
         &mut self,
         cx: &mut Context<C>,
         consensus: &Consensus,
+        is_paused_by_snapshot: bool,
     ) -> Option<Vec<Entry>> {
         let unadmitted = self.unadmitted.take();
         self.queue.release_oversized();
         let (low, high) = self.wanted(&cx.outbox)?;
         let unadmitted = unadmitted.filter(|entry| entry.index == low);
         let first = unadmitted.as_deref().or_else(|| consensus.log().cached_entry(low));
-        let bytes_max = self.queue.admit(first.map(entry_bytes), &cx.shares)?;
+        let is_paused = is_paused_by_snapshot
+            || self.comparisons.is_hashing() && cx.options.machine_kind == MachineKind::InMemory;
+        let bytes_max = self.queue.admit(first.map(entry_bytes), &cx.shares, is_paused)?;
         if let Some(entry) = unadmitted {
             return Some(vec![*entry]);
         }

@@ -134,8 +134,14 @@ impl ApplyQueue {
     }
 
     /// The limit in bytes of the next batch, or `None` if there is no room for its first entry.
-    /// `first_bytes` is the size of that entry, if it is in memory.
-    pub fn admit(&mut self, first_bytes: Option<u64>, shares: &MemoryShares) -> Option<u64> {
+    /// `first_bytes` is the size of that entry, if it is in memory. A state machine that is paused
+    /// would hold an oversized entry for long, and so gets none.
+    pub fn admit(
+        &mut self,
+        first_bytes: Option<u64>,
+        shares: &MemoryShares,
+        is_paused: bool,
+    ) -> Option<u64> {
         if self.oversized.is_some() {
             return None;
         }
@@ -151,7 +157,7 @@ impl ApplyQueue {
             return Some(room_bytes.min(BATCH_BYTES_MAX).max(bytes));
         }
         self.deferred = known_bytes.map(|bytes| (index, bytes));
-        if !self.is_idle() {
+        if !self.is_idle() || is_paused {
             return None;
         }
         self.oversized = Some(match shares.admits_oversized_entry {

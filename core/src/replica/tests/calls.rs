@@ -4,7 +4,7 @@ use bytes::Bytes;
 
 use super::world::{options_with, space, World};
 use crate::log::Admission;
-use crate::replica::{Event, PeerMessage, Wanted};
+use crate::replica::{Event, MemoryShares, PeerMessage, Wanted};
 use crate::types::error::{Code, Error, Outcome};
 use crate::types::status::Role;
 
@@ -298,6 +298,25 @@ fn a_failed_wait_for_room_reports_the_reason() {
     let stopped = world.wait_for_room(1, Wanted::default());
     world.step(1, Event::Stop { error: Error::rejected(Code::Stopped, "stopped") });
     assert_eq!(world.code(stopped), (Code::Stopped, Outcome::Rejected));
+}
+
+#[test]
+fn a_leader_appends_a_forwarded_proposal_beyond_its_share_but_does_not_let_it_wait() {
+    let mut world = World::formed(3);
+    let shares = MemoryShares { backlog_bytes: 100, ..MemoryShares::UNLIMITED };
+    world.node_mut(1).replica.as_mut().unwrap().set_shares(shares);
+    let appended = world.propose(2, &"x".repeat(200));
+    world.quiesce();
+    assert!(world.outcome(appended).is_ok());
+
+    world.step(1, space(Admission::Behind));
+    let [refused, waiting] = [200, 10].map(|bytes| {
+        let call = world.propose(2, &"x".repeat(bytes));
+        world.quiesce();
+        call
+    });
+    assert!(world.is_done(refused) && !world.is_done(waiting));
+    assert_eq!(world.code(refused), (Code::Busy, Outcome::Rejected));
 }
 
 /// Fills all disks. The leader stays then, since no other member is better off.

@@ -232,8 +232,9 @@ impl GroupHandle {
     pub(crate) fn reserve(&self, count: usize, bytes: usize) -> Result<()> {
         let counted = self.pending_count.fetch_add(count, Ordering::Relaxed) + count;
         let options = &self.options;
+        let has_leader = || self.view().status.leader.is_some();
         let added = match counted as u64 <= options.pending_count_max {
-            true => self.pending_bytes.add(bytes as u64, options.pending_bytes_max),
+            true => self.pending_bytes.add(bytes as u64, options.pending_bytes_max, has_leader),
             false => Err(Refusal::Limit),
         };
         let Err(refusal) = added else { return Ok(()) };
@@ -257,14 +258,9 @@ impl GroupHandle {
                 options.pending_count_max,
                 options.pending_bytes_max
             ),
-            Refusal::Share => format!(
+            Refusal::Budget => format!(
                 "group {group_id} has {pending_bytes} bytes pending, and no room for {bytes} more \
-                 in the share of `memory_bytes_max` that the node's other groups leave it: wait \
-                 for room"
-            ),
-            Refusal::Turn => format!(
-                "a call of {bytes} bytes exceeds the share of `memory_bytes_max` that group \
-                 {group_id} has on this node, and other such calls come first: wait for room"
+                 in its share of this node's `memory_bytes_max`: wait for room"
             ),
         };
         Err(Error::rejected(Code::Busy, message))

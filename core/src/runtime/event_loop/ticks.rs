@@ -169,7 +169,9 @@ impl EventLoop {
                 }
             }
             replica.step(Event::Tick { jitter: self.random.next() });
-            self.node.budget.note_waiter(&hosted.memory, replica.wanted_call_bytes());
+            if let Some(call_bytes) = replica.oversized_call_bytes() {
+                self.node.budget.ask_for_turn(&hosted.memory, call_bytes);
+            }
             if hosted.dirty {
                 continue;
             }

@@ -5,8 +5,8 @@
 //! the dynamic threshold of Choudhury and Hahne, with which switches share their buffers. Each
 //! group also has room for a few small calls, whatever the others do.
 //!
-//! A call or an entry cannot be divided. One that alone exceeds its group's share is *oversized*,
-//! and waits for a turn in a pool of its own: see [`Turns`].
+//! A call or an entry cannot be divided. A large one that does not fit into its group's share is
+//! *oversized*, and waits for a turn in a pool of its own: see [`Turns`].
 
 mod pending;
 mod turns;
@@ -17,7 +17,7 @@ pub(crate) use self::pending::{PendingBytes, Refusal};
 use self::turns::{Notify, Turns};
 use super::calls::GroupKey;
 use crate::machine::ThreadPool;
-use crate::replica::{Memory, MemoryShares, OversizedEntry};
+use crate::replica::{Memory, MemoryShares, OversizedEntry, GROUP_BYTES_MIN};
 
 /// An entry cache only spares reads of the log, so the caches get the least.
 const CACHE_PARTS: u64 = 1;
@@ -34,10 +34,6 @@ const PARTS: u64 = CACHE_PARTS
     + OVERSIZED_CALL_PARTS
     + OVERSIZED_ENTRY_PARTS
     + RESERVED_ENTRY_PARTS;
-
-/// What a group may always hold of each kind but the cache: enough to renew a store's leases. It is
-/// about the fixed cost of a group.
-const GROUP_BYTES_MIN: u64 = 16 << 10;
 
 /// The pools of a node. Callers' threads count what is pending, and the event loop the rest.
 pub(crate) struct Budget {
@@ -120,7 +116,7 @@ impl Budget {
         match used.oversized_entry {
             Some(OversizedEntry::Wanted { bytes }) => turns.ask(key, bytes),
             Some(OversizedEntry::Held { bytes, .. }) => {
-                let has_turn = turns.take(key, bytes);
+                let has_turn = turns.take(key, bytes, true);
                 debug_assert!(
                     has_turn,
                     "a replica takes an oversized entry only if it is admitted"
@@ -130,12 +126,10 @@ impl Budget {
         }
     }
 
-    /// A caller waits for room for `wanted_bytes`. Call it at every tick: if that call is
-    /// oversized, this keeps the group's place in the queue.
-    pub(super) fn note_waiter(&self, account: &Account, wanted_bytes: u64) {
-        if wanted_bytes > self.pending.assured_share(account.counted.pending_bytes) {
-            self.oversized_calls.ask(account.key, wanted_bytes);
-        }
+    /// A caller waits for room for an oversized call. Call it at every tick, to keep the group's
+    /// place in the queue.
+    pub(super) fn ask_for_turn(&self, account: &Account, call_bytes: u64) {
+        self.oversized_calls.ask(account.key, call_bytes);
     }
 
     /// Frees the turns of calls that were not repeated. Call it once per election timeout.

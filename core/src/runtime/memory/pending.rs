@@ -24,10 +24,8 @@ pub(crate) struct PendingBytes {
 pub(crate) enum Refusal {
     /// The group's own limit is reached.
     Limit,
-    /// The group's other calls fill its share.
-    Share,
-    /// It is oversized, and the group's turn has not come.
-    Turn,
+    /// The group's share is full, and the call gets no turn.
+    Budget,
 }
 
 impl PendingBytes {
@@ -40,7 +38,12 @@ impl PendingBytes {
     }
 
     /// Counts a call, unless it exceeds `bytes_max` or the budget.
-    pub(crate) fn add(&self, bytes: u64, bytes_max: u64) -> Result<(), Refusal> {
+    pub(crate) fn add(
+        &self,
+        bytes: u64,
+        bytes_max: u64,
+        has_leader: impl FnOnce() -> bool,
+    ) -> Result<(), Refusal> {
         if bytes == 0 {
             return Ok(());
         }
@@ -54,24 +57,24 @@ impl PendingBytes {
         let share_bytes = pool.assured_share(own_bytes);
         let result = if own_bytes + self.oversized.load(Ordering::Relaxed) > bytes_max {
             Err(Refusal::Limit)
-        } else if bytes > share_bytes {
-            self.take_turn(bytes)
-        } else if own_bytes > share_bytes {
-            Err(Refusal::Share)
-        } else {
+        } else if own_bytes <= share_bytes {
             if bytes > GROUP_BYTES_MIN {
                 self.budget.oversized_calls.withdraw(self.key, bytes);
             }
             return Ok(());
+        } else if bytes > GROUP_BYTES_MIN {
+            self.take_turn(bytes, has_leader())
+        } else {
+            Err(Refusal::Budget)
         };
         self.remove_shared(bytes);
         result
     }
 
-    fn take_turn(&self, bytes: u64) -> Result<(), Refusal> {
+    fn take_turn(&self, bytes: u64, has_leader: bool) -> Result<(), Refusal> {
         let turns = &self.budget.oversized_calls;
-        if !turns.take(self.key, bytes) {
-            return Err(Refusal::Turn);
+        if !turns.take(self.key, bytes, has_leader) {
+            return Err(Refusal::Budget);
         }
         self.oversized.store(bytes, Ordering::Relaxed);
         // The lock of `turns` orders this after a `close` that has not seen the turn.
@@ -125,7 +128,7 @@ mod tests {
     }
 
     fn add(group: &PendingBytes, bytes: u64) -> Result<(), Refusal> {
-        group.add(bytes, u64::MAX)
+        group.add(bytes, u64::MAX, || true)
     }
 
     #[test]
@@ -133,12 +136,19 @@ mod tests {
         let [quiet, busy @ ..] = groups::<20>();
         busy.iter().for_each(|group| while add(group, 1 << 10).is_ok() {});
         assert_eq!(add(&quiet, 16 * MIB), Ok(()));
-        assert_eq!(add(&quiet, 16 * MIB), Err(Refusal::Turn));
+        assert_eq!(add(&quiet, 16 * MIB), Err(Refusal::Budget));
         assert_eq!(add(&quiet, 4 << 10), Ok(()));
-        assert_eq!(add(&quiet, 16 << 10), Err(Refusal::Share));
-        assert_eq!(quiet.add(1, 16 * MIB), Err(Refusal::Limit));
+        assert_eq!(add(&quiet, 16 << 10), Err(Refusal::Budget));
+        assert_eq!(quiet.add(1, 16 * MIB, || true), Err(Refusal::Limit));
         quiet.remove(16 * MIB);
         assert_eq!(quiet.get(), 4 << 10);
+    }
+
+    #[test]
+    fn a_large_call_passes_the_small_ones_that_fill_the_share_of_its_own_group() {
+        let [group] = groups();
+        while add(&group, 8 << 10).is_ok() {}
+        assert_eq!([MIB, MIB].map(|bytes| add(&group, bytes)), [Ok(()), Err(Refusal::Budget)]);
     }
 
     #[test]

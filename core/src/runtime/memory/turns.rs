@@ -1,5 +1,8 @@
 //! A pool for what exceeds a group's share. A group holds one such item at a time, and the groups
-//! are served in the order in which they have asked.
+//! that wait are served in the order in which they have asked.
+//!
+//! A caller may give up while its group waits, and never take the turn. So turns that are not taken
+//! yet reserve only half of the pool, and any group may take what is free.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -23,10 +26,12 @@ pub(super) struct Turns {
 #[derive(Default)]
 struct State {
     claims: BTreeMap<GroupKey, Claim>,
-    /// The groups that wait, by ticket. It is empty unless the pool is full.
+    /// The groups that wait, by ticket.
     queue: BTreeMap<u64, GroupKey>,
     next_ticket: u64,
     used_bytes: u64,
+    /// What the turns that are not taken yet have of `used_bytes`.
+    granted_bytes: u64,
 }
 
 struct Claim {
@@ -52,16 +57,14 @@ impl Turns {
         Turns { bytes_max, state: Mutex::default(), notify }
     }
 
-    /// Whether a group that asks now gets its turn at once.
+    /// Whether a group without a turn may take one.
     pub(super) fn is_free(&self) -> bool {
         self.state.lock().used_bytes < self.bytes_max
     }
 
-    /// Whether [`Turns::take`] would succeed.
+    /// Whether [`Turns::take`] would succeed for a group that can progress.
     pub(super) fn admits(&self, key: GroupKey) -> bool {
-        let state = self.state.lock();
-        let claim = state.claims.get(&key);
-        claim.map_or(state.used_bytes < self.bytes_max, |claim| claim.stage == Stage::Granted)
+        self.state.lock().admits(key, self.bytes_max)
     }
 
     /// Joins the queue, or keeps the group's place in it.
@@ -71,19 +74,16 @@ impl Turns {
         self.advance(state);
     }
 
-    /// Takes the group's turn, until [`Turns::leave`]. If that has not come, it asks for one.
-    pub(super) fn take(&self, key: GroupKey, bytes: u64) -> bool {
+    /// Takes the group's turn or a free one, until [`Turns::leave`]. A group that cannot progress
+    /// would hold it for long, and so finds only half of the pool.
+    pub(super) fn take(&self, key: GroupKey, bytes: u64, can_progress: bool) -> bool {
         let mut state = self.state.lock();
-        let reserved_bytes = match state.claims.get(&key) {
-            None if state.used_bytes < self.bytes_max => 0,
-            Some(claim) if claim.stage == Stage::Granted => self.counted(claim),
-            _ => {
-                state.join(key, bytes);
-                return false;
-            }
-        };
+        if !state.admits(key, if can_progress { self.bytes_max } else { self.bytes_max / 2 }) {
+            return false;
+        }
+        self.remove(&mut state, key);
         let claim = Claim { bytes, stage: Stage::Held, is_recent: true };
-        state.used_bytes = state.used_bytes - reserved_bytes + self.counted(&claim);
+        state.used_bytes += self.counted(&claim);
         state.claims.insert(key, claim);
         self.advance(state);
         true
@@ -131,18 +131,24 @@ impl Turns {
         let Some(claim) = state.claims.remove(&key) else { return };
         match claim.stage {
             Stage::Waiting { ticket } => drop(state.queue.remove(&ticket)),
-            Stage::Granted | Stage::Held => state.used_bytes -= self.counted(&claim),
+            Stage::Granted => {
+                state.granted_bytes -= self.counted(&claim);
+                state.used_bytes -= self.counted(&claim);
+            }
+            Stage::Held => state.used_bytes -= self.counted(&claim),
         }
     }
 
     /// Grants turns while there is room.
     fn advance(&self, mut state: MutexGuard<'_, State>) {
         let mut granted = Vec::new();
-        while state.used_bytes < self.bytes_max {
+        while state.used_bytes < self.bytes_max && state.granted_bytes < self.bytes_max / 2 {
             let Some((_, key)) = state.queue.pop_first() else { break };
             let Some(claim) = state.claims.get_mut(&key) else { continue };
             (claim.stage, claim.is_recent) = (Stage::Granted, true);
-            state.used_bytes += self.counted(claim);
+            let bytes = self.counted(claim);
+            state.used_bytes += bytes;
+            state.granted_bytes += bytes;
             granted.push(key);
         }
         drop(state);
@@ -151,6 +157,14 @@ impl Turns {
 }
 
 impl State {
+    fn admits(&self, key: GroupKey, bytes_max: u64) -> bool {
+        match self.claims.get(&key).map(|claim| claim.stage) {
+            Some(Stage::Granted) => true,
+            Some(Stage::Held) => false,
+            Some(Stage::Waiting { .. }) | None => self.used_bytes < bytes_max,
+        }
+    }
+
     fn join(&mut self, key: GroupKey, bytes: u64) {
         match self.claims.get_mut(&key) {
             Some(claim) if matches!(claim.stage, Stage::Waiting { .. }) => {
@@ -178,16 +192,17 @@ mod tests {
         let notified = Arc::new(Mutex::new(Vec::new()));
         let list = notified.clone();
         let turns = Turns::new(100, Arc::new(move |key| list.lock().push(key)));
-        assert!((1..=4).all(|key| turns.take(key, 1_000)));
+        assert!((1..=4).all(|key| turns.take(key, 1_000, true)));
         (turns, notified)
     }
 
     #[test]
     fn a_group_that_has_had_its_turn_waits_behind_the_others() {
         let (turns, notified) = full();
-        assert!(!turns.take(6, 50) && !turns.take(5, 50) && !turns.take(2, 50));
+        [6, 5].into_iter().for_each(|key| turns.ask(key, 50));
         turns.leave(1);
-        assert!(!turns.take(1, 50) && !turns.take(5, 50) && turns.take(6, 50));
+        turns.ask(1, 50);
+        assert_eq!([1, 2, 5, 6].map(|key| turns.take(key, 50, true)), [false, false, false, true]);
         [2, 3].into_iter().for_each(|key| turns.leave(key));
         assert_eq!(*notified.lock(), [6, 5, 1]);
     }
@@ -203,6 +218,15 @@ mod tests {
         }
         assert_eq!(*notified.lock(), [5, 99]);
         assert!(!turns.admits(5) && turns.admits(99) && !turns.is_free());
+    }
+
+    #[test]
+    fn turns_that_nobody_takes_leave_half_of_the_pool_to_the_others() {
+        let (turns, notified) = full();
+        (5..100).for_each(|key| turns.ask(key, 50));
+        (1..=4).for_each(|key| turns.leave(key));
+        assert_eq!(*notified.lock(), [5, 6]);
+        assert_eq!([99, 100, 101].map(|key| turns.take(key, 50, true)), [true, true, false]);
     }
 
     #[test]
