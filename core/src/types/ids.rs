@@ -12,6 +12,8 @@ use crate::types::error::{Code, Error, Result};
 pub type NodeId = u64;
 /// Identifies a group within its cluster. The user chooses it; it is never 0.
 pub type GroupId = u64;
+/// Identifies one start of a group on this node. Never reused while the node is open.
+pub(crate) type GroupKey = u64;
 /// A replica's raft id as a plain number, as a status shows it. It is never reused within the
 /// group, and need not equal the node id: a wiped node comes back with a new one.
 pub type RawRaftId = u64;

@@ -14,7 +14,7 @@ use crate::support::{
 };
 
 /// On a node with 1 MiB, it exceeds a group's share for batches.
-const LARGE_ENTRY: [u8; 40 << 10] = [1; 40 << 10];
+static LARGE_ENTRY: [u8; 40 << 10] = [1; 40 << 10];
 /// There, it exceeds a group's share for pending proposals.
 static LARGE_CALL: [u8; 200 << 10] = [1; 200 << 10];
 
@@ -105,7 +105,7 @@ fn state_machines_take_turns_with_large_entries_and_the_others_say_why_they_wait
     // Neither a small entry nor the library's own state machine waits for them.
     start_with(&node, 9, Box::new(|| Ok(()))).propose(&[1; 8 << 10]).wait().unwrap();
     let store = Store::start(&node, alone(&node, 10)).unwrap();
-    store.put("key", LARGE_ENTRY.to_vec()).wait().unwrap();
+    store.put("key", LARGE_ENTRY).wait().unwrap();
     assert_eq!(entered.load(Ordering::Relaxed), 4);
 
     drop(closed);

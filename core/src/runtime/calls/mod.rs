@@ -14,8 +14,7 @@ pub(crate) mod subscriptions;
 
 use crate::types::error::{Code, Error, Result};
 
-/// Identifies one start of a group on this node. Never reused while the node is open.
-pub(crate) type GroupKey = u64;
+pub(crate) use crate::types::ids::GroupKey;
 
 /// Called once, with the result of an asynchronous operation.
 pub(crate) type Done = Box<dyn FnOnce(Result<()>) + Send>;

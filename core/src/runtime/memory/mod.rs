@@ -15,9 +15,9 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 pub(crate) use self::pending::{PendingBytes, Refusal};
 use self::turns::{Notify, Turns};
-use super::calls::GroupKey;
 use crate::machine::ThreadPool;
 use crate::replica::{Memory, MemoryShares, OversizedEntry, GROUP_BYTES_MIN};
+use crate::types::ids::GroupKey;
 
 /// An entry cache only spares reads of the log, so the caches get the least.
 const CACHE_PARTS: u64 = 1;

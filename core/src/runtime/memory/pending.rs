@@ -3,8 +3,8 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::Arc;
 
-use super::super::calls::GroupKey;
 use super::{Budget, GROUP_BYTES_MIN};
+use crate::types::ids::GroupKey;
 
 /// A bit of [`PendingBytes::shared`]: the budget no longer counts the group.
 const CLOSED: u64 = 1 << 63;

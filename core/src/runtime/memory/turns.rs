@@ -7,8 +7,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::super::calls::GroupKey;
 use crate::os::lock::{Mutex, MutexGuard};
+use crate::types::ids::GroupKey;
 
 /// So many groups hold a turn at once, however large their items are. Fewer that are stuck do not
 /// stop the others.
