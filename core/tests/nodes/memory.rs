@@ -102,10 +102,15 @@ fn state_machines_take_turns_with_large_entries_and_the_others_say_why_they_wait
         (waiting.count() == 4 && entered.load(Ordering::Relaxed) == 4).then_some(())
     });
 
+    for group in &groups {
+        // These take the remaining turns for calls.
+        let _ = group.propose(&LARGE_CALL).on_complete(drop);
+    }
+
     // Neither a small entry nor the library's own state machine waits for them.
     start_with(&node, 9, Box::new(|| Ok(()))).propose(&[1; 8 << 10]).wait().unwrap();
     let store = Store::start(&node, alone(&node, 10)).unwrap();
-    store.put("key", LARGE_ENTRY).wait().unwrap();
+    store.put("key", LARGE_CALL).wait().unwrap();
     assert_eq!(entered.load(Ordering::Relaxed), 4);
 
     drop(closed);

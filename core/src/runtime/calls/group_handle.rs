@@ -12,6 +12,7 @@ use super::subscriptions::Subscriptions;
 use super::{Done, GroupKey};
 use crate::diagnostics::metrics::GroupMetrics;
 use crate::diagnostics::overview::GroupView;
+use crate::machine::ThreadPool;
 use crate::options::GroupOptions;
 use crate::os::lock::{Mutex, MutexGuard};
 use crate::replica::{Condition, Wanted, FORMATION_INDEX};
@@ -160,6 +161,7 @@ impl GroupHandle {
         // It may wait long for its turn to start.
         let mut view = Packable::new(Box::new(View { status, ..View::default() }));
         view.pack();
+        let unlimited = Arc::new(Budget::new(u64::MAX, Arc::new(drop)));
         GroupHandle {
             key,
             proposal_timeout_ticks: ticks(options.proposal_timeout_ms, tick_ms),
@@ -167,7 +169,7 @@ impl GroupHandle {
             charter: None,
             out_of_service: AtomicBool::new(false),
             pending_count: AtomicUsize::new(0),
-            pending_bytes: PendingBytes::new(key, Arc::new(Budget::new(u64::MAX, Arc::new(drop)))),
+            pending_bytes: PendingBytes::new(key, ThreadPool::Common, unlimited),
             refused_count: AtomicUsize::new(0),
             refused_bytes: AtomicUsize::new(0),
             room_waiters: AtomicUsize::new(0),
@@ -181,8 +183,13 @@ impl GroupHandle {
         }
     }
 
-    pub(crate) fn on_node(self, budget: Arc<Budget>, charter: Option<Arc<Charter>>) -> GroupHandle {
-        GroupHandle { pending_bytes: PendingBytes::new(self.key, budget), charter, ..self }
+    pub(crate) fn on_node(
+        self,
+        budget: Arc<Budget>,
+        threads: ThreadPool,
+        charter: Option<Arc<Charter>>,
+    ) -> GroupHandle {
+        GroupHandle { pending_bytes: PendingBytes::new(self.key, threads, budget), charter, ..self }
     }
 
     /// Returns the error that put the group out of service on this node, if there is one.

@@ -169,9 +169,7 @@ impl EventLoop {
                 }
             }
             replica.step(Event::Tick { jitter: self.random.next() });
-            if let Some(call_bytes) = replica.oversized_call_bytes() {
-                self.node.budget.ask_for_turn(&hosted.memory, call_bytes);
-            }
+            self.node.budget.note_waiter(&hosted.memory, replica.oversized_call_bytes());
             if hosted.dirty {
                 continue;
             }

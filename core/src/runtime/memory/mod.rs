@@ -24,15 +24,17 @@ const CACHE_PARTS: u64 = 1;
 const PENDING_PARTS: u64 = 8;
 const BACKLOG_PARTS: u64 = 16;
 const BATCH_PARTS: u64 = 2;
-const OVERSIZED_CALL_PARTS: u64 = 2;
-const OVERSIZED_ENTRY_PARTS: u64 = 2;
+const COMMON_CALL_PARTS: u64 = 1;
+const COMMON_ENTRY_PARTS: u64 = 2;
+const RESERVED_CALL_PARTS: u64 = 1;
 const RESERVED_ENTRY_PARTS: u64 = 1;
 const PARTS: u64 = CACHE_PARTS
     + PENDING_PARTS
     + BACKLOG_PARTS
     + BATCH_PARTS
-    + OVERSIZED_CALL_PARTS
-    + OVERSIZED_ENTRY_PARTS
+    + COMMON_CALL_PARTS
+    + COMMON_ENTRY_PARTS
+    + RESERVED_CALL_PARTS
     + RESERVED_ENTRY_PARTS;
 
 /// The pools of a node. Callers' threads count what is pending, and the event loop the rest.
@@ -41,10 +43,14 @@ pub(crate) struct Budget {
     cache: Pool,
     backlog: Pool,
     batches: Pool,
-    oversized_calls: Turns,
-    oversized_entries: Turns,
+    common: Oversized,
     /// For the library's own state machines, which must not wait for those of the program.
-    reserved_entries: Turns,
+    reserved: Oversized,
+}
+
+struct Oversized {
+    calls: Turns,
+    entries: Turns,
 }
 
 struct Pool {
@@ -76,21 +82,27 @@ impl Budget {
             cache: pool(CACHE_PARTS),
             backlog: pool(BACKLOG_PARTS),
             batches: pool(BATCH_PARTS),
-            oversized_calls: turns(OVERSIZED_CALL_PARTS),
-            oversized_entries: turns(OVERSIZED_ENTRY_PARTS),
-            reserved_entries: turns(RESERVED_ENTRY_PARTS),
+            common: Oversized {
+                calls: turns(COMMON_CALL_PARTS),
+                entries: turns(COMMON_ENTRY_PARTS),
+            },
+            reserved: Oversized {
+                calls: turns(RESERVED_CALL_PARTS),
+                entries: turns(RESERVED_ENTRY_PARTS),
+            },
         }
     }
 
     /// The limits of a replica's next drain, which [`Budget::count`] must follow.
     pub(super) fn shares(&self, account: &Account) -> MemoryShares {
-        let (own, entries) = (account.counted, self.turns_for_entries(account));
+        let (own, Oversized { calls, entries }) =
+            (account.counted, self.oversized(account.threads));
         MemoryShares {
             cache_bytes: self.cache.share(own.cache_bytes),
             pending_bytes: self.pending.assured_share(own.pending_bytes),
             backlog_bytes: self.backlog.assured_share(own.backlog_bytes),
             batch_bytes: self.batches.assured_share(own.batch_bytes),
-            admits_oversized_call: self.oversized_calls.admits(account.key),
+            admits_oversized_call: calls.admits(account.key),
             admits_oversized_entry: match own.oversized_entry {
                 // The turn ends with its entry, and the next entry may need another.
                 Some(OversizedEntry::Held { .. }) => entries.is_free(),
@@ -108,7 +120,7 @@ impl Budget {
         if counted.oversized_entry == used.oversized_entry {
             return;
         }
-        let (key, turns) = (account.key, self.turns_for_entries(account));
+        let (key, turns) = (account.key, &self.oversized(account.threads).entries);
         let was_held = matches!(counted.oversized_entry, Some(OversizedEntry::Held { .. }));
         if was_held || used.oversized_entry.is_none() {
             turns.leave(key);
@@ -126,21 +138,26 @@ impl Budget {
         }
     }
 
-    /// A caller waits for room for an oversized call. Call it at every tick, to keep the group's
-    /// place in the queue.
-    pub(super) fn ask_for_turn(&self, account: &Account, call_bytes: u64) {
-        self.oversized_calls.ask(account.key, call_bytes);
+    /// Queues the group while a caller waits for room for an oversized call of `call_bytes`, and no
+    /// longer: a turn that nobody takes delays the others. Call it at every tick.
+    pub(super) fn note_waiter(&self, account: &Account, call_bytes: Option<u64>) {
+        let turns = &self.oversized(account.threads).calls;
+        match call_bytes {
+            Some(bytes) => turns.ask(account.key, bytes),
+            None => turns.stop_waiting(account.key),
+        }
     }
 
     /// Frees the turns of calls that were not repeated. Call it once per election timeout.
     pub(super) fn expire_turns(&self) {
-        self.oversized_calls.expire();
+        self.common.calls.expire();
+        self.reserved.calls.expire();
     }
 
-    fn turns_for_entries(&self, account: &Account) -> &Turns {
-        match account.threads {
-            ThreadPool::Common => &self.oversized_entries,
-            ThreadPool::Reserved => &self.reserved_entries,
+    fn oversized(&self, threads: ThreadPool) -> &Oversized {
+        match threads {
+            ThreadPool::Common => &self.common,
+            ThreadPool::Reserved => &self.reserved,
         }
     }
 }

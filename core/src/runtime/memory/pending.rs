@@ -3,7 +3,8 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::Arc;
 
-use super::{Budget, GROUP_BYTES_MIN};
+use super::{Budget, Turns, GROUP_BYTES_MIN};
+use crate::machine::ThreadPool;
 use crate::types::ids::GroupKey;
 
 /// A bit of [`PendingBytes::shared`]: the budget no longer counts the group.
@@ -12,6 +13,7 @@ const CLOSED: u64 = 1 << 63;
 /// Any thread may add and remove calls.
 pub(crate) struct PendingBytes {
     key: GroupKey,
+    threads: ThreadPool,
     budget: Arc<Budget>,
     /// The calls that are counted in the group's share.
     shared: AtomicU64,
@@ -29,8 +31,8 @@ pub(crate) enum Refusal {
 }
 
 impl PendingBytes {
-    pub(crate) fn new(key: GroupKey, budget: Arc<Budget>) -> PendingBytes {
-        PendingBytes { key, budget, shared: 0.into(), oversized: 0.into() }
+    pub(crate) fn new(key: GroupKey, threads: ThreadPool, budget: Arc<Budget>) -> PendingBytes {
+        PendingBytes { key, threads, budget, shared: 0.into(), oversized: 0.into() }
     }
 
     pub(crate) fn get(&self) -> u64 {
@@ -59,7 +61,7 @@ impl PendingBytes {
             Err(Refusal::Limit)
         } else if own_bytes <= share_bytes {
             if bytes > GROUP_BYTES_MIN {
-                self.budget.oversized_calls.withdraw(self.key, bytes);
+                self.turns().withdraw(self.key, bytes);
             }
             return Ok(());
         } else if bytes > GROUP_BYTES_MIN {
@@ -71,8 +73,12 @@ impl PendingBytes {
         result
     }
 
+    fn turns(&self) -> &Turns {
+        &self.budget.oversized(self.threads).calls
+    }
+
     fn take_turn(&self, bytes: u64, has_leader: bool) -> Result<(), Refusal> {
-        let turns = &self.budget.oversized_calls;
+        let turns = self.turns();
         if !turns.take(self.key, bytes, has_leader) {
             return Err(Refusal::Budget);
         }
@@ -90,9 +96,9 @@ impl PendingBytes {
         if bytes <= GROUP_BYTES_MIN || oversized.compare_exchange(bytes, 0, order, order).is_err() {
             return self.remove_shared(bytes);
         }
-        self.budget.oversized_calls.leave(self.key);
+        self.turns().leave(self.key);
         // The group's next oversized call may wait for this one.
-        self.budget.oversized_calls.notify(self.key);
+        self.turns().notify(self.key);
     }
 
     fn remove_shared(&self, bytes: u64) {
@@ -108,7 +114,7 @@ impl PendingBytes {
         let before = self.shared.fetch_or(CLOSED, Ordering::Relaxed);
         if before & CLOSED == 0 {
             self.budget.pending.replace(before, 0);
-            self.budget.oversized_calls.leave(self.key);
+            self.turns().leave(self.key);
         }
     }
 }
@@ -117,14 +123,15 @@ impl PendingBytes {
 mod tests {
     use super::super::Account;
     use super::*;
-    use crate::machine::ThreadPool;
 
     const MIB: u64 = 1 << 20;
 
-    /// 16 MiB are for the shares, and 4 MiB for oversized calls.
+    /// 16 MiB are for the shares, and 2 MiB for oversized calls.
     fn groups<const COUNT: usize>() -> [PendingBytes; COUNT] {
         let budget = Arc::new(Budget::new(64 * MIB, Arc::new(drop)));
-        std::array::from_fn(|key| PendingBytes::new(key as GroupKey, budget.clone()))
+        std::array::from_fn(|key| {
+            PendingBytes::new(key as GroupKey, ThreadPool::Common, budget.clone())
+        })
     }
 
     fn add(group: &PendingBytes, bytes: u64) -> Result<(), Refusal> {

@@ -96,6 +96,14 @@ impl Turns {
         self.advance(state);
     }
 
+    /// Gives up the group's place in the queue, but not a turn.
+    pub(super) fn stop_waiting(&self, key: GroupKey) {
+        let mut state = self.state.lock();
+        if state.claims.get(&key).is_some_and(|it| matches!(it.stage, Stage::Waiting { .. })) {
+            self.remove(&mut state, key);
+        }
+    }
+
     /// The group has found room for `bytes` elsewhere. It no longer waits, unless for more.
     pub(super) fn withdraw(&self, key: GroupKey, bytes: u64) {
         let mut state = self.state.lock();
@@ -227,6 +235,17 @@ mod tests {
         (1..=4).for_each(|key| turns.leave(key));
         assert_eq!(*notified.lock(), [5, 6]);
         assert_eq!([99, 100, 101].map(|key| turns.take(key, 50, true)), [true, true, false]);
+    }
+
+    #[test]
+    fn a_group_that_no_longer_waits_gets_no_turn_but_keeps_one_that_it_has() {
+        let (turns, notified) = full();
+        (5..8).for_each(|key| turns.ask(key, 50));
+        turns.leave(1);
+        [2, 5, 6].into_iter().for_each(|key| turns.stop_waiting(key));
+        assert!(turns.admits(5) && !turns.is_free());
+        turns.leave(3);
+        assert_eq!(*notified.lock(), [5, 7]);
     }
 
     #[test]

@@ -312,7 +312,7 @@ impl NodeHandle {
         self.check_state_deleted(options.group_id)?;
         let key = self.next_key.fetch_add(1, Ordering::Relaxed);
         let group = GroupHandle::new(key, options, self.options.tick_ms);
-        let mut group = group.on_node(self.budget.clone(), charter);
+        let mut group = group.on_node(self.budget.clone(), machine.pool, charter);
         group.metrics = Arc::new(GroupMetrics::new(self.counters.clone()));
         let group = Arc::new(group);
         // This runs the program's code. If that panics, the group id must remain free.

@@ -283,10 +283,10 @@ impl Member {
         }
     }
 
-    /// Returns whether other writes are pending. If a write is refused although none is, it waits
-    /// for other groups, and may hold up the smaller writes behind it. So that wait is limited.
+    /// Returns whether other writes are pending. If a write is refused although none is, it would
+    /// wait for other groups, and hold up the smaller writes behind it.
     async fn wait_for_room(&self, end: Deadline<'_>) -> Result<bool> {
-        match self.group.wait_for_room(end.at_most(self.election_timeout).left()).await {
+        match self.group.wait_for_room(end.at_most(self.election_timeout / 10).left()).await {
             Err(error) if error.code != Code::Timeout => Err(without_effect(error)),
             _ => Ok(self.group.status()?.pending_bytes > 0),
         }
