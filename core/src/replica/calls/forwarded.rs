@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::deliberate::{is_on, Bug};
 use crate::replica::data::entry::ProposalId;
-use crate::types::ids::{RaftId, Term};
+use crate::types::ids::{Index, RaftId, Term};
 use crate::types::packed::vacant;
 
 #[derive(Default, Serialize, Deserialize)]
@@ -19,6 +19,19 @@ pub struct Forwarded {
     /// resends its proposals after losing its connection, and duplicates must not be appended.
     last: BTreeMap<RaftId, (u64, u64)>,
     term: Term,
+    exemption: Exemption,
+}
+
+/// The leader appends once although its backlog exceeds the group's share. That is not repeated
+/// until those entries are applied, so the backlog stays bounded.
+#[derive(Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+enum Exemption {
+    #[default]
+    Unused,
+    Due,
+    Used {
+        last_index: Index,
+    },
 }
 
 impl Forwarded {
@@ -35,6 +48,7 @@ impl Forwarded {
     pub fn is_new(&mut self, term: Term, id: &ProposalId) -> bool {
         if std::mem::replace(&mut self.term, term) != term {
             self.last.clear();
+            self.exemption = Exemption::Unused;
         }
         let last = self.last.entry(id.raft_id).or_default();
         let is_new = (id.boot, id.sequence) > *last;
@@ -45,6 +59,31 @@ impl Forwarded {
     pub fn push(&mut self, id: ProposalId, data: Bytes) {
         self.bytes += data.len() as u64;
         self.queue.push_back((id, data));
+    }
+
+    pub fn may_exempt(&self, applied: Index) -> bool {
+        match self.exemption {
+            Exemption::Unused => true,
+            Exemption::Due => false,
+            Exemption::Used { last_index } => applied >= last_index,
+        }
+    }
+
+    /// Like `push`, for a proposal that the next drain appends whatever the backlog is.
+    pub fn exempt(&mut self, id: ProposalId, data: Bytes) {
+        self.exemption = Exemption::Due;
+        self.push(id, data);
+    }
+
+    pub fn is_exempt(&self) -> bool {
+        self.exemption == Exemption::Due
+    }
+
+    /// The leader has appended what it could, up to `last_index`.
+    pub fn end_exemption(&mut self, last_index: Index) {
+        if self.is_exempt() {
+            self.exemption = Exemption::Used { last_index };
+        }
     }
 
     /// Takes the next proposal, and the following ones that fit into `bytes_max` with it.
@@ -64,6 +103,9 @@ impl Forwarded {
 
     pub fn take_all(&mut self) -> Vec<ProposalId> {
         self.bytes = 0;
+        if self.is_exempt() {
+            self.exemption = Exemption::Unused;
+        }
         self.queue.drain(..).map(|(id, _)| id).collect()
     }
 }

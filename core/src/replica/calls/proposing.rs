@@ -29,6 +29,16 @@ const UNCOMMITTED_BYTES_MAX: u64 = 24 << 20;
 /// Limit on concurrent ReadIndex requests on a leader.
 const READS_MAX: usize = 1_024;
 
+/// What a leader does with a message of forwarded proposals.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Reception {
+    Queued,
+    /// It is too large to wait in memory, and small proposals may keep the backlog beyond the
+    /// group's share for good. So it is appended all the same, and waits in the log.
+    Exempt,
+    Refused,
+}
+
 /// Borrows the parts that handling calls needs, for one step.
 pub struct CallHandler<'a, C> {
     pub cx: &'a mut Context<C>,
@@ -94,12 +104,21 @@ impl<C> CallHandler<'_, C> {
         let share_bytes = if is_shared { room_bytes.div_ceil(2) } else { room_bytes };
         self.append_forwarded(share_bytes);
         self.append_own(share_bytes);
+        self.calls.forwarded.end_exemption(self.consensus.last_index());
     }
 
     /// How many more bytes the leader may append before it waits for its log, its state machine or
     /// a commit. The last entry may exceed that.
     fn append_room(&self) -> u64 {
-        if self.cx.outbox.space().admission != Admission::Admitted || lags(self.cx, self.machine) {
+        match lags(self.cx, self.machine) && !self.calls.forwarded.is_exempt() {
+            true => 0,
+            false => self.log_room(),
+        }
+    }
+
+    /// Like `append_room`, regardless of the state machine.
+    fn log_room(&self) -> u64 {
+        if self.cx.outbox.space().admission != Admission::Admitted {
             return 0;
         }
         let uncommitted_max = match is_on(Bug::AdmitAnyBytes) {
@@ -181,15 +200,7 @@ impl<C> CallHandler<'_, C> {
     /// Takes proposals from a follower. They are appended in the `term` that they were sent for, or
     /// refused.
     pub fn on_forwarded(&mut self, from: RaftId, term: Term, proposals: Vec<Bytes>) {
-        let group = &self.cx.options.group;
-        let bytes_max = group.proposal_bytes_max as usize + PROPOSAL_ID_BYTES_MAX;
-        let followers = (self.members.membership().members.len() as u64).saturating_sub(1).max(1);
-        let waiting_bytes = self.calls.forwarded.bytes();
-        // What the next drain appends may exceed the share, or a large proposal would never pass.
-        let must_wait = self.append_room() == 0 || self.consensus.transferee().is_some();
-        let held_bytes = waiting_bytes + if must_wait { total_bytes(&proposals) } else { 0 };
-        let is_full = waiting_bytes / followers > group.pending_bytes_max
-            || held_bytes > self.cx.shares.backlog_bytes;
+        let bytes_max = self.cx.options.group.proposal_bytes_max as usize + PROPOSAL_ID_BYTES_MAX;
         let id_of = |data: &Bytes| {
             let (id, id_bytes) = ProposalId::read(data)?;
             (id.raft_id == from && (id_bytes + 1..=bytes_max).contains(&data.len())).then_some(id)
@@ -200,16 +211,40 @@ impl<C> CallHandler<'_, C> {
         if !self.consensus.leads() || self.consensus.term() != term {
             return self.refuse(&ids, Code::NotLeader);
         }
-        let mut refused = Vec::new();
+        let (reception, mut refused) = (self.reception(total_bytes(&proposals)), Vec::new());
         for (id, data) in ids.into_iter().zip(proposals) {
             // A proposal that is refused counts as received: the refusal is final.
             match self.calls.forwarded.is_new(term, &id) {
-                true if is_full => refused.push(id),
+                true if reception == Reception::Refused => refused.push(id),
+                true if reception == Reception::Exempt => self.calls.forwarded.exempt(id, data),
                 true => self.calls.forwarded.push(id, data),
                 false => {}
             }
         }
         self.refuse(&refused, Code::Busy);
+    }
+
+    /// What becomes of a message with `bytes` of forwarded proposals.
+    fn reception(&self, bytes: u64) -> Reception {
+        let (group, share_bytes) = (&self.cx.options.group, self.cx.shares.backlog_bytes);
+        let followers = (self.members.membership().members.len() as u64).saturating_sub(1).max(1);
+        let waiting_bytes = self.calls.forwarded.bytes();
+        if waiting_bytes / followers > group.pending_bytes_max || waiting_bytes > share_bytes {
+            return Reception::Refused;
+        }
+        let can_append = self.log_room() > 0 && self.consensus.transferee().is_none();
+        // What the next drain appends may exceed the share, or a large proposal would never pass.
+        if waiting_bytes + bytes <= share_bytes || can_append && self.append_room() > 0 {
+            return Reception::Queued;
+        }
+        let is_exempt = can_append
+            && bytes > share_bytes / 2
+            && self.machine.unapplied_bytes() <= group.unapplied_bytes_max
+            && self.calls.forwarded.may_exempt(self.machine.applied());
+        match is_exempt {
+            true => Reception::Exempt,
+            false => Reception::Refused,
+        }
     }
 
     fn refuse_forwarded(&mut self, code: Code) {

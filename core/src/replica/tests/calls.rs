@@ -319,6 +319,24 @@ fn a_leader_appends_a_forwarded_proposal_beyond_its_share_but_does_not_let_it_wa
     assert_eq!(world.code(refused), (Code::Busy, Outcome::Rejected));
 }
 
+#[test]
+fn a_leader_that_lags_appends_one_forwarded_proposal_that_is_too_large_to_wait() {
+    let mut world = World::formed(3);
+    let shares = MemoryShares { backlog_bytes: 100, ..MemoryShares::UNLIMITED };
+    world.node_mut(1).replica.as_mut().unwrap().set_shares(shares);
+    for _ in 0..2 {
+        let [backlog, large, second, own] = [1, 2, 3, 1].map(|node_id| {
+            let call = world.propose(node_id, &"x".repeat(200));
+            world.settle_without_machines();
+            (call, world.status(1).last_index)
+        });
+        assert_eq!([large.1, second.1, own.1], [backlog.1 + 1; 3]);
+        assert_eq!(world.code(second.0), (Code::Busy, Outcome::Rejected));
+        world.settle();
+        assert!([backlog, large, own].iter().all(|(call, _)| world.outcome(*call).is_ok()));
+    }
+}
+
 /// Fills all disks. The leader stays then, since no other member is better off.
 fn fill_all_disks(world: &mut World) {
     (1..=3).for_each(|node_id| world.step(node_id, space(Admission::Full)));
