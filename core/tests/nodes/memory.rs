@@ -21,7 +21,8 @@ static LARGE_CALL: [u8; 200 << 10] = [1; 200 << 10];
 fn open(folder: &Folder, memory_bytes_max: u64) -> Node {
     // Health reports a wait after an election timeout.
     let options = NodeOptions { memory_bytes_max, election_ticks: 50, ..node_options(folder, 1) };
-    Node::open(options).unwrap()
+    // The log asks for no snapshots, which would pause the groups.
+    Node::open(NodeOptions { segment_bytes: 16 << 20, ..options }).unwrap()
 }
 
 fn alone(node: &Node, group_id: u64) -> GroupOptions {
@@ -194,7 +195,18 @@ fn state_machines_that_save_do_not_hold_the_turns_of_the_others() {
         (group, call)
     };
     let saving: Vec<_> = (1..=4).map(start_saving).collect();
-    start_with(&node, 5, Box::new(|| Ok(()))).propose(&LARGE_ENTRY).wait().unwrap();
+    eventually("the pauses to count as long", || {
+        let problems = node.health().unwrap().problems;
+        (problems.iter().filter(|it| it.contains("has been saving")).count() == 4).then_some(())
+    });
+    for (group, _) in &saving {
+        if group.propose(&LARGE_CALL).on_complete(drop).is_err() {
+            group.wait_for_room(TIMEOUT).on_complete(drop).unwrap();
+        }
+    }
+    let healthy = start_with(&node, 5, Box::new(|| Ok(())));
+    healthy.propose(&LARGE_ENTRY).wait().unwrap();
+    healthy.propose(&LARGE_CALL).wait().unwrap();
     drop(closed);
     saving.into_iter().for_each(|(_group, call)| drop(call.wait().unwrap()));
 }

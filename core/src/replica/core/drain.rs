@@ -37,7 +37,10 @@ impl<C> Replica<C> {
             self.accept_offered_state();
             self.feed_machine();
             self.with_snapshots(|snapshots| snapshots.compact_if_deferred());
-            self.with_calls(|calls| calls.complete_waiters());
+            if self.calls.has_waiters() {
+                let can_progress = self.diagnosis().can_progress();
+                self.with_calls(|calls| calls.complete_waiters(can_progress));
+            }
         }
         self.take_snapshot_if_due();
         if let Some(consensus) = self.phase.consensus_mut() {

@@ -188,11 +188,10 @@ impl<C> Replica<C> {
         }
     }
 
-    /// The size of an oversized call for which a caller waits for room, unless it must wait for a
-    /// leader anyway.
+    /// The size of an oversized call for which a caller waits for room, unless the group could not
+    /// complete it anyway.
     pub(crate) fn oversized_call_bytes(&self) -> Option<u64> {
-        let has_leader = self.phase.consensus().is_some_and(|raft| raft.leader() != RaftId::NONE);
-        self.calls.oversized_bytes(&self.cx).filter(|_| has_leader)
+        self.calls.oversized_bytes(&self.cx).filter(|_| self.diagnosis().can_progress())
     }
 
     /// Limits that from the next drain on. There is no limit at first.

@@ -24,7 +24,8 @@ use crate::types::message::{Completion, Envelope, PeerIdentity, PeerMessage};
 const REFUSAL_CHARS_MAX: usize = 512;
 
 const OTHER_GROUPS: &str = "the pending calls of this node's other groups leave too little of \
-    `memory_bytes_max` for the call that was refused";
+    `memory_bytes_max` for the call that was refused: look for stalled groups in `health`, or \
+    raise the limit";
 
 impl<C> Replica<C> {
     /// An error puts the replica out of service.
@@ -219,9 +220,11 @@ impl<C> Replica<C> {
         }
         if self.calls.are_waiters_late(self.cx.now()) {
             let overload = overload(&self.cx, &self.machine).filter(|_| self.phase.leads());
+            let waits_for_others =
+                self.calls.waits_for_other_groups(&self.cx) && self.diagnosis().can_progress();
             let why = match overload {
                 Some(overload) => overload.message,
-                None if self.calls.waits_for_other_groups(&self.cx) => OTHER_GROUPS.to_string(),
+                None if waits_for_others => OTHER_GROUPS.to_string(),
                 None => self.diagnosis().describe_delay(),
             };
             self.calls.expire_waiters(&mut self.cx, &why);

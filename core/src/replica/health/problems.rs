@@ -10,11 +10,11 @@ use crate::replica::calls::{overload, WAIT_SAMPLES};
 use crate::replica::data::clock::Tick;
 use crate::replica::data::membership::{ConfiguredRole, Member};
 use crate::replica::data::memory::OversizedEntry;
-use crate::replica::data::report::Impairment;
+use crate::replica::data::report::{Impairment, PauseLength};
 use crate::replica::data::snapshot::FORMATION_INDEX;
 use crate::replica::members::{Phase, Roster};
 use crate::types::error::{Code, Error};
-use crate::types::ids::NodeId;
+use crate::types::ids::{NodeId, RaftId};
 
 /// One thing that keeps a replica from serving.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -105,6 +105,8 @@ pub struct Condition {
     pub was_removed: bool,
     /// It leads, or has heard its leader within an election timeout.
     pub hears_leader: bool,
+    /// See [`Diagnosis::can_progress`].
+    pub can_progress: bool,
 }
 
 /// Changes when the [`Condition`] does, ignoring the numbers in its descriptions. Computing it does
@@ -115,6 +117,7 @@ pub struct ConditionKey {
     problems: u32,
     is_released: bool,
     was_removed: bool,
+    can_progress: bool,
     connections_lost: u64,
     changes: usize,
 }
@@ -144,6 +147,7 @@ impl<C> Diagnosis<'_, C> {
             has_lost_state: self.machine.loss().is_some(),
             hears_leader: self.roster().is_some_and(|roster| roster.hears_leader()),
             was_removed: self.cx.meta.was_removed,
+            can_progress: key.can_progress,
         }
     }
 
@@ -153,9 +157,20 @@ impl<C> Diagnosis<'_, C> {
             problems: self.problems().fold(0, |bits, problem| bits | 1 << problem as u32),
             is_released: leader_report.is_some_and(|report| report.can_stop),
             was_removed: self.cx.meta.was_removed,
+            can_progress: self.can_progress(),
             connections_lost: self.members.peers().connections_lost(),
             changes: self.changes.count(),
         }
+    }
+
+    /// False if a new proposal is known to stay pending for long: there is no leader, the leader
+    /// commits nothing, or a long snapshot pauses the state machine.
+    pub fn can_progress(&self) -> bool {
+        let is_in_long_pause =
+            self.is_paused() && self.snapshots.pause_length(self.cx) == PauseLength::Long;
+        self.phase.consensus().is_some_and(|raft| raft.leader() != RaftId::NONE)
+            && !self.has(Problem::Stalled)
+            && !is_in_long_pause
     }
 
     /// The first lasting problem of this replica.

@@ -239,9 +239,9 @@ impl GroupHandle {
     pub(crate) fn reserve(&self, count: usize, bytes: usize) -> Result<()> {
         let counted = self.pending_count.fetch_add(count, Ordering::Relaxed) + count;
         let options = &self.options;
-        let has_leader = || self.view().status.leader.is_some();
+        let can_progress = || self.view().condition.as_ref().is_some_and(|it| it.can_progress);
         let added = match counted as u64 <= options.pending_count_max {
-            true => self.pending_bytes.add(bytes as u64, options.pending_bytes_max, has_leader),
+            true => self.pending_bytes.add(bytes as u64, options.pending_bytes_max, can_progress),
             false => Err(Refusal::Limit),
         };
         let Err(refusal) = added else { return Ok(()) };
@@ -268,6 +268,11 @@ impl GroupHandle {
             Refusal::Budget => format!(
                 "group {group_id} has {pending_bytes} bytes pending, and no room for {bytes} more \
                  in its share of this node's `memory_bytes_max`: wait for room"
+            ),
+            Refusal::Turn => format!(
+                "a call of {bytes} bytes exceeds what is left of the share of group {group_id} in \
+                 this node's `memory_bytes_max`, and no turn for such a call is free: wait for \
+                 room; if that takes long, look for stalled groups in `health`, or raise the limit"
             ),
         };
         Err(Error::rejected(Code::Busy, message))

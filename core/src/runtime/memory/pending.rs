@@ -26,8 +26,10 @@ pub(crate) struct PendingBytes {
 pub(crate) enum Refusal {
     /// The group's own limit is reached.
     Limit,
-    /// The group's share is full, and the call gets no turn.
+    /// The group's share is full, and the call is too small to take a turn.
     Budget,
+    /// The call is oversized, and gets no turn.
+    Turn,
 }
 
 impl PendingBytes {
@@ -44,7 +46,7 @@ impl PendingBytes {
         &self,
         bytes: u64,
         bytes_max: u64,
-        has_leader: impl FnOnce() -> bool,
+        can_progress: impl FnOnce() -> bool,
     ) -> Result<(), Refusal> {
         if bytes == 0 {
             return Ok(());
@@ -65,7 +67,7 @@ impl PendingBytes {
             }
             return Ok(());
         } else if bytes > GROUP_BYTES_MIN {
-            self.take_turn(bytes, has_leader())
+            self.take_turn(bytes, can_progress())
         } else {
             Err(Refusal::Budget)
         };
@@ -77,10 +79,10 @@ impl PendingBytes {
         &self.budget.oversized(self.threads).calls
     }
 
-    fn take_turn(&self, bytes: u64, has_leader: bool) -> Result<(), Refusal> {
+    fn take_turn(&self, bytes: u64, can_progress: bool) -> Result<(), Refusal> {
         let turns = self.turns();
-        if !turns.take(self.key, bytes, has_leader) {
-            return Err(Refusal::Budget);
+        if !turns.take(self.key, bytes, can_progress) {
+            return Err(Refusal::Turn);
         }
         self.oversized.store(bytes, Ordering::Relaxed);
         // The lock of `turns` orders this after a `close` that has not seen the turn.
@@ -143,7 +145,7 @@ mod tests {
         let [quiet, busy @ ..] = groups::<20>();
         busy.iter().for_each(|group| while add(group, 1 << 10).is_ok() {});
         assert_eq!(add(&quiet, 16 * MIB), Ok(()));
-        assert_eq!(add(&quiet, 16 * MIB), Err(Refusal::Budget));
+        assert_eq!(add(&quiet, 16 * MIB), Err(Refusal::Turn));
         assert_eq!(add(&quiet, 4 << 10), Ok(()));
         assert_eq!(add(&quiet, 16 << 10), Err(Refusal::Budget));
         assert_eq!(quiet.add(1, 16 * MIB, || true), Err(Refusal::Limit));
@@ -155,7 +157,7 @@ mod tests {
     fn a_large_call_passes_the_small_ones_that_fill_the_share_of_its_own_group() {
         let [group] = groups();
         while add(&group, 8 << 10).is_ok() {}
-        assert_eq!([MIB, MIB].map(|bytes| add(&group, bytes)), [Ok(()), Err(Refusal::Budget)]);
+        assert_eq!([MIB, MIB].map(|bytes| add(&group, bytes)), [Ok(()), Err(Refusal::Turn)]);
     }
 
     #[test]
