@@ -149,7 +149,8 @@ fn a_large_call_gets_its_turn_beside_groups_that_make_one_after_another() {
 
     eventually("its turn", || {
         let is_made = quiet.propose(&LARGE_CALL).wait().is_ok();
-        quiet.wait_for_room(TIMEOUT).wait().unwrap();
+        // One tick, which is how long a store waits by default.
+        let _ = quiet.wait_for_room(Duration::from_millis(10)).wait();
         is_made.then_some(())
     });
     node.close().wait().unwrap();
@@ -169,6 +170,30 @@ fn groups_without_a_leader_and_calls_that_were_given_up_leave_turns_for_the_othe
         }
     }
     (0..20).for_each(|_| drop(healthy.propose(&LARGE_CALL).wait().unwrap()));
+}
+
+#[test]
+fn state_machines_that_are_stuck_leave_turns_for_the_calls_of_the_others() {
+    let folder = Folder::new();
+    let node = open(&folder, 1 << 20);
+    let gate = Arc::new(RwLock::new(()));
+    let start_stuck = |group_id| {
+        let gate = gate.clone();
+        start_with(&node, group_id, Box::new(move || gate.read().map(drop).or(Ok(()))))
+    };
+    let stuck: Vec<Group> = (1..=6).map(start_stuck).collect();
+    let _closed = gate.write().unwrap();
+    stuck.iter().for_each(|group| group.propose(b"small").on_complete(drop).unwrap());
+    eventually("health to report them", || {
+        let problems = node.health().unwrap().problems;
+        (problems.iter().filter(|it| it.contains("has applied nothing")).count() == 6).then_some(())
+    });
+    for group in &stuck {
+        if group.propose(&LARGE_CALL).on_complete(drop).is_err() {
+            group.wait_for_room(TIMEOUT).on_complete(drop).unwrap();
+        }
+    }
+    start_with(&node, 7, Box::new(|| Ok(()))).propose(&LARGE_CALL).wait().unwrap();
 }
 
 #[test]

@@ -28,6 +28,8 @@ struct Waiter<C> {
 pub struct RoomWaiters<C> {
     #[serde(with = "vacant")]
     waiting: Vec<Waiter<C>>,
+    /// The most that one of them wants.
+    wanted_bytes_max: u64,
     /// A follower does not know when its leader has room again, so it pauses after each refusal.
     paused_until: Tick,
     /// The length of the last pause. It doubles until the leader accepts a proposal.
@@ -36,7 +38,7 @@ pub struct RoomWaiters<C> {
 
 impl<C> RoomWaiters<C> {
     pub fn new() -> RoomWaiters<C> {
-        RoomWaiters { waiting: Vec::new(), paused_until: 0, pause_ticks: 0 }
+        RoomWaiters { waiting: Vec::new(), wanted_bytes_max: 0, paused_until: 0, pause_ticks: 0 }
     }
 
     pub fn is_empty(&self) -> bool {
@@ -44,6 +46,7 @@ impl<C> RoomWaiters<C> {
     }
 
     pub fn add(&mut self, call: C, deadline: Tick, wanted: Wanted) {
+        self.wanted_bytes_max = self.wanted_bytes_max.max(wanted.bytes);
         self.waiting.push(Waiter { call, deadline, wanted });
     }
 
@@ -77,7 +80,7 @@ impl<C> RoomWaiters<C> {
     }
 
     pub fn wanted_bytes_max(&self) -> u64 {
-        self.waiting.iter().map(|waiter| waiter.wanted.bytes).max().unwrap_or(0)
+        self.wanted_bytes_max
     }
 
     pub fn is_late(&self, now: Tick) -> bool {
@@ -98,6 +101,7 @@ impl<C> RoomWaiters<C> {
         let (due, others): (Vec<_>, _) =
             std::mem::take(&mut self.waiting).into_iter().partition(is_due);
         self.waiting = others;
+        self.wanted_bytes_max = self.waiting.iter().map(|it| it.wanted.bytes).max().unwrap_or(0);
         due.into_iter().map(|waiter| waiter.call)
     }
 }

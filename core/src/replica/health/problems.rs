@@ -14,7 +14,7 @@ use crate::replica::data::report::{Impairment, PauseLength};
 use crate::replica::data::snapshot::FORMATION_INDEX;
 use crate::replica::members::{Phase, Roster};
 use crate::types::error::{Code, Error};
-use crate::types::ids::{NodeId, RaftId};
+use crate::types::ids::NodeId;
 
 /// One thing that keeps a replica from serving.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -85,6 +85,19 @@ const NOT_READY: [Problem; 13] = [
     Problem::ProposalsWait,
 ];
 
+/// While a replica has one of these, no proposal of its own completes.
+const BLOCKING: [Problem; 9] = [
+    Problem::OutOfService,
+    Problem::LostState,
+    Problem::RestoreDelayed,
+    Problem::MachineStuck,
+    Problem::NoLeader,
+    Problem::Stalled,
+    Problem::Unheard,
+    Problem::Restoring,
+    Problem::Opening,
+];
+
 impl Problem {
     fn all() -> impl Iterator<Item = Problem> {
         [Problem::OutOfService].into_iter().chain(WARNINGS).chain(NOT_READY)
@@ -153,23 +166,28 @@ impl<C> Diagnosis<'_, C> {
 
     pub fn condition_key(&self) -> ConditionKey {
         let leader_report = self.roster().and_then(|roster| roster.leader_report());
-        ConditionKey {
+        let key = ConditionKey {
             problems: self.problems().fold(0, |bits, problem| bits | 1 << problem as u32),
             is_released: leader_report.is_some_and(|report| report.can_stop),
             was_removed: self.cx.meta.was_removed,
-            can_progress: self.can_progress(),
+            can_progress: false,
             connections_lost: self.members.peers().connections_lost(),
             changes: self.changes.count(),
-        }
+        };
+        ConditionKey { can_progress: self.can_progress_with(|problem| key.has(problem)), ..key }
     }
 
-    /// False if a new proposal is known to stay pending for long: there is no leader, the leader
-    /// commits nothing, or a long snapshot pauses the state machine.
+    /// False if a new proposal is known to stay pending for long: the replica has a
+    /// [blocking](BLOCKING) problem, is not a member yet, or is paused by a long snapshot.
     pub fn can_progress(&self) -> bool {
+        self.can_progress_with(|problem| self.has(problem))
+    }
+
+    fn can_progress_with(&self, has: impl Fn(Problem) -> bool) -> bool {
         let is_in_long_pause =
             self.is_paused() && self.snapshots.pause_length(self.cx) == PauseLength::Long;
-        self.phase.consensus().is_some_and(|raft| raft.leader() != RaftId::NONE)
-            && !self.has(Problem::Stalled)
+        self.roster().is_some_and(|roster| roster.own_member().is_some())
+            && !BLOCKING.into_iter().any(has)
             && !is_in_long_pause
     }
 

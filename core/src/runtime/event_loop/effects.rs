@@ -63,7 +63,7 @@ impl EventLoop {
             let Some(hosted) = self.groups.get_mut(&key) else { continue };
             hosted.dirty = false;
             let Stage::Running(replica) = &mut hosted.stage else { continue };
-            replica.set_shares(self.node.budget.shares(&hosted.memory));
+            self.node.budget.prepare(&mut hosted.memory, replica);
             replica.drain(&mut effects);
             if hosted.asleep.is_some() {
                 replica.shrink();

@@ -169,11 +169,10 @@ impl EventLoop {
                 }
             }
             replica.step(Event::Tick { jitter: self.random.next() });
-            self.node.budget.note_waiter(&hosted.memory, replica.oversized_call_bytes());
             if hosted.dirty {
                 continue;
             }
-            replica.set_shares(self.node.budget.shares(&hosted.memory));
+            self.node.budget.prepare(&mut hosted.memory, replica);
             replica.drain(&mut effects);
             self.node.budget.count(&mut hosted.memory, replica.memory());
             // Health can change without any event, and its descriptions include durations.

@@ -16,7 +16,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 pub(crate) use self::pending::{PendingBytes, Refusal};
 use self::turns::{Notify, Turns};
 use crate::machine::ThreadPool;
-use crate::replica::{Memory, MemoryShares, OversizedEntry, GROUP_BYTES_MIN};
+use crate::replica::{Memory, MemoryShares, OversizedEntry, Replica, GROUP_BYTES_MIN};
 use crate::types::ids::GroupKey;
 
 /// An entry cache only spares reads of the log, so the caches get the least.
@@ -63,11 +63,13 @@ pub(super) struct Account {
     key: GroupKey,
     threads: ThreadPool,
     counted: Memory,
+    /// Whether a caller waited for a turn at the last drain.
+    has_waiter: bool,
 }
 
 impl Account {
     pub(super) fn new(key: GroupKey, threads: ThreadPool) -> Account {
-        Account { key, threads, counted: Memory::default() }
+        Account { key, threads, counted: Memory::default(), has_waiter: false }
     }
 }
 
@@ -93,8 +95,23 @@ impl Budget {
         }
     }
 
-    /// The limits of a replica's next drain, which [`Budget::count`] must follow.
-    pub(super) fn shares(&self, account: &Account) -> MemoryShares {
+    /// Gives a replica the limits of its next drain, which [`Budget::count`] must follow.
+    ///
+    /// Its group is queued while a caller waits for room for an oversized call, and no longer: a
+    /// turn that nobody takes delays the others. A turn that is free is thus reserved before the
+    /// drain tells the caller of it.
+    pub(super) fn prepare<C>(&self, account: &mut Account, replica: &mut Replica<C>) {
+        replica.set_shares(self.shares(account));
+        let (turns, bytes) =
+            (&self.oversized(account.threads).calls, replica.oversized_call_bytes());
+        match (std::mem::replace(&mut account.has_waiter, bytes.is_some()), bytes) {
+            (_, Some(bytes)) => turns.ask(account.key, bytes),
+            (true, None) => turns.stop_waiting(account.key),
+            (false, None) => {}
+        }
+    }
+
+    fn shares(&self, account: &Account) -> MemoryShares {
         let (own, Oversized { calls, entries }) =
             (account.counted, self.oversized(account.threads));
         MemoryShares {
@@ -135,16 +152,6 @@ impl Budget {
                 );
             }
             None => {}
-        }
-    }
-
-    /// Queues the group while a caller waits for room for an oversized call of `call_bytes`, and no
-    /// longer: a turn that nobody takes delays the others. Call it at every tick.
-    pub(super) fn note_waiter(&self, account: &Account, call_bytes: Option<u64>) {
-        let turns = &self.oversized(account.threads).calls;
-        match call_bytes {
-            Some(bytes) => turns.ask(account.key, bytes),
-            None => turns.stop_waiting(account.key),
         }
     }
 

@@ -28,7 +28,7 @@ struct State {
     claims: BTreeMap<GroupKey, Claim>,
     /// The groups that wait, by ticket.
     queue: BTreeMap<u64, GroupKey>,
-    next_ticket: u64,
+    last_ticket: u64,
     used_bytes: u64,
     /// What the turns that are not taken yet have of `used_bytes`.
     granted_bytes: u64,
@@ -44,6 +44,10 @@ struct Claim {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Stage {
     Waiting {
+        ticket: u64,
+    },
+    /// No caller waits at the moment. The next one resumes this place, unless it has expired.
+    Paused {
         ticket: u64,
     },
     /// The room is reserved, and the group has yet to take it.
@@ -96,11 +100,13 @@ impl Turns {
         self.advance(state);
     }
 
-    /// Gives up the group's place in the queue, but not a turn.
+    /// Lets the other groups pass until this one asks again. A turn that it has stays.
     pub(super) fn stop_waiting(&self, key: GroupKey) {
-        let mut state = self.state.lock();
-        if state.claims.get(&key).is_some_and(|it| matches!(it.stage, Stage::Waiting { .. })) {
-            self.remove(&mut state, key);
+        let State { claims, queue, .. } = &mut *self.state.lock();
+        let Some(claim) = claims.get_mut(&key) else { return };
+        if let Stage::Waiting { ticket } = claim.stage {
+            queue.remove(&ticket);
+            (claim.stage, claim.is_recent) = (Stage::Paused { ticket }, true);
         }
     }
 
@@ -139,6 +145,7 @@ impl Turns {
         let Some(claim) = state.claims.remove(&key) else { return };
         match claim.stage {
             Stage::Waiting { ticket } => drop(state.queue.remove(&ticket)),
+            Stage::Paused { .. } => {}
             Stage::Granted => {
                 state.granted_bytes -= self.counted(&claim);
                 state.used_bytes -= self.counted(&claim);
@@ -169,25 +176,24 @@ impl State {
         match self.claims.get(&key).map(|claim| claim.stage) {
             Some(Stage::Granted) => true,
             Some(Stage::Held) => false,
-            Some(Stage::Waiting { .. }) | None => self.used_bytes < bytes_max,
+            Some(Stage::Waiting { .. } | Stage::Paused { .. }) | None => {
+                self.used_bytes < bytes_max
+            }
         }
     }
 
     fn join(&mut self, key: GroupKey, bytes: u64) {
-        match self.claims.get_mut(&key) {
-            Some(claim) if matches!(claim.stage, Stage::Waiting { .. }) => {
-                (claim.bytes, claim.is_recent) = (bytes, true);
-            }
+        let ticket = match self.claims.get(&key).map(|claim| claim.stage) {
+            Some(Stage::Waiting { ticket } | Stage::Paused { ticket }) => ticket,
             // Asking does not prolong a turn, or a group that cannot use it would keep it for good.
-            Some(_) => {}
+            Some(Stage::Granted | Stage::Held) => return,
             None => {
-                let ticket = self.next_ticket;
-                self.next_ticket += 1;
-                self.queue.insert(ticket, key);
-                let stage = Stage::Waiting { ticket };
-                self.claims.insert(key, Claim { bytes, stage, is_recent: true });
+                self.last_ticket += 1;
+                self.last_ticket
             }
-        }
+        };
+        self.queue.insert(ticket, key);
+        self.claims.insert(key, Claim { bytes, stage: Stage::Waiting { ticket }, is_recent: true });
     }
 }
 
@@ -246,6 +252,20 @@ mod tests {
         assert!(turns.admits(5) && !turns.is_free());
         turns.leave(3);
         assert_eq!(*notified.lock(), [5, 7]);
+    }
+
+    #[test]
+    fn a_group_whose_wait_has_ended_resumes_its_place_unless_that_has_expired() {
+        let (turns, notified) = full();
+        (5..8).for_each(|key| turns.ask(key, 50));
+        turns.stop_waiting(5);
+        turns.expire();
+        turns.stop_waiting(6);
+        turns.ask(7, 50);
+        turns.expire();
+        (5..7).for_each(|key| turns.ask(key, 50));
+        (1..=2).for_each(|key| turns.leave(key));
+        assert_eq!(*notified.lock(), [6, 7]);
     }
 
     #[test]
