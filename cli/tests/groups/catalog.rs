@@ -224,8 +224,7 @@ fn a_move_back_to_a_founder_that_has_never_started_is_not_complete() {
 
 #[test]
 fn a_node_that_has_forgotten_a_group_is_taken_back_by_its_replacement() {
-    let mut cluster = Cluster::with_catalog("forgotten", 4);
-    cluster.refuse_emptied_nodes();
+    let mut cluster = Cluster::with_refusing_catalog("forgotten", 4);
     for group_id in [7, 8] {
         cluster.raftctl(1, &format!("create {group_id} 1 2 3"));
         cluster.write(3, group_id, "hello");

@@ -113,6 +113,13 @@ impl Cluster {
         Cluster::start_catalog(cluster, nodes)
     }
 
+    /// The catalog and its groups have `refuse_emptied_nodes`.
+    pub fn with_refusing_catalog(name: &str, nodes: u64) -> Cluster {
+        let cluster = Cluster::new(name);
+        cluster.programs.refuse_emptied_nodes.store(true, Ordering::SeqCst);
+        Cluster::start_catalog(cluster, nodes)
+    }
+
     fn start_catalog(mut cluster: Cluster, nodes: u64) -> Cluster {
         (1..=nodes).for_each(|node_id| cluster.open_with_catalog(node_id));
         (1..=3).for_each(|node_id| cluster.until_healthy(node_id));
@@ -143,7 +150,12 @@ impl Cluster {
         self.open(node_id);
         let factory = Registers(node_id, self.programs.clone());
         let proposal_timeout_ms = timeout.as_millis() as u64;
-        let options = GroupOptions { proposal_timeout_ms, ..self.options(CATALOG, &[1, 2, 3]) };
+        let refuse_emptied_nodes = self.programs.refuse_emptied_nodes.load(Ordering::SeqCst);
+        let options = GroupOptions {
+            proposal_timeout_ms,
+            refuse_emptied_nodes,
+            ..self.options(CATALOG, &[1, 2, 3])
+        };
         Catalog::start(self.node(node_id), options, factory).expect("the catalog starts");
     }
 
@@ -155,11 +167,6 @@ impl Cluster {
     /// Makes the callback `delete` fail on all nodes, or on none.
     pub fn refuse_deletions(&self, refuses: bool) {
         self.programs.refuses_deletions.store(refuses, Ordering::SeqCst);
-    }
-
-    /// For the groups that the catalog starts from now on.
-    pub fn refuse_emptied_nodes(&self) {
-        self.programs.refuse_emptied_nodes.store(true, Ordering::SeqCst);
     }
 
     /// Starts a group as a program without a catalog does.

@@ -341,6 +341,10 @@ impl Group {
         self.stop_with(Command::AbandonGroup { key: self.handle.key })
     }
 
+    pub(crate) fn options(&self) -> &crate::GroupOptions {
+        &self.handle.options
+    }
+
     /// The generation with which a catalog has started the group; 0 if the program has.
     pub(crate) fn generation(&self) -> Generation {
         self.handle.generation()

@@ -10,8 +10,9 @@ use std::time::{Duration, Instant};
 use super::due::Due;
 use super::machine::{entry_of, outcome_of, Applied};
 use super::state::Command;
+use super::transit::{Transit, TRANSIT_LENGTH_MAX};
 use crate::os::lock::Mutex;
-use crate::runtime::NodeHandle;
+use crate::runtime::{HealthReport, NodeHandle};
 use crate::store::waiting::{detach, unless, Deadline, Latch};
 use crate::types::charter::{Generation, Lineage, Site};
 use crate::{
@@ -21,9 +22,6 @@ use crate::{
 
 /// The first pause before something is tried again. Each further one is twice as long.
 const PAUSE_MIN: Duration = Duration::from_millis(5);
-
-/// A start or a deletion that has taken this long fails the health of its node.
-const BUSY_LENGTH_MAX: Duration = Duration::from_secs(5);
 
 pub struct Agent {
     /// Not a `Node`, which would keep the node open.
@@ -56,6 +54,7 @@ pub struct Work {
     pub awaits_predecessor: bool,
     /// Why a group could not be started or deleted here.
     pub failures: BTreeMap<GroupId, Error>,
+    pub transit: Transit,
     /// The tasks of [`Agent::attend`].
     duties: BTreeSet<(GroupId, Duty)>,
     /// The changes of members, by the nodes that they add.
@@ -280,6 +279,14 @@ impl Agent {
         }
     }
 
+    pub fn health(&self) -> HealthReport {
+        let (problems, now) = (self.problems(), self.scheduler.now());
+        let work = self.work.lock();
+        let in_transit =
+            work.is_current.then(|| work.transit.groups(&self.applied.state(), &self.node, now));
+        HealthReport { problems, in_transit: in_transit.unwrap_or_default() }
+    }
+
     pub fn problems(&self) -> Vec<String> {
         let is_ready = self.ready().is_set();
         let (mut problems, work) = (self.recoveries(), self.work.lock());
@@ -302,7 +309,7 @@ impl Agent {
             .extend(work.failures.iter().map(|(id, why)| format!("group {id}: {}", why.message)));
         for (group_id, since) in &work.busy {
             let length = self.scheduler.now().saturating_duration_since(*since);
-            problems.extend((length >= BUSY_LENGTH_MAX).then(|| {
+            problems.extend((length >= TRANSIT_LENGTH_MAX).then(|| {
                 format!(
                     "group {group_id}: its start or deletion on this node has taken {} s so far: a \
                      callback of the program hangs, or the catalog has no majority",

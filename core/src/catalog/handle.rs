@@ -191,13 +191,13 @@ fn add_handlers(
     });
     let exists =
         |_| Error::rejected(Code::GroupExists, "a catalog runs on this node, or is stopping");
-    let problems = move || for_health().map_or(Vec::new(), |agent| agent.problems());
+    let health = move || for_health().map(|agent| agent.health()).unwrap_or_default();
     let check = move |steps: &[Change]| for_changes().map_or(Ok(()), |it| it.check_change(steps));
     Ok([
         node.register(Handler::Changes { group_id, check: Arc::new(check) })?,
         control.map_err(exists)?,
         node.register(Handler::FreesSpace(group_id))?,
         node.add_metrics_handler(move || for_metrics().map_or(Vec::new(), |it| it.metrics()))?,
-        node.register(Handler::Health(Arc::new(problems)))?,
+        node.register(Handler::Health(Arc::new(health)))?,
     ])
 }

@@ -63,6 +63,7 @@ mod agent;
 mod due;
 mod machine;
 mod state;
+mod transit;
 
 mod group;
 

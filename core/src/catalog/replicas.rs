@@ -177,6 +177,8 @@ impl Replicas {
         let mut work = self.agent.work.lock();
         let (new, more) = self.agent.applied.take_due();
         work.due.extend(new.iter().copied());
+        let now = (work.is_current && is_current).then(|| self.agent.scheduler.now());
+        work.transit.update(&self.agent.applied.state(), self.agent.node_id(), &new, now);
         work.is_current = is_current;
         (new, more)
     }
@@ -288,7 +290,7 @@ impl Replicas {
             agent.node.check_not_fenced(group_id)?;
             let group = record.to_public(group_id);
             let (options, machine) = call("start", || factory.start(&group))?;
-            check_options(group_id, &options)?;
+            check_options(group_id, &options, agent.group.options())?;
             // The callback may have taken long, and a catalog that has ended learns of no deletion.
             if agent.applied.ended.is_set()
                 || replicas.reason_to_stop(group_id, group.generation).is_some()
@@ -442,7 +444,17 @@ fn call<T>(name: &str, callback: impl FnOnce() -> MachineResult<T>) -> Result<T>
     })
 }
 
-fn check_options(group_id: GroupId, options: &GroupOptions) -> Result<()> {
+fn check_options(
+    group_id: GroupId,
+    options: &GroupOptions,
+    of_catalog: &GroupOptions,
+) -> Result<()> {
+    if options.refuse_emptied_nodes && !of_catalog.refuse_emptied_nodes {
+        let message = "the catalog's callback `start` has returned options with \
+                       `refuse_emptied_nodes`, but a node returns to all of its groups once it is \
+                       back in the catalog: set that option for the catalog's own group";
+        return Err(Error::rejected(Code::InvalidArgument, message));
+    }
     let mistake = match options {
         _ if options.group_id != group_id => format!("the id {}", options.group_id),
         _ if !options.initial_members.is_empty() => "`initial_members`".to_string(),

@@ -262,6 +262,12 @@ impl State {
         self.evictions_from(node_id, group_id).any(|(_, it)| it.generation == generation)
     }
 
+    /// The replicas that a node is yet to delete.
+    pub fn evictions_of(&self, node: NodeId) -> impl Iterator<Item = (GroupId, Generation)> + '_ {
+        let all = self.evictions.range((node, 0, 0)..=(node, GroupId::MAX, Index::MAX));
+        all.map(|((_, group_id, _), eviction)| (*group_id, eviction.generation))
+    }
+
     /// Whether a node is to run this generation of a group, and has no replica of it to delete.
     pub fn is_hosted(&self, node_id: NodeId, group_id: GroupId, generation: Generation) -> bool {
         self.record_of(group_id, generation).is_some_and(|record| record.is_on(node_id))

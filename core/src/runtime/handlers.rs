@@ -1,7 +1,7 @@
 //! The handlers that the program has added to a node, for its control socket, its metrics and its
 //! health.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -42,8 +42,16 @@ pub(crate) enum Handler {
     },
     /// The entries of this group delete replicas, so they may use the spare space of a full log.
     FreesSpace(GroupId),
-    /// Returns problems.
-    Health(Arc<dyn Fn() -> Vec<String> + Send + Sync>),
+    /// A node has at most one, that of its catalog.
+    Health(Arc<dyn Fn() -> HealthReport + Send + Sync>),
+}
+
+/// What a catalog contributes to the health of its node.
+#[derive(Default)]
+pub(crate) struct HealthReport {
+    pub(crate) problems: Vec<String>,
+    /// The groups whose replicas are arriving or being deleted. Their own problems do not count.
+    pub(crate) in_transit: BTreeSet<GroupId>,
 }
 
 impl Table {
@@ -98,13 +106,12 @@ impl Handlers {
         })
     }
 
-    pub(super) fn problems(&self) -> Vec<String> {
-        let of_health = |handler: &Handler| match handler {
+    pub(super) fn health(&self) -> HealthReport {
+        let handler = self.0.lock().handlers.values().find_map(|handler| match handler {
             Handler::Health(handler) => Some(handler.clone()),
             _ => None,
-        };
-        let handlers: Vec<_> = self.0.lock().handlers.values().filter_map(of_health).collect();
-        handlers.iter().flat_map(|handler| handler()).collect()
+        });
+        handler.map(|handler| handler()).unwrap_or_default()
     }
 
     pub(super) fn metrics(&self) -> Vec<Metric> {

@@ -50,7 +50,7 @@ pub(crate) use control::Origin;
 pub use event_loop::stepped::{Environment, SteppedNode};
 #[doc(hidden)]
 pub use event_loop::{Observer, Turn};
-pub(crate) use handlers::Handler;
+pub(crate) use handlers::{Handler, HealthReport};
 pub(crate) use node::NodeHandle;
 pub(crate) use open::open;
 pub use system::spawn::is_library_thread;

@@ -41,6 +41,8 @@ struct Program {
     /// Applies hang while this is locked.
     applying: Mutex<()>,
     saving: Mutex<()>,
+    /// Each start applies this to its options.
+    adjust_options: Mutex<Option<fn(&mut GroupOptions)>>,
 }
 
 struct Factory(Arc<Program>);
@@ -76,7 +78,9 @@ impl GroupFactory for Factory {
         let (machine, probe) = recorder(behaviour);
         self.0.probes.lock().unwrap().insert(group.group_id, probe);
         let (group_id, proposal_timeout_ms) = (group.group_id, 10 * TIMEOUT.as_millis() as u64);
-        Ok((GroupOptions { group_id, proposal_timeout_ms, ..group_options(&[]) }, machine))
+        let mut options = GroupOptions { group_id, proposal_timeout_ms, ..group_options(&[]) };
+        self.0.adjust_options.lock().unwrap().inspect(|adjust| adjust(&mut options));
+        Ok((options, machine))
     }
 
     fn delete(&self, group: &CatalogGroup) -> MachineResult<()> {
@@ -214,6 +218,98 @@ fn a_group_is_created_while_a_member_is_down_which_starts_it_when_it_returns() {
     assert_eq!(returned.catalog.list_groups().wait().unwrap(), [created]);
     let ids: Vec<GroupId> = returned.node.groups().unwrap().iter().map(Group::group_id).collect();
     assert_eq!(ids, [CATALOG, ROOM]);
+}
+
+#[test]
+fn members_publish_their_texts_although_a_founder_has_never_run() {
+    let folder = Folder::new();
+    let mut hosts = hosts(&folder, 3);
+    hosts.remove(2).close();
+    for host in &hosts {
+        *host.program.adjust_options.lock().unwrap() = Some(|it| it.member_text = "url".into());
+    }
+    create(&hosts[0], &[1, 2, 3]);
+    let texts = || hosts[0].room().members().unwrap().into_iter().map(|it| it.text);
+    eventually("the texts", || texts().eq(["url", "url", ""]).then_some(()));
+}
+
+#[test]
+fn a_group_cannot_refuse_the_emptied_nodes_that_its_catalog_takes_back() {
+    let folder = Folder::new();
+    let hosts = hosts(&folder, 3);
+    *hosts[0].program.adjust_options.lock().unwrap() = Some(|it| it.refuse_emptied_nodes = true);
+    create(&hosts[1], &[1, 2, 3]);
+    hosts[0].wait_for_problem("set that option for the catalog's own group");
+}
+
+#[test]
+fn a_replica_that_is_on_its_way_to_a_node_does_not_fail_its_health_until_the_move_is_given_up() {
+    let folder = Folder::new();
+    let hosts = hosts(&folder, 4);
+    create(&hosts[0], &[1]);
+    propose(&hosts[0].room(), "hello").unwrap();
+    let _saving = hosts[0].program.saving.lock().unwrap();
+    hosts[0].catalog.move_replica(ROOM, 1, 4).on_complete(drop).unwrap();
+    let arriving = hosts[3].room();
+    hosts[3].wait_healthy();
+    assert!(!status(&arriving).healthy);
+
+    let _starting = hosts[2].program.starting.lock().unwrap();
+    hosts[0].catalog.move_replica(ROOM, 4, 3).on_complete(drop).unwrap();
+    hosts[3].wait_for_problem("group 7");
+}
+
+#[test]
+fn a_new_group_fails_the_health_of_its_nodes_only_if_it_is_slow_to_form() {
+    let folder = Folder::new();
+    let hosts = hosts(&folder, 3);
+    let _starting = hosts[1].program.starting.lock().unwrap();
+    let mut group_ids = 100..;
+    // A trial fails if the host stalls for as long as a group may take.
+    let group_id = eventually("a healthy node with a group that forms", || {
+        let group_id = group_ids.next()?;
+        let spec = GroupSpec::new(group_id, [1, 2]);
+        hosts[0].catalog.create_group(spec).on_complete(drop).unwrap();
+        eventually("its start", || hosts[0].node.group(group_id));
+        let (problems, own) = (hosts[0].node.health().unwrap().problems, format!("{group_id}:"));
+        problems.iter().all(|problem| !problem.contains(&own)).then_some(group_id)
+    });
+    hosts[0].wait_for_problem(&format!("group {group_id}:"));
+}
+
+#[test]
+fn a_group_that_is_being_deleted_does_not_fail_the_health_of_its_node() {
+    let folder = Folder::new();
+    let hosts = hosts(&folder, 3);
+    let mut group_ids = 100..;
+    // A trial fails if the host stalls for as long as a deletion may take.
+    eventually("a healthy node with a replica that is stopping", || {
+        let (host, group_id) = (&hosts[0], group_ids.next()?);
+        host.catalog.create_group(GroupSpec::new(group_id, [1])).wait().unwrap();
+        let (group, _applying) = (host.node.group(group_id)?, host.program.applying.lock());
+        let index = status(&group).last_index;
+        group.propose("held").on_complete(drop).unwrap();
+        eventually("the commit", || (status(&group).commit_index > index).then_some(()));
+        host.catalog.delete_group(group_id).on_complete(drop).unwrap();
+        eventually("the stop", || status(&group).failure);
+        let is_healthy = host.node.health().unwrap().healthy;
+        (is_healthy && host.node.group(group_id).is_some()).then_some(())
+    });
+}
+
+#[test]
+fn a_move_that_waits_for_a_node_gives_no_advice_for_a_change_by_hand() {
+    let folder = Folder::new();
+    let mut hosts = hosts(&folder, 3);
+    for host in &hosts {
+        *host.program.adjust_options.lock().unwrap() = Some(|it| it.proposal_timeout_ms = 2_000);
+    }
+    create(&hosts[0], &[1, 2, 3]);
+    hosts.remove(2).close();
+    hosts[0].catalog.set_members(ROOM, [1, 3]).on_complete(drop).unwrap();
+    let problem = || Some(hosts[0].catalog.list_groups().wait().ok()?.pop()?.problem);
+    let problem = eventually("a report", || problem().filter(|it| it.contains("must be ready")));
+    assert!(!problem.contains("force") && !problem.contains("not pending"), "{problem}");
 }
 
 #[test]

@@ -168,7 +168,12 @@ impl<C> PendingChange<C> {
                  logs of that node and the leader have their errors)"
             );
         }
+        let changes_members = self.steps.iter().any(|step| step.kind != ChangeKind::SetAddress);
         let message = match added.is_empty() {
+            // The catalog repeats the change.
+            _ if reports.is_chartered && changes_members => {
+                format!("the voters have not changed yet: {why}")
+            }
             true => {
                 format!("the membership did not change: {why}. The change is not pending any more")
             }

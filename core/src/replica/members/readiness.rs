@@ -114,6 +114,9 @@ impl Readiness {
         let lasting = || next.voters().filter(|voter| why_not(voter).is_some() && !is_busy(voter));
         let advice = match voters - lasting().count() >= needed {
             true => "wait until that member is ready",
+            false if reports.is_chartered => {
+                "unless such a member is only slow, repair it or choose other members"
+            }
             false if voters - lasting().filter(|voter| !is_stuck(voter)).count() >= needed => {
                 "wait if such a member is only slow; else repair or remove it first, or force the change"
             }

@@ -557,7 +557,7 @@ impl NodeHandle {
             checkpoint_hang: self.checkpoint_store.as_ref().and_then(|store| store.hang()),
             shortages: self.shortages.lock().clone(),
             oldest_storage_call: self.storage_calls.oldest(now),
-            of_handlers: self.handlers.problems(),
+            of_catalog: self.handlers.health(),
             awaited_groups,
             awaited_from_catalog,
             missed_groups,

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::super::calls::group_handle::GroupHandle;
+use super::super::handlers::HealthReport;
 use crate::options::NodeOptions;
 use crate::types::ids::{GroupId, NodeId, Uuid};
 use crate::types::message::PeerIdentity;
@@ -46,8 +47,7 @@ pub(super) struct NodeFacts<'a> {
     pub checkpoint_hang: Option<String>,
     /// The method of the snapshot storage that has been running longest, and for how long.
     pub oldest_storage_call: Option<(&'static str, Duration)>,
-    /// What the catalog reports.
-    pub of_handlers: Vec<String>,
+    pub of_catalog: HealthReport,
     /// The groups in which this node is a voter, and which the program has not started since it
     /// opened the node.
     pub awaited_groups: Vec<GroupId>,
@@ -81,21 +81,24 @@ fn emptied_members(group: &GroupHandle, peers: &[PeerIdentity]) -> Vec<String> {
 pub(super) fn of_node(facts: &NodeFacts<'_>, groups: &[Arc<GroupHandle>]) -> Health {
     let mut problems = facts.problems();
     let mut can_stop = !facts.is_stuck();
+    let counts = |group_id: GroupId| !facts.of_catalog.in_transit.contains(&group_id);
     for group in groups {
-        let (mut of_group, group_can_stop) = group.health();
+        let (group_id, (mut of_group, group_can_stop)) = (group.options.group_id, group.health());
+        can_stop &= group_can_stop;
+        if of_group.is_empty() || !counts(group_id) {
+            continue;
+        }
         let lacks_leader = |it: GroupStatus| it.leader.is_none() && it.failure.is_none();
-        if !of_group.is_empty() && lacks_leader(group.status()) {
+        if lacks_leader(group.status()) {
             of_group.extend(emptied_members(group, &facts.peers));
         }
-        let group_id = group.options.group_id;
-        if !of_group.is_empty() && facts.lingering_groups.contains(&group_id) {
+        if facts.lingering_groups.contains(&group_id) {
             of_group.push(String::from(
                 "a callback of its previous state machine still runs, or has abandoned work: if this \
                  lasts, restart the process",
             ));
         }
         problems.extend(of_group.iter().map(|problem| format!("group {group_id}: {problem}")));
-        can_stop &= group_can_stop;
     }
     problems.extend(facts.awaited_groups.iter().map(|group_id| {
         format!(
@@ -106,7 +109,8 @@ pub(super) fn of_node(facts: &NodeFacts<'_>, groups: &[Arc<GroupHandle>]) -> Hea
     problems.extend(facts.awaited_from_catalog.iter().map(|group_id| {
         format!("group {group_id}: this node was a voter when it last ran, but the catalog has not started the group")
     }));
-    problems.extend(facts.missed_groups.iter().map(|(group_id, leader)| {
+    let missed = facts.missed_groups.iter().filter(|(group_id, _)| counts(*group_id));
+    problems.extend(missed.map(|(group_id, leader)| {
         format!(
             "group {group_id}: its leader, node {leader}, has this node as a member, but the group does not run here: \
              start it, unless a catalog does that, or remove the node from it"
@@ -143,7 +147,7 @@ impl NodeFacts<'_> {
         let doubt =
             self.rollback_claim.filter(|(_, age)| *age <= DOUBT_LASTS && status.failure.is_none());
         problems.extend(doubt.map(|(by, _)| describe_rollback_claim(by)));
-        problems.extend(self.shortages.iter().chain(&self.of_handlers).cloned());
+        problems.extend(self.shortages.iter().chain(&self.of_catalog.problems).cloned());
         if status.full && status.free_bytes < 2 * status.free_bytes_min {
             problems.push(format!(
                 "the disk is full: new entries are refused, since the log cannot grow and leave \
@@ -197,7 +201,7 @@ mod tests {
             storage_problem: None,
             audit_failure: None,
             checkpoint_hang: None,
-            of_handlers: Vec::new(),
+            of_catalog: HealthReport::default(),
             awaited_groups: Vec::new(),
             awaited_from_catalog: Vec::new(),
             missed_groups: Vec::new(),

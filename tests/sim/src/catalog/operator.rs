@@ -254,6 +254,8 @@ impl World {
     fn create(&mut self, desk: &Desk, id: GroupId, members: Vec<usize>) {
         let at = self.groups.len() as u64;
         let mut plan = Plan::drawn(&mut self.random, at, self.nodes.len());
+        // As in the catalog's own group, which decides for all.
+        plan.options.refuse_emptied_nodes = false;
         // The catalog may still list the earlier directory of an emptied node.
         let was_emptied =
             |node: &usize| self.nodes[*node].place() != Place::first(*node as u64 + 1);

@@ -1,0 +1,79 @@
+//! The replicas that are arriving on this node or being deleted. Their problems do not fail its
+//! health, or each creation would take all of the group's nodes out of service at once.
+//!
+//! A replica arrives only if the catalog gives it to a node that has caught up. Those that the node
+//! had before, also in an earlier directory, count from the start.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::{Duration, Instant};
+
+use super::state::State;
+use crate::runtime::NodeHandle;
+use crate::types::charter::Generation;
+use crate::types::order::tree_of;
+use crate::{GroupId, Index, NodeId};
+
+/// A start or a deletion that has taken this long fails the health of its node.
+pub const TRANSIT_LENGTH_MAX: Duration = Duration::from_secs(5);
+
+/// The replicas that the catalog has given this node.
+#[derive(Default)]
+pub struct Transit(BTreeMap<GroupId, Given>);
+
+struct Given {
+    generation: Generation,
+    arrival: Option<Arrival>,
+}
+
+#[derive(Clone, Copy)]
+struct Arrival {
+    since: Instant,
+    /// Of the record that has given it.
+    revision: Index,
+}
+
+impl Transit {
+    /// The records of `changed` may have changed. `now` is `None` unless the node had caught up
+    /// before that.
+    pub fn update(
+        &mut self,
+        state: &State,
+        node_id: NodeId,
+        changed: &BTreeSet<GroupId>,
+        now: Option<Instant>,
+    ) {
+        for &group_id in changed {
+            let Some(record) = state.record(group_id).filter(|it| it.is_on(node_id)) else {
+                self.0.remove(&group_id);
+                continue;
+            };
+            let (generation, revision) = (record.charter.generation, record.revision);
+            if self.0.get(&group_id).is_none_or(|given| given.generation != generation) {
+                let arrival = now.map(|since| Arrival { since, revision });
+                self.0.insert(group_id, Given { generation, arrival });
+            }
+        }
+    }
+
+    /// The groups whose replicas are in transit at `now`, and have not failed on their way.
+    pub fn groups(&self, state: &State, node: &NodeHandle, now: Instant) -> BTreeSet<GroupId> {
+        let is_arriving = |(&group_id, given): &(&GroupId, &Given)| {
+            let Some(Arrival { since, revision }) = given.arrival else { return false };
+            let is_recent = now.saturating_duration_since(since) < TRANSIT_LENGTH_MAX;
+            // A transfer takes as long as it must. The leader reports a move that has stalled.
+            let is_moving = state.record_of(group_id, given.generation).is_some_and(|it| {
+                it.revision == revision
+                    && !(it.is_settled() || it.is_forming())
+                    && it.problem().is_empty()
+            });
+            let has_started = || node.group(group_id).map_or(Ok(false), |it| it.has_started());
+            (is_recent || is_moving) && has_started().is_ok_and(|has| is_moving || !has)
+        };
+        let is_deleted = |(group_id, generation): &(GroupId, Generation)| {
+            node.group(*group_id).is_none_or(|replica| replica.generation() == *generation)
+        };
+        let arriving = self.0.iter().filter(is_arriving).map(|(group_id, _)| *group_id);
+        let deleted = state.evictions_of(node.identity.node_id).filter(is_deleted);
+        tree_of(arriving.chain(deleted.map(|(group_id, _)| group_id)))
+    }
+}
