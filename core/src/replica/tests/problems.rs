@@ -42,6 +42,7 @@ fn members_under_steady_load_are_healthy_and_each_may_stop() {
                 can_stop: true,
                 failures_tolerated: 1,
                 hears_leader: true,
+                can_progress: true,
                 ..Condition::default()
             };
             assert_eq!(condition(&world, node_id), expected);
