@@ -1,10 +1,11 @@
 //! Tests of callbacks that take long, or never complete.
 
 use std::io::Read;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use crate::support::{
-    callback, group_options, members_of, node_options, propose, recorder, Behaviour, Folder,
+    callback, eventually, group_options, members_of, node_options, propose, recorder, Behaviour, Folder, Hook,
     TIMEOUT,
 };
 use libraft::machine::{
@@ -12,7 +13,7 @@ use libraft::machine::{
     RequestHandler, SnapshotReader, SnapshotWriter, StateMachine,
 };
 use libraft::Bytes;
-use libraft::{Code, GroupOptions, Node};
+use libraft::{Code, Group, GroupOptions, Node};
 
 /// Never answers `restore_snapshot`.
 #[derive(Default)]
@@ -87,6 +88,45 @@ fn a_restore_that_keeps_reading_takes_as_long_as_it_needs() {
     });
     assert!(is_restored);
     node.close().wait().unwrap();
+}
+
+#[test]
+fn the_time_that_a_restore_waits_behind_other_work_does_not_count() {
+    const RESTORE_TIMEOUT: Duration = Duration::from_millis(300);
+    let folder = Folder::new();
+    let options = |group_id| GroupOptions {
+        snapshot_restore_timeout_ms: RESTORE_TIMEOUT.as_millis() as u64,
+        ..GroupOptions::new(group_id)
+    };
+    let node = Node::open(node_options(&folder, 1)).unwrap();
+    let members = members_of(std::slice::from_ref(&node));
+    let group_ids = 1..=16;
+    for group_id in group_ids.clone() {
+        let options = GroupOptions { group_id, ..group_options(&members) };
+        let group = node.start_group(options, recorder(Behaviour::default()).0).unwrap();
+        propose(&group, "x").unwrap();
+        group.take_snapshot().wait().unwrap();
+        group.stop().wait().unwrap();
+    }
+
+    // A trial may fail on a busy host. If the wait counted, all would fail.
+    let only_thread = Arc::new(Mutex::new(()));
+    let start = |group_id| {
+        let only_thread = only_thread.clone();
+        let before_restore: Option<Hook> = Some(Box::new(move || {
+            let _turn = only_thread.lock();
+            std::thread::sleep(RESTORE_TIMEOUT / 6);
+            Ok(())
+        }));
+        let (machine, _) = recorder(Behaviour { before_restore, ..Behaviour::default() });
+        node.start_group(options(group_id), machine).unwrap()
+    };
+    eventually("a start without a failure", || {
+        let groups: Vec<Group> = group_ids.clone().map(start).collect();
+        let are_ready = groups.iter().all(|group| group.wait_ready(TIMEOUT).wait().is_ok());
+        groups.iter().for_each(|group| group.stop().wait().unwrap());
+        are_ready.then_some(())
+    });
 }
 
 #[test]

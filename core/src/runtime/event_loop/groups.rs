@@ -1,6 +1,5 @@
 //! The groups of this node: how one starts, runs and stops.
 
-use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
@@ -19,6 +18,7 @@ use super::super::snapshots::fetch::fetch_backup;
 use super::super::snapshots::restore::Restore;
 use super::assembly::live_lineage;
 use super::messages::{CommitUpdates, Listing};
+use super::restores::{EndedRestore, RestoreWatch};
 use super::sleep::Asleep;
 use super::waiting_calls::WaitingCalls;
 use super::EventLoop;
@@ -59,10 +59,7 @@ pub(super) struct HostedGroup {
     pub(super) commit_updates: CommitUpdates,
     /// The other members, as last reported by the replica.
     pub(super) peers: Listing,
-    /// The deadline by which the running `restore_snapshot` must finish or read more data.
-    restore_deadline: Option<Instant>,
-    /// How many bytes it had read when the deadline was set.
-    restored_bytes: u64,
+    restore: Option<Box<RestoreWatch>>,
     /// A received snapshot that the replica has neither installed nor refused yet.
     pub(super) offered_snapshot: Option<Uuid>,
 }
@@ -189,8 +186,7 @@ impl EventLoop {
             waiting_calls: WaitingCalls::default(),
             commit_updates: CommitUpdates::default(),
             peers: Listing::default(),
-            restore_deadline: None,
-            restored_bytes: 0,
+            restore: None,
             offered_snapshot: None,
         };
         self.groups.insert(key, Box::new(hosted));
@@ -281,23 +277,20 @@ impl EventLoop {
 
     fn machine_restored(&mut self, key: GroupKey, event: Result<Event<Call>>) {
         let Some(hosted) = self.groups.get_mut(&key) else { return };
-        hosted.restore_deadline = None;
+        if let Some(restore) = hosted.restore.take() {
+            self.last_restore = Some(restore.end(self.node.system.now()));
+        }
         self.step(key, event.unwrap_or_else(|error| Event::MachineFailed { error }));
     }
 
     /// Takes a group out of service if its `restore_snapshot` has stopped making progress.
     pub(super) fn check_restore(&mut self, key: GroupKey, now: Instant) {
         let Some(hosted) = self.groups.get_mut(&key) else { return };
-        if hosted.restore_deadline.take_if(|until| *until <= now).is_none() {
+        if !hosted.has_stalled_restore(now, self.last_restore) {
             return;
         }
+        hosted.restore = None;
         let options = &hosted.group.options;
-        let timeout = Duration::from_millis(options.snapshot_restore_timeout_ms);
-        let began = self.node.machine_snapshots.restores_began(now);
-        if let Some(end) = began.map(|began| began + timeout).filter(|end| *end > now) {
-            hosted.restore_deadline = Some(end);
-            return;
-        }
         let error = Error::unknown(
             Code::RestoreFailed,
             format!(
@@ -570,32 +563,22 @@ impl HostedGroup {
 
     /// Whether the event loop has a deadline for it, which needs ticks.
     pub(super) fn has_deadline(&self) -> bool {
-        self.restore_deadline.is_some() || !self.waiting_calls.is_empty()
+        self.restore.is_some() || !self.waiting_calls.is_empty()
     }
 
-    /// Whether a restore or a waiting call has timed out.
-    pub(super) fn is_late(&mut self, now: Instant, ticks: u64) -> bool {
-        if self.restore_deadline.is_some() && self.restored_bytes != self.read_bytes() {
-            self.set_restore_deadline(now);
-        }
-        self.restore_deadline.is_some_and(|until| until <= now) || self.waiting_calls.is_late(ticks)
+    /// Whether a restore has stalled for longer than the group's options allow. Call it at every
+    /// tick.
+    pub(super) fn has_stalled_restore(&mut self, now: Instant, last: Option<EndedRestore>) -> bool {
+        self.restore.as_mut().is_some_and(|restore| {
+            let stall = restore.stall(now, self.queue.restore_activity.steps(), last);
+            stall >= Duration::from_millis(self.group.options.snapshot_restore_timeout_ms)
+        })
     }
 
-    /// Queues a restore. It may take any time, but must not stall for longer than the group's
-    /// options allow.
+    /// Queues a restore. It may take any time, but must not stall.
     pub(super) fn push_restore(&mut self, now: Instant, work: Work) {
-        self.set_restore_deadline(now);
+        self.restore = Some(Box::new(RestoreWatch::new(now)));
         self.queue.push(work);
-    }
-
-    fn set_restore_deadline(&mut self, now: Instant) {
-        let timeout = Duration::from_millis(self.group.options.snapshot_restore_timeout_ms);
-        self.restore_deadline = Some(now + timeout);
-        self.restored_bytes = self.read_bytes();
-    }
-
-    fn read_bytes(&self) -> u64 {
-        self.queue.restored_bytes.load(Ordering::Relaxed)
     }
 }
 

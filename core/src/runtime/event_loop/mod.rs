@@ -19,6 +19,7 @@ pub(super) mod lock;
 mod messages;
 mod missed_groups;
 mod reads;
+mod restores;
 mod sendings;
 mod shares;
 mod shortages;
@@ -62,6 +63,7 @@ use identify::Identifications;
 use messages::Peers;
 use missed_groups::MissedGroups;
 use reads::UnclaimedReads;
+use restores::EndedRestore;
 use shares::Shares;
 use shortages::Shortages;
 use shutdown::Shutdown;
@@ -108,6 +110,7 @@ pub(super) struct EventLoop {
     deletions: Deletions,
     identifications: Identifications,
     missed_groups: MissedGroups,
+    last_restore: Option<EndedRestore>,
     sleepers: Sleepers,
     shares: Shares,
     starts: Starts,
@@ -180,6 +183,7 @@ impl EventLoop {
             deletions: Deletions::default(),
             identifications: Identifications::default(),
             missed_groups: MissedGroups::default(),
+            last_restore: None,
             dirty: Vec::new(),
             disk: Disk::new(data, presence, now),
             space: Space::default(),

@@ -146,7 +146,9 @@ impl EventLoop {
         let mut falling_asleep = Vec::new();
         for key in &self.sleepers.awake {
             let Some(hosted) = self.groups.get_mut(key) else { continue };
-            if hosted.is_late(now, self.ticks.count) {
+            if hosted.has_stalled_restore(now, self.last_restore)
+                || hosted.waiting_calls.is_late(self.ticks.count)
+            {
                 late.push(*key);
             }
             let may_sleep = !hosted.dirty && !hosted.has_deadline();

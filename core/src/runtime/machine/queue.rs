@@ -8,7 +8,7 @@
 
 use std::collections::VecDeque;
 use std::panic::{catch_unwind, AssertUnwindSafe};
-use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 
 use super::super::calls::group_handle::GroupHandle;
@@ -16,6 +16,7 @@ use super::super::calls::inbox::{Command, Inbox, MachineAnswer, NewMachine};
 use super::super::calls::GroupKey;
 use super::super::system::System;
 use super::lingering::{self, Owner, StateId};
+use super::restore_activity::RestoreActivity;
 use super::save_activity::SaveActivity;
 use super::threads::MachineThreads;
 use crate::diagnostics::metrics::GroupMetrics;
@@ -128,9 +129,7 @@ pub(in crate::runtime) struct MachineQueue {
     has_open_request: AtomicBool,
     /// Cancelled when the group stops.
     cancellation: Cancellation,
-    /// How many snapshot bytes the state machine has read, which shows that a restore is making
-    /// progress.
-    pub(in crate::runtime) restored_bytes: Arc<AtomicU64>,
+    pub(in crate::runtime) restore_activity: Arc<RestoreActivity>,
     pub(in crate::runtime) save_activity: SaveActivity,
     /// Consecutive restores whose snapshot could not be read.
     pub(in crate::runtime) failed_restores: AtomicU32,
@@ -187,7 +186,7 @@ impl MachineQueue {
             quick: machine.quick,
             pool: machine.pool,
             cancellation: Cancellation::default(),
-            restored_bytes: Arc::default(),
+            restore_activity: Arc::default(),
             save_activity: SaveActivity::default(),
             failed_restores: AtomicU32::new(0),
             machine: Mutex::new(Some(machine.handler)),

@@ -34,8 +34,6 @@ pub(super) struct Opening {
     next_attempt: Option<Instant>,
     /// An attempt is running.
     is_running: bool,
-    /// When the last restore that had to wait began.
-    restore_began: Option<Instant>,
     /// Restores to retry, and when.
     interrupted: Vec<(Instant, Weak<MachineQueue>, Restore)>,
     /// When to retry failed deletions.
@@ -92,7 +90,6 @@ impl MachineSnapshots {
             return;
         }
         self.opened.give();
-        opening.restore_began = Some(now);
         let waiting = std::mem::take(&mut opening.waiting);
         drop(opening);
         for (queue, restore) in waiting {
@@ -146,26 +143,11 @@ impl MachineSnapshots {
         let interrupted = std::mem::take(&mut opening.interrupted);
         let (due, later): (Vec<_>, _) = interrupted.into_iter().partition(|(at, ..)| *at <= now);
         opening.interrupted = later;
-        if due.is_empty() {
-            return;
-        }
-        opening.restore_began = Some(now);
         drop(opening);
         for (_, queue, restore) in due {
             if let Some(queue) = queue.upgrade() {
                 queue.resume_with(self.restore(restore));
             }
-        }
-    }
-
-    /// The time from which a restore's timeout counts, since state machines were waiting for the
-    /// storage until then. `None` if none had to wait.
-    pub(in crate::runtime) fn restores_began(&self, now: Instant) -> Option<Instant> {
-        let opening = self.opening.lock();
-        if self.store.is_open() && opening.interrupted.is_empty() {
-            opening.restore_began
-        } else {
-            Some(now)
         }
     }
 }

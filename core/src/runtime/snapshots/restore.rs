@@ -1,11 +1,12 @@
 //! Restores state machines from this node's snapshots.
 
 use std::io::{self, Read};
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::Ordering;
 use std::sync::Arc;
 
 use super::super::calls::inbox::MachineAnswer;
 use super::super::machine::queue::{describe, MachineQueue, Work};
+use super::super::machine::restore_activity::RestoreActivity;
 use super::MachineSnapshots;
 use crate::machine::lent::Lent;
 use crate::machine::{MachineResult, Reply, Request, SnapshotInfo, SnapshotReader};
@@ -28,13 +29,13 @@ pub(in crate::runtime) enum Restore {
 /// Counts the bytes that are read.
 struct Counted<R> {
     reader: R,
-    bytes: Arc<AtomicU64>,
+    activity: Arc<RestoreActivity>,
 }
 
 impl<R: Read> Read for Counted<R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let count = self.reader.read(buffer)?;
-        self.bytes.fetch_add(count as u64, Ordering::Relaxed);
+        self.activity.advance(count as u64);
         Ok(count)
     }
 }
@@ -104,11 +105,12 @@ impl MachineSnapshots {
         let SnapshotPoint { index, term, snapshot, .. } = manifest.point;
         let info = SnapshotInfo { index, term, bytes: manifest.stream_bytes };
         let reader = Lent::new(reader);
-        let counted = Counted { reader: reader.share(), bytes: queue.restored_bytes.clone() };
+        let counted = Counted { reader: reader.share(), activity: queue.restore_activity.clone() };
         let for_program = SnapshotReader::new(info, counted);
         let (snapshots, queue_of_reply) = (self.clone(), queue.clone());
         let reply = Reply::new(move |restored: MachineResult<()>| {
             let queue = queue_of_reply;
+            queue.restore_activity.end();
             let failure = reader.take_back().ok().and_then(|reader| reader.failure().cloned());
             // Whatever the program reports, it has not seen the whole state.
             if let Some(error) = failure {
@@ -121,6 +123,7 @@ impl MachineSnapshots {
             });
             queue.answered(Some(answer(result)));
         });
+        queue.restore_activity.begin();
         queue.call(Request::RestoreSnapshot(for_program, reply));
     }
 
