@@ -5,13 +5,14 @@
 //! had before, also in an earlier directory, count from the start.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use super::state::State;
-use crate::runtime::NodeHandle;
+use crate::runtime::{GroupHandle, NodeHandle};
 use crate::types::charter::Generation;
 use crate::types::order::tree_of;
-use crate::{GroupId, Index, NodeId};
+use crate::{GroupId, NodeId, Role};
 
 /// A start or a deletion that has taken this long fails the health of its node.
 pub const TRANSIT_LENGTH_MAX: Duration = Duration::from_secs(5);
@@ -20,6 +21,7 @@ pub const TRANSIT_LENGTH_MAX: Duration = Duration::from_secs(5);
 #[derive(Default)]
 pub struct Transit(BTreeMap<GroupId, Given>);
 
+#[derive(Clone, Copy)]
 struct Given {
     generation: Generation,
     arrival: Option<Arrival>,
@@ -28,8 +30,8 @@ struct Given {
 #[derive(Clone, Copy)]
 struct Arrival {
     since: Instant,
-    /// Of the record that has given it.
-    revision: Index,
+    /// It joins a group that exists, and that has not settled since.
+    is_move: bool,
 }
 
 impl Transit {
@@ -47,33 +49,41 @@ impl Transit {
                 self.0.remove(&group_id);
                 continue;
             };
-            let (generation, revision) = (record.charter.generation, record.revision);
-            if self.0.get(&group_id).is_none_or(|given| given.generation != generation) {
-                let arrival = now.map(|since| Arrival { since, revision });
-                self.0.insert(group_id, Given { generation, arrival });
+            let generation = record.charter.generation;
+            let arrival = now.map(|since| Arrival { since, is_move: !record.is_forming() });
+            let given = self.0.entry(group_id).or_insert(Given { generation, arrival });
+            if given.generation != generation {
+                *given = Given { generation, arrival };
+            }
+            if let Some(arrival) = &mut given.arrival {
+                arrival.is_move &= !record.is_settled();
             }
         }
     }
 
     /// The groups whose replicas are in transit at `now`, and have not failed on their way.
     pub fn groups(&self, state: &State, node: &NodeHandle, now: Instant) -> BTreeSet<GroupId> {
+        let node_id = node.identity.node_id;
         let is_arriving = |(&group_id, given): &(&GroupId, &Given)| {
-            let Some(Arrival { since, revision }) = given.arrival else { return false };
+            let Some(Arrival { since, is_move }) = given.arrival else { return false };
             let is_recent = now.saturating_duration_since(since) < TRANSIT_LENGTH_MAX;
-            // A transfer takes as long as it must. The leader reports a move that has stalled.
-            let is_moving = state.record_of(group_id, given.generation).is_some_and(|it| {
-                it.revision == revision
-                    && !(it.is_settled() || it.is_forming())
-                    && it.problem().is_empty()
-            });
-            let has_started = || node.group(group_id).map_or(Ok(false), |it| it.has_started());
-            (is_recent || is_moving) && has_started().is_ok_and(|has| is_moving || !has)
+            // A transfer takes as long as it must. The leader reports one that has stalled.
+            let is_awaited = is_move
+                && state.record_of(group_id, given.generation).is_some_and(|record| {
+                    record.member_ids().contains(&node_id) && record.problem().is_empty()
+                });
+            let is_on_its_way = |replica: Arc<GroupHandle>| {
+                let lacks_vote = matches!(replica.status().role, Role::Forming | Role::Learner);
+                let has_started = replica.has_started();
+                has_started.is_ok_and(|has| is_recent && !has || is_awaited && lacks_vote)
+            };
+            (is_recent || is_awaited) && node.group(group_id).is_none_or(is_on_its_way)
         };
         let is_deleted = |(group_id, generation): &(GroupId, Generation)| {
             node.group(*group_id).is_none_or(|replica| replica.generation() == *generation)
         };
         let arriving = self.0.iter().filter(is_arriving).map(|(group_id, _)| *group_id);
-        let deleted = state.evictions_of(node.identity.node_id).filter(is_deleted);
+        let deleted = state.evictions_of(node_id).filter(is_deleted);
         tree_of(arriving.chain(deleted.map(|(group_id, _)| group_id)))
     }
 }

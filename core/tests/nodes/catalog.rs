@@ -234,6 +234,53 @@ fn members_publish_their_texts_although_a_founder_has_never_run() {
 }
 
 #[test]
+fn a_group_sleeps_while_its_next_version_waits_for_a_member_that_is_down() {
+    let folder = Folder::new();
+    let mut hosts = hosts(&folder, 3);
+    let newer = || {
+        let adjust_options =
+            Mutex::new(Some((|it| it.machine_version = 2) as fn(&mut GroupOptions)));
+        Arc::new(Program { adjust_options, ..Program::default() })
+    };
+    let reopen = |node_id| Host::run(&folder, node_options(&folder, node_id), newer());
+    let wait_for_versions = |host: &Host, wanted: [u64; 3]| {
+        let versions = || host.room().members().unwrap().into_iter().map(|it| it.machine_version);
+        eventually("the introductions", || versions().eq(wanted).then_some(()));
+    };
+    hosts.drain(..).for_each(Host::close);
+    let [first, second] = [1, 2].map(reopen);
+    create(&first, &[1, 2, 3]);
+    wait_for_versions(&first, [2, 2, 0]);
+    second.close();
+    let _third = reopen(3);
+    wait_for_versions(&first, [2, 2, 2]);
+    let sleeping = || first.node.status().unwrap().sleeping_groups;
+    eventually("the sleep of both groups", || (sleeping() == 2).then_some(()));
+
+    let _second = reopen(2);
+    eventually("the rise", || (status(&first.room()).machine_version == 2).then_some(()));
+}
+
+#[test]
+fn the_target_of_a_move_answers_for_its_health_once_it_votes_although_the_move_is_not_complete() {
+    let folder = Folder::new();
+    let mut hosts = hosts(&folder, 5);
+    create(&hosts[0], &[1, 2, 4]);
+    hosts.remove(3).close();
+    let (catalog, target) = (&hosts[0].catalog, &hosts[3]);
+    let _starting = hosts[2].program.starting.lock().unwrap();
+    catalog.move_replica(ROOM, 4, 3).on_complete(drop).unwrap();
+    eventually("the move", || catalog.list_groups().wait().ok()?.pop().filter(|it| !it.settled));
+    // A move back waits for node 4.
+    catalog.set_members(ROOM, [1, 4, 5]).on_complete(drop).unwrap();
+    let votes = || matches!(status(&target.room()).role, Role::Follower | Role::Leader);
+    eventually("its vote", || votes().then_some(()));
+    let _applying = target.program.applying.lock().unwrap();
+    target.room().propose("held").on_complete(drop).unwrap();
+    target.wait_for_problem("has applied nothing");
+}
+
+#[test]
 fn a_group_cannot_refuse_the_emptied_nodes_that_its_catalog_takes_back() {
     let folder = Folder::new();
     let hosts = hosts(&folder, 3);
@@ -253,6 +300,10 @@ fn a_replica_that_is_on_its_way_to_a_node_does_not_fail_its_health_until_the_mov
     let arriving = hosts[3].room();
     hosts[3].wait_healthy();
     assert!(!status(&arriving).healthy);
+    // A repeated call changes nothing.
+    hosts[3].catalog.set_members(ROOM, [4]).on_complete(drop).unwrap();
+    eventually("a list", || hosts[3].catalog.list_groups().wait().ok());
+    hosts[3].wait_healthy();
 
     let _starting = hosts[2].program.starting.lock().unwrap();
     hosts[0].catalog.move_replica(ROOM, 4, 3).on_complete(drop).unwrap();

@@ -5,8 +5,8 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use crate::support::{
-    callback, eventually, group_options, members_of, node_options, propose, recorder, Behaviour, Folder, Hook,
-    TIMEOUT,
+    callback, eventually, group_options, members_of, node_options, propose, recorder, Behaviour,
+    Folder, Hook, TIMEOUT,
 };
 use libraft::machine::{
     AppliedEntry, Apply, Machine, MachineKind, MachineResult, Opened, Reply, Request,

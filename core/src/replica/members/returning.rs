@@ -27,8 +27,15 @@ pub fn needs_introduction<C>(cx: &Context<C>, roster: &Roster<'_>) -> bool {
     let differs = |own: &Member| {
         own.text != options.member_text || own.machine_version != options.machine_version
     };
-    // An old member may have been removed since the last introduction.
-    let is_held_back = membership.common_machine_version() > membership.machine_version();
+    // An old member may have been removed since the last introduction, or have been silent then.
+    let version = membership.machine_version();
+    let runs_newer = |id| {
+        let report = roster.report_of_peer(id);
+        id == roster.own_id
+            || report.is_some_and(|it| it.machine_version.is_none_or(|v| v > version))
+    };
+    let is_held_back =
+        membership.common_machine_version() > version && membership.raft_ids().all(runs_newer);
     roster.own_member().is_some_and(differs) || roster.leads() && is_held_back
 }
 
