@@ -424,10 +424,11 @@ impl<C> Diagnosis<'_, C> {
 
     fn describe_waiting(&self) -> String {
         let why = if self.cx.options.charter.is_some() {
-            ". If this lasts, run `raftctl health` on all nodes. If one holds a replica that the \
-             catalog has not given it, the catalog has lost a move: `raftctl set-members` repairs \
-             that. If the leader's node cannot use the catalog, `raftctl drain` it. If no member \
-             has a leader, see \"A group of the catalog has lost its majority\" in \
+            ". If this lasts, `raftctl groups --unsettled` shows the obstacle that the leader has \
+             reported. If there is none, run `raftctl health` on all nodes. If one holds a replica \
+             that the catalog has not given it, the catalog has lost a move: `raftctl set-members` \
+             repairs that. If the leader's node cannot use the catalog, `raftctl drain` it. If no \
+             member has a leader, see \"A group of the catalog has lost its majority\" in \
              docs/operations.md"
         } else if self.cx.meta.is_tombstone() && self.cx.meta.generation != 0 {
             ": a catalog has deleted its replica here. Use the catalog, or another id"
