@@ -18,7 +18,7 @@ use super::super::snapshots::fetch::fetch_backup;
 use super::super::snapshots::restore::Restore;
 use super::assembly::live_lineage;
 use super::messages::{CommitUpdates, Listing};
-use super::restores::{EndedRestore, RestoreWatch};
+use super::restores::{EndedRestores, RestoreWatch};
 use super::sleep::Asleep;
 use super::waiting_calls::WaitingCalls;
 use super::EventLoop;
@@ -278,7 +278,7 @@ impl EventLoop {
     fn machine_restored(&mut self, key: GroupKey, event: Result<Event<Call>>) {
         let Some(hosted) = self.groups.get_mut(&key) else { return };
         if let Some(restore) = hosted.restore.take() {
-            self.last_restore = Some(restore.end(self.node.system.now()));
+            self.ended_restores.add(*restore);
         }
         self.step(key, event.unwrap_or_else(|error| Event::MachineFailed { error }));
     }
@@ -286,7 +286,7 @@ impl EventLoop {
     /// Takes a group out of service if its `restore_snapshot` has stopped making progress.
     pub(super) fn check_restore(&mut self, key: GroupKey, now: Instant) {
         let Some(hosted) = self.groups.get_mut(&key) else { return };
-        if !hosted.has_stalled_restore(now, self.last_restore) {
+        if !hosted.has_stalled_restore(now, EndedRestores::default()) {
             return;
         }
         hosted.restore = None;
@@ -568,9 +568,9 @@ impl HostedGroup {
 
     /// Whether a restore has stalled for longer than the group's options allow. Call it at every
     /// tick.
-    pub(super) fn has_stalled_restore(&mut self, now: Instant, last: Option<EndedRestore>) -> bool {
+    pub(super) fn has_stalled_restore(&mut self, now: Instant, ended: EndedRestores) -> bool {
         self.restore.as_mut().is_some_and(|restore| {
-            let stall = restore.stall(now, self.queue.restore_activity.steps(), last);
+            let stall = restore.stall(now, self.queue.restore_activity.steps(), ended);
             stall >= Duration::from_millis(self.group.options.snapshot_restore_timeout_ms)
         })
     }

@@ -63,7 +63,7 @@ use identify::Identifications;
 use messages::Peers;
 use missed_groups::MissedGroups;
 use reads::UnclaimedReads;
-use restores::EndedRestore;
+use restores::EndedRestores;
 use shares::Shares;
 use shortages::Shortages;
 use shutdown::Shutdown;
@@ -110,7 +110,7 @@ pub(super) struct EventLoop {
     deletions: Deletions,
     identifications: Identifications,
     missed_groups: MissedGroups,
-    last_restore: Option<EndedRestore>,
+    ended_restores: EndedRestores,
     sleepers: Sleepers,
     shares: Shares,
     starts: Starts,
@@ -183,7 +183,7 @@ impl EventLoop {
             deletions: Deletions::default(),
             identifications: Identifications::default(),
             missed_groups: MissedGroups::default(),
-            last_restore: None,
+            ended_restores: EndedRestores::default(),
             dirty: Vec::new(),
             disk: Disk::new(data, presence, now),
             space: Space::default(),

@@ -16,11 +16,16 @@ pub(super) struct RestoreWatch {
     steps: Option<u64>,
 }
 
-/// The restore that has ended last on a node.
-#[derive(Clone, Copy)]
-pub(super) struct EndedRestore {
-    queued_at: Instant,
-    ended_at: Instant,
+/// The restores that have ended on a node since its last tick.
+#[derive(Clone, Copy, Default)]
+pub(super) struct EndedRestores {
+    first_queued_at: Option<Instant>,
+}
+
+impl EndedRestores {
+    pub(super) fn add(&mut self, restore: RestoreWatch) {
+        self.first_queued_at = self.first_queued_at.into_iter().chain([restore.queued_at]).min();
+    }
 }
 
 impl RestoreWatch {
@@ -34,20 +39,16 @@ impl RestoreWatch {
         &mut self,
         now: Instant,
         steps: Option<u64>,
-        last_ended: Option<EndedRestore>,
+        ended: EndedRestores,
     ) -> Duration {
         if std::mem::replace(&mut self.steps, steps) != steps || steps.is_none() {
             (self.active_at, self.stalls_since) = (now, now);
         }
         // Only so many can be ahead of it, so later restores do not hide one that hangs.
-        if let Some(ahead) = last_ended.filter(|ended| ended.queued_at <= self.active_at) {
-            self.stalls_since = self.stalls_since.max(ahead.ended_at);
+        if ended.first_queued_at.is_some_and(|queued_at| queued_at <= self.active_at) {
+            self.stalls_since = now;
         }
         now.saturating_duration_since(self.stalls_since)
-    }
-
-    pub(super) fn end(self, now: Instant) -> EndedRestore {
-        EndedRestore { queued_at: self.queued_at, ended_at: now }
     }
 }
 
@@ -59,11 +60,14 @@ mod tests {
     fn a_restore_waits_for_those_ahead_of_it_but_not_for_later_ones() {
         let start = Instant::now();
         let at = |seconds| start + Duration::from_secs(seconds);
-        let ended = |queued, ended| Some(RestoreWatch::new(at(queued)).end(at(ended)));
         let mut watch = RestoreWatch::new(at(0));
-        let mut stall = |now, steps, last| watch.stall(at(now), steps, last).as_secs();
-        assert_eq!([stall(10, None, None), stall(20, Some(1), None)], [0, 0]);
-        assert_eq!([stall(30, Some(1), None), stall(40, Some(1), ended(20, 35))], [10, 5]);
-        assert_eq!([stall(50, Some(1), ended(21, 45)), stall(60, Some(2), None)], [15, 0]);
+        let mut stall = |now, steps, queued: &[u64]| {
+            let mut ended = EndedRestores::default();
+            queued.iter().for_each(|queued| ended.add(RestoreWatch::new(at(*queued))));
+            watch.stall(at(now), steps, ended).as_secs()
+        };
+        assert_eq!([stall(10, None, &[]), stall(20, Some(1), &[])], [0, 0]);
+        assert_eq!([stall(30, Some(1), &[]), stall(40, Some(1), &[20, 39])], [10, 0]);
+        assert_eq!([stall(50, Some(1), &[21]), stall(60, Some(2), &[])], [10, 0]);
     }
 }

@@ -143,10 +143,11 @@ impl EventLoop {
         let mut with_effects = Vec::new();
         let mut late = Vec::new();
         let mut save_queue = None;
+        let ended_restores = std::mem::take(&mut self.ended_restores);
         let mut falling_asleep = Vec::new();
         for key in &self.sleepers.awake {
             let Some(hosted) = self.groups.get_mut(key) else { continue };
-            if hosted.has_stalled_restore(now, self.last_restore)
+            if hosted.has_stalled_restore(now, ended_restores)
                 || hosted.waiting_calls.is_late(self.ticks.count)
             {
                 late.push(*key);
