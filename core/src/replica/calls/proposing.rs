@@ -295,18 +295,16 @@ impl<C> CallHandler<'_, C> {
         }
     }
 
-    /// Completes the waiting calls for which there is now room. A group that cannot progress does
-    /// not wait for a turn, because it would keep that for long.
-    pub fn complete_waiters(&mut self, can_progress: bool) {
+    /// Completes the waiting calls for which there is now room.
+    pub fn complete_waiters(&mut self) {
         let Calls { proposals, reads, room, .. } = &mut *self.calls;
-        if self.consensus.leader() == RaftId::NONE {
+        if room.is_empty() || self.consensus.leader() == RaftId::NONE {
             return;
         }
         let (group, shares) = (&self.cx.options.group, &self.cx.shares);
         let is_overloaded = overload(self.cx, self.machine).is_some();
         let has_room = |wanted: Wanted| {
-            let has_turn =
-                wanted.bytes > GROUP_BYTES_MIN && shares.admits_oversized_call && can_progress;
+            let has_turn = wanted.bytes > GROUP_BYTES_MIN && shares.admits_oversized_call;
             fits(proposals.count() + reads.count(), wanted.count, group.pending_count_max)
                 && fits(proposals.bytes(), wanted.bytes, group.pending_bytes_max)
                 && (has_turn || fits(proposals.bytes(), wanted.bytes, shares.pending_bytes))

@@ -37,10 +37,7 @@ impl<C> Replica<C> {
             self.accept_offered_state();
             self.feed_machine();
             self.with_snapshots(|snapshots| snapshots.compact_if_deferred());
-            if self.calls.has_waiters() {
-                let can_progress = self.diagnosis().can_progress();
-                self.with_calls(|calls| calls.complete_waiters(can_progress));
-            }
+            self.with_calls(|calls| calls.complete_waiters());
         }
         self.take_snapshot_if_due();
         if let Some(consensus) = self.phase.consensus_mut() {

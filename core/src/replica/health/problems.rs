@@ -85,8 +85,8 @@ const NOT_READY: [Problem; 13] = [
     Problem::ProposalsWait,
 ];
 
-/// While a replica has one of these, no proposal of its own completes.
-const BLOCKING: [Problem; 9] = [
+/// While a replica has one of these, no proposal of its own completes soon.
+const BLOCKING: [Problem; 10] = [
     Problem::OutOfService,
     Problem::LostState,
     Problem::RestoreDelayed,
@@ -96,6 +96,7 @@ const BLOCKING: [Problem; 9] = [
     Problem::Unheard,
     Problem::Restoring,
     Problem::Opening,
+    Problem::Lags,
 ];
 
 impl Problem {

@@ -100,6 +100,7 @@ fn a_member_that_has_restarted_is_not_healthy_before_it_has_caught_up() {
         problems(&world, 3),
         "this node is behind: it has applied the log up to index 3 of 4"
     );
+    assert!(!condition(&world, 3).can_progress);
     world.step(3, space(Admission::Admitted));
     live(&mut world, 2, &[], &[]);
     assert_eq!(problems(&world, 3), "");

@@ -99,11 +99,14 @@ impl Budget {
     ///
     /// Its group is queued while a caller waits for room for an oversized call, and no longer: a
     /// turn that nobody takes delays the others. A turn that is free is thus reserved before the
-    /// drain tells the caller of it.
+    /// drain tells the caller of it. A group that cannot progress is not queued.
     pub(super) fn prepare<C>(&self, account: &mut Account, replica: &mut Replica<C>) {
-        replica.set_shares(self.shares(account));
-        let (turns, bytes) =
-            (&self.oversized(account.threads).calls, replica.oversized_call_bytes());
+        let can_progress = !replica.has_stalled_waiter();
+        replica.set_shares(self.shares(account, can_progress));
+        let (turns, bytes) = (
+            &self.oversized(account.threads).calls,
+            replica.oversized_call_bytes().filter(|_| can_progress),
+        );
         match (std::mem::replace(&mut account.has_waiter, bytes.is_some()), bytes) {
             (_, Some(bytes)) => turns.ask(account.key, bytes),
             (true, None) => turns.stop_waiting(account.key),
@@ -111,7 +114,7 @@ impl Budget {
         }
     }
 
-    fn shares(&self, account: &Account) -> MemoryShares {
+    fn shares(&self, account: &Account, can_progress: bool) -> MemoryShares {
         let (own, Oversized { calls, entries }) =
             (account.counted, self.oversized(account.threads));
         MemoryShares {
@@ -119,11 +122,11 @@ impl Budget {
             pending_bytes: self.pending.assured_share(own.pending_bytes),
             backlog_bytes: self.backlog.assured_share(own.backlog_bytes),
             batch_bytes: self.batches.assured_share(own.batch_bytes),
-            admits_oversized_call: calls.admits(account.key),
+            admits_oversized_call: calls.admits(account.key, can_progress),
             admits_oversized_entry: match own.oversized_entry {
                 // The turn ends with its entry, and the next entry may need another.
                 Some(OversizedEntry::Held { .. }) => entries.is_free(),
-                _ => entries.admits(account.key),
+                _ => entries.admits(account.key, true),
             },
         }
     }

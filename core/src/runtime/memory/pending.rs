@@ -174,7 +174,7 @@ mod tests {
             for wanted in [1, MIB, 8 * MIB, 64 * MIB] {
                 let [own, rest @ ..] = groups::<20>();
                 rest[..others].iter().for_each(|group| add(group, of_each).unwrap());
-                let shares = own.budget.shares(&Account::new(own.key, ThreadPool::Common));
+                let shares = own.budget.shares(&Account::new(own.key, ThreadPool::Common), true);
                 let has_room = wanted <= shares.pending_bytes || shares.admits_oversized_call;
                 assert_eq!(has_room, add(&own, wanted).is_ok(), "{others} and {wanted}");
             }

@@ -66,9 +66,9 @@ impl Turns {
         self.state.lock().used_bytes < self.bytes_max
     }
 
-    /// Whether [`Turns::take`] would succeed for a group that can progress.
-    pub(super) fn admits(&self, key: GroupKey) -> bool {
-        self.state.lock().admits(key, self.bytes_max)
+    /// Whether [`Turns::take`] would succeed.
+    pub(super) fn admits(&self, key: GroupKey, can_progress: bool) -> bool {
+        self.state.lock().admits(key, self.limit_bytes(can_progress))
     }
 
     /// Joins the queue, or keeps the group's place in it.
@@ -82,7 +82,7 @@ impl Turns {
     /// would hold it for long, and so finds only half of the pool.
     pub(super) fn take(&self, key: GroupKey, bytes: u64, can_progress: bool) -> bool {
         let mut state = self.state.lock();
-        if !state.admits(key, if can_progress { self.bytes_max } else { self.bytes_max / 2 }) {
+        if !state.admits(key, self.limit_bytes(can_progress)) {
             return false;
         }
         self.remove(&mut state, key);
@@ -135,6 +135,10 @@ impl Turns {
 
     pub(super) fn notify(&self, key: GroupKey) {
         (self.notify)(key);
+    }
+
+    fn limit_bytes(&self, can_progress: bool) -> u64 {
+        self.bytes_max / if can_progress { 1 } else { 2 }
     }
 
     fn counted(&self, claim: &Claim) -> u64 {
@@ -231,7 +235,7 @@ mod tests {
             turns.expire();
         }
         assert_eq!(*notified.lock(), [5, 99]);
-        assert!(!turns.admits(5) && turns.admits(99) && !turns.is_free());
+        assert!(!turns.admits(5, true) && turns.admits(99, true) && !turns.is_free());
     }
 
     #[test]
@@ -249,7 +253,7 @@ mod tests {
         (5..8).for_each(|key| turns.ask(key, 50));
         turns.leave(1);
         [2, 5, 6].into_iter().for_each(|key| turns.stop_waiting(key));
-        assert!(turns.admits(5) && !turns.is_free());
+        assert!(turns.admits(5, true) && !turns.is_free());
         turns.leave(3);
         assert_eq!(*notified.lock(), [5, 7]);
     }
