@@ -430,7 +430,7 @@ impl<C> Diagnosis<'_, C> {
              that the catalog has not given it, the catalog has lost a move: `raftctl set-members` \
              repairs that. If the leader's node cannot use the catalog, `raftctl drain` it. If no \
              member has a leader, see \"A group of the catalog has lost its majority\" in \
-             docs/operations.md"
+             docs/operations.md, or the section after it if no node has a replica"
         } else if self.cx.meta.is_tombstone() && self.cx.meta.generation != 0 {
             ": a catalog has deleted its replica here. Use the catalog, or another id"
         } else if self.cx.meta.is_tombstone() {
@@ -441,7 +441,7 @@ impl<C> Diagnosis<'_, C> {
             ""
         } else {
             ": `initial_members` does not name it. If it was a member before it was emptied, run \
-             `raftctl replace` on another node"
+             `raftctl replace` on another node, or `raftctl set-address` if it has moved too"
         };
         let is_manual = self.cx.meta.is_tombstone() && self.cx.options.group.refuse_emptied_nodes;
         let how = match is_manual {
