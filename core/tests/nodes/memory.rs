@@ -149,8 +149,7 @@ fn a_large_call_gets_its_turn_beside_groups_that_make_one_after_another() {
 
     eventually("its turn", || {
         let is_made = quiet.propose(&LARGE_CALL).wait().is_ok();
-        // One tick, which is how long a store waits by default.
-        let _ = quiet.wait_for_room(Duration::from_millis(10)).wait();
+        quiet.wait_for_room(TIMEOUT).wait().unwrap();
         is_made.then_some(())
     });
     node.close().wait().unwrap();
