@@ -291,6 +291,15 @@ fn can_take_over(roster: &Roster<'_>, turns: &Turns, voter: RaftId) -> bool {
         && !turns.is_about_to_save(roster, voter)
 }
 
+fn is_drained(roster: &Roster<'_>, voter: RaftId) -> bool {
+    roster.report_of_peer(voter).is_some_and(|report| report.priority == DRAINED)
+}
+
+fn drained_target(node_id: NodeId) -> Error {
+    let message = format!("node {node_id} is drained: run `raftctl undrain` there first");
+    Error::rejected(Code::MembershipInvalid, message)
+}
+
 /// The text may be read on another node. `why` is `None` for a requested transfer.
 fn describe_transfer(from: NodeId, to: Option<NodeId>, why: Option<&str>) -> String {
     let why = why.map_or(" on request".to_string(), |why| format!(", and says: \"{why}\""));
@@ -555,9 +564,14 @@ impl<C> HealthHandler<'_, C> {
         let roster = Roster::new(self.cx, consensus, self.members);
         let is_leaving = roster.membership().is_joint()
             && handover.successor_of_leaving_leader(&roster, turns).is_some();
-        let requested = handover.requested.as_mut();
-        let target =
-            requested.and_then(|it| it.waits_for.take_if(|to| can_take_over(&roster, turns, *to)));
+        // A new leader knows nothing of the target until that has answered a heartbeat.
+        let is_ready = |to: &mut RaftId| {
+            roster.report_of_peer(*to).is_some() && can_take_over(&roster, turns, *to)
+        };
+        let is_refused =
+            |it: &mut Requested<C>| it.waits_for.is_some_and(|to| is_drained(&roster, to));
+        let refused = handover.requested.take_if(is_refused);
+        let target = handover.requested.as_mut().and_then(|it| it.waits_for.take_if(is_ready));
         // The next regular heartbeats would name the successor too late.
         let term = consensus.term();
         if is_leaving && std::mem::replace(&mut handover.leaving_in, term) != term {
@@ -568,6 +582,9 @@ impl<C> HealthHandler<'_, C> {
             let text = describe_transfer(from, to, None);
             handover.running = Some((self.cx.now(), text));
             consensus.transfer_to(target);
+        }
+        if let Some(Requested { to, call, .. }) = refused {
+            self.cx.outbox.fail(call, drained_target(to));
         }
     }
 }
@@ -584,6 +601,10 @@ impl<C> HealthHandler<'_, C> {
             Ok(target) => {
                 let (deadline, waits_for) = (self.cx.clock.deadline(timeout_ticks), Some(target));
                 self.health.handover.requested = Some(Requested { to, call, deadline, waits_for });
+                // The next regular heartbeat would delay the transfer.
+                if self.diagnosis().roster().is_some_and(|it| it.report_of_peer(target).is_none()) {
+                    self.phase.consensus_mut().into_iter().for_each(|raft| raft.ping());
+                }
             }
         }
     }
@@ -603,10 +624,8 @@ impl<C> HealthHandler<'_, C> {
             let message = format!("node {to} is not a voter and cannot lead");
             return Err(Error::rejected(Code::MembershipInvalid, message));
         }
-        let report = self.diagnosis().reports().and_then(|all| all.report_of(member.raft_id()));
-        if report.is_some_and(|report| report.priority == DRAINED) {
-            let message = format!("node {to} is drained: run `raftctl undrain` there first");
-            return Err(Error::rejected(Code::MembershipInvalid, message));
+        if member.raft_id() == self.cx.raft_id() && self.health.handover.is_drained {
+            return Err(drained_target(to));
         }
         Ok(member.raft_id())
     }

@@ -506,6 +506,40 @@ fn a_transfer_to_a_member_that_cannot_lead_is_rejected_with_the_cause_and_delays
 }
 
 #[test]
+fn a_new_leader_hears_from_the_target_of_a_transfer_before_it_makes_an_offer() {
+    let drain: fn(&mut World) = |world| world.step(3, Event::Drain { is_drained: true });
+    for (impair, cause) in [
+        (drain, "node 3 is drained"),
+        (|world| machine_fails(world, 3), "it has a failed state machine"),
+    ] {
+        let mut world = World::formed(3);
+        impair(&mut world);
+        live(&mut world, 4, &[], &[]);
+        world.step(1, Event::Balance { to: 2 });
+        world.quiesce();
+        assert_eq!(leader(&world), Some(2));
+
+        let completion = world.call(2);
+        world.step(2, Event::TransferLeadership { to: 3, completion, timeout_ticks: 20 });
+        world.quiesce();
+        live_losing(&mut world, 21, &[], &[], &mut is_offer);
+        let error = world.outcome(completion).as_ref().unwrap_err();
+        assert!(error.outcome == Outcome::Rejected && error.message.contains(cause), "{error}");
+    }
+}
+
+#[test]
+fn a_new_leader_transfers_on_request_without_waiting_for_a_heartbeat() {
+    let mut world = World::formed(3);
+    for (from, to) in [(1, 2), (2, 3), (3, 1)] {
+        let completion = world.call(from);
+        world.step(from, Event::TransferLeadership { to, completion, timeout_ticks: 20 });
+        world.quiesce();
+        assert!(world.outcome(completion).is_ok());
+    }
+}
+
+#[test]
 fn the_learner_that_takes_the_vote_of_a_lost_member_is_one_that_is_well() {
     let mut world = World::default();
     for node_id in 1..=3 {
