@@ -176,6 +176,37 @@ fn a_node_that_forms_its_group_a_second_time_stops_and_returns_once_it_has_forgo
 }
 
 #[test]
+fn voters_that_form_their_group_again_are_unhealthy_while_a_member_of_the_first_one_runs() {
+    for (folder, is_voter) in [(Folder::with_key(), false), (Folder::new(), true)] {
+        folder.expect_elections();
+        let mut members = cluster(&folder, 3, |_| Behaviour::default());
+        let mut survivor = reopen(&folder, 4, waiting(), Behaviour::default());
+        let add = if is_voter { add_voter } else { add_learner };
+        change_at_leader(&members, &[add(&folder, 4)]);
+        eventually("a write", || propose(&survivor.group, "first").ok());
+        survivor.node.close().wait().unwrap();
+
+        members.iter().for_each(|member| member.node.close().wait().unwrap());
+        (1..=3).for_each(|node_id| std::fs::remove_dir_all(folder.node(node_id)).unwrap());
+        members = cluster(&folder, 3, |_| Behaviour::default());
+        survivor = reopen(&folder, 4, waiting(), Behaviour::default());
+        for member in &members {
+            let names_survivor = |it: &String| it.contains("node 4 still has a replica");
+            let problems = || member.node.health().unwrap().problems;
+            eventually("the warning", || problems().iter().any(names_survivor).then_some(()));
+        }
+        // The second formation may be a restore, so it continues to serve.
+        eventually("a write", || propose(&members[0].group, "second").ok());
+        assert!(status(&survivor.group).failure.is_none());
+
+        survivor.node.close().wait().unwrap();
+        for member in &members {
+            eventually("good health", || member.node.health().unwrap().healthy.then_some(()));
+        }
+    }
+}
+
+#[test]
 fn a_member_whose_group_was_forgotten_by_force_returns_as_a_new_member() {
     let folder = Folder::new();
     folder.expect_elections();

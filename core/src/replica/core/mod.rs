@@ -159,6 +159,13 @@ impl<C> Replica<C> {
         })
     }
 
+    /// All members, if this replica is in service and hears no leader.
+    pub(crate) fn members_without_leader(&self) -> impl Iterator<Item = PeerIdentity> + '_ {
+        let roster = self.diagnosis().roster().filter(|_| self.phase.is_running());
+        let leaderless = roster.filter(|roster| !roster.hears_leader());
+        leaderless.into_iter().flat_map(|it| it.membership().members.iter().map(Member::identity))
+    }
+
     /// Whether this replica leads a group that lacks a quorum of up-to-date voters, and `member` is
     /// a voter.
     pub(crate) fn is_needed_for_quorum(&self, member: RaftId) -> bool {

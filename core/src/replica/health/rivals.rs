@@ -10,7 +10,9 @@
 //!   recently, nor since the two met.
 //!
 //! The log records that, so a restart changes nothing. Without proof, only an operator can say
-//! which formation counts. While both have a leader, all their members have a warning.
+//! which formation counts. While both have a leader, all their members have a warning. So do those
+//! of a second formation while a replica of the first one runs without a leader. That proves no
+//! mistake, since the second one may have been restored from a backup.
 
 use raft::eraftpb::MessageType;
 use serde::{Deserialize, Serialize};
@@ -89,11 +91,17 @@ impl<C> HealthHandler<'_, C> {
         } else {
             self.cx.drop_message("it is of another formation of the group");
         }
-        if envelope.raft_type() != Some(MessageType::MsgHeartbeat) || !self.phase.is_running() {
+        if !self.phase.is_running() {
             return Ok(());
         }
         let (node, is_founder) = (peer.node_id, !self.cx.meta.initial_nodes.is_empty());
         let is_earlier = envelope.to_incarnation.precedes(self.cx.options.incarnation);
+        if envelope.raft_type() != Some(MessageType::MsgHeartbeat) {
+            if is_founder && is_earlier {
+                self.warn_of_rival(&describe_survivor(self.cx.node_id(), node), None);
+            }
+            return Ok(());
+        }
         if is_founder && is_earlier && !is_on(Bug::ServeASecondFormation) {
             return Err(self.record_stop(format!(
                 "this node has formed the group a second time, on an empty data directory: node \
@@ -185,6 +193,15 @@ impl<C> HealthHandler<'_, C> {
         self.cx.sync_meta();
         Error::rejected(Code::WrongIdentity, reason)
     }
+}
+
+fn describe_survivor(founder: NodeId, survivor: NodeId) -> String {
+    format!(
+        "the group was formed again on empty data directories, and node {survivor} still has a \
+         replica of the earlier formation, which lists an earlier directory of node {founder}. That \
+         replica may have data that this group lacks: delete nothing, and see \"When a group was \
+         formed a second time\" in docs/operations.md"
+    )
 }
 
 fn describe_split_brain(one: NodeId, other: NodeId) -> String {

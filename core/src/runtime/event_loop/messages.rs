@@ -74,7 +74,7 @@ impl Peers {
 
 /// A node whose directory was emptied. A leader stays connected to it even if it does not take it
 /// back: the node may have formed the group a second time, and only the leader's heartbeats reveal
-/// that to it.
+/// that to it. While there is no leader, the other members stay connected for the same reason.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct EmptiedNode {
     node_id: NodeId,
@@ -268,7 +268,8 @@ impl EventLoop {
         self.peers.listed().any(|(peer, _)| peer.node_id == node_id)
     }
 
-    /// Notifies leaders of silent members whose nodes respond with a different data directory.
+    /// Finds silent members whose nodes respond with a different data directory, and notifies their
+    /// leaders.
     pub(super) fn detect_returned_nodes(&mut self) {
         let (mut returned, mut emptied) = (Vec::new(), Vec::new());
         let is_candidate = |(listed, _): &(PeerIdentity, String)| {
@@ -280,15 +281,16 @@ impl EventLoop {
         let groups = self.groups.iter().take_while(|_| has_candidate);
         // A catalog takes the node back into its groups, a few at a time: see `placement.rs`.
         let groups = groups.filter(|(_, hosted)| hosted.group.charter.is_none());
-        for (key, hosted) in groups.filter(|(_, it)| it.leads && it.peers.iter().any(is_candidate))
-        {
+        // A replica that sleeps has a leader.
+        let groups = groups.filter(|(key, it)| it.leads || self.sleepers.awake.contains(key));
+        for (key, hosted) in groups.filter(|(_, it)| it.peers.iter().any(is_candidate)) {
             let Stage::Running(replica) = &hosted.stage else { continue };
-            for member in replica.silent_members() {
+            for member in replica.silent_members().chain(replica.members_without_leader()) {
                 let PeerIdentity { node_id, incarnation: listed } = member;
                 let met = self.network.last_seen(node_id).filter(|(actual, _)| *actual != listed);
                 let Some((actual, address)) = met else { continue };
                 let node = EmptiedNode { node_id, listed, actual, address: address.to_string() };
-                if self.network.proven(node_id).is_some() {
+                if hosted.leads && self.network.proven(node_id).is_some() {
                     let (peer, address) = (node.identity(), node.address.clone());
                     returned.push((*key, Event::NodeReturned { peer, address }));
                 }
