@@ -85,6 +85,9 @@ struct Requested<C> {
     deadline: Tick,
     /// The target, until it is ready to take over. The group accepts proposals meanwhile.
     waits_for: Option<RaftId>,
+    /// How many reports this leader had at the request. Only a later one can cause a refusal, since
+    /// the target may have just been undrained.
+    report_count: u64,
 }
 
 #[derive(Clone, Copy, Default, Serialize, Deserialize)]
@@ -291,8 +294,9 @@ fn can_take_over(roster: &Roster<'_>, turns: &Turns, voter: RaftId) -> bool {
         && !turns.is_about_to_save(roster, voter)
 }
 
-fn is_drained(roster: &Roster<'_>, voter: RaftId) -> bool {
-    roster.report_of_peer(voter).is_some_and(|report| report.priority == DRAINED)
+/// Whether a voter is known not to be drained. A new leader has no report of it yet.
+fn is_willing(roster: &Roster<'_>, voter: RaftId) -> bool {
+    roster.report_of_peer(voter).is_some_and(|report| report.priority != DRAINED)
 }
 
 fn drained_target(node_id: NodeId) -> Error {
@@ -304,6 +308,15 @@ fn drained_target(node_id: NodeId) -> Error {
 fn describe_transfer(from: NodeId, to: Option<NodeId>, why: Option<&str>) -> String {
     let why = why.map_or(" on request".to_string(), |why| format!(", and says: \"{why}\""));
     format!("node {from} is transferring the leadership to node {}{why}", to.unwrap_or_default())
+}
+
+impl<C> Requested<C> {
+    /// Whether the target has reported since the request that it is drained.
+    fn is_refused(&self, roster: &Roster<'_>) -> bool {
+        let heard =
+            self.waits_for.filter(|to| roster.peers().has_reported_after(*to, self.report_count));
+        heard.and_then(|to| roster.report_of_peer(to)).is_some_and(|it| it.priority == DRAINED)
+    }
 }
 
 impl Offers {
@@ -564,13 +577,9 @@ impl<C> HealthHandler<'_, C> {
         let roster = Roster::new(self.cx, consensus, self.members);
         let is_leaving = roster.membership().is_joint()
             && handover.successor_of_leaving_leader(&roster, turns).is_some();
-        // A new leader knows nothing of the target until that has answered a heartbeat.
-        let is_ready = |to: &mut RaftId| {
-            roster.report_of_peer(*to).is_some() && can_take_over(&roster, turns, *to)
-        };
-        let is_refused =
-            |it: &mut Requested<C>| it.waits_for.is_some_and(|to| is_drained(&roster, to));
-        let refused = handover.requested.take_if(is_refused);
+        let refused = handover.requested.take_if(|it| it.is_refused(&roster));
+        let is_ready =
+            |to: &mut RaftId| is_willing(&roster, *to) && can_take_over(&roster, turns, *to);
         let target = handover.requested.as_mut().and_then(|it| it.waits_for.take_if(is_ready));
         // The next regular heartbeats would name the successor too late.
         let term = consensus.term();
@@ -600,9 +609,11 @@ impl<C> HealthHandler<'_, C> {
             }
             Ok(target) => {
                 let (deadline, waits_for) = (self.cx.clock.deadline(timeout_ticks), Some(target));
-                self.health.handover.requested = Some(Requested { to, call, deadline, waits_for });
-                // The next regular heartbeat would delay the transfer.
-                if self.diagnosis().roster().is_some_and(|it| it.report_of_peer(target).is_none()) {
+                let report_count = self.members.peers().report_count();
+                self.health.handover.requested =
+                    Some(Requested { to, call, deadline, waits_for, report_count });
+                // Waiting for the next regular heartbeat would delay the transfer.
+                if self.diagnosis().roster().is_some_and(|roster| !is_willing(&roster, target)) {
                     self.phase.consensus_mut().into_iter().for_each(|raft| raft.ping());
                 }
             }

@@ -529,6 +529,18 @@ fn a_new_leader_hears_from_the_target_of_a_transfer_before_it_makes_an_offer() {
 }
 
 #[test]
+fn a_transfer_is_not_refused_for_a_drain_that_has_just_ended() {
+    let mut world = World::formed(3);
+    world.step(3, Event::Drain { is_drained: true });
+    live(&mut world, 4, &[], &[]);
+    world.step(3, Event::Drain { is_drained: false });
+    let completion = world.call(1);
+    world.step(1, Event::TransferLeadership { to: 3, completion, timeout_ticks: 20 });
+    world.quiesce();
+    assert!(world.outcome(completion).is_ok());
+}
+
+#[test]
 fn a_new_leader_transfers_on_request_without_waiting_for_a_heartbeat() {
     let mut world = World::formed(3);
     for (from, to) in [(1, 2), (2, 3), (3, 1)] {
