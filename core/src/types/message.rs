@@ -127,6 +127,7 @@ pub enum PeerMessage {
     /// | `WrongIdentity` | the group was recovered without the receiver |
     /// | `GroupNotFound` | the sender has forgotten the group |
     /// | `GroupExists` | two formations of the group have a leader |
+    /// | `Corrupted` | some replica has another history of the group |
     Refused {
         code: Code,
         message: String,

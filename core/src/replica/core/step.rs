@@ -13,6 +13,7 @@ use crate::replica::data::event::{Event, StreamWait};
 use crate::replica::data::membership::Membership;
 use crate::replica::data::report::Impairment;
 use crate::replica::data::snapshot::{InitialState, SnapshotMeta};
+use crate::replica::health::Rivalry;
 use crate::replica::machine::{skipping, Opened};
 use crate::replica::members::removal::{self, Removal};
 use crate::replica::members::{formation, founding, Phase, Roster, Sender};
@@ -502,7 +503,10 @@ impl<C> Replica<C> {
                 self.health_handler().on_recovered_without(peer.node_id)?
             }
             (Phase::Running(_), Code::GroupExists) => {
-                self.health_handler().warn_of_rival(&reason, Some(from))
+                self.health_handler().warn_of_rival(Rivalry::SplitBrain, &reason, Some(from))
+            }
+            (Phase::Running(_), Code::Corrupted) => {
+                self.health_handler().warn_of_rival(Rivalry::Divergence, &reason, Some(from))
             }
             (Phase::Running(_), Code::GroupNotFound) => {
                 self.with_changes(|changes| changes.on_member_forgotten(from))

@@ -21,6 +21,7 @@ pub use self::diagnosis::Diagnosis;
 use self::failover::Contest;
 use self::handover::Handover;
 pub use self::problems::{Condition, ConditionKey};
+pub use self::rivals::Rivalry;
 use self::rivals::Rivals;
 use self::sleep::Rest;
 use self::turns::Turns;

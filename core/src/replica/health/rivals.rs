@@ -40,12 +40,33 @@ const ADVICE_WITH_CATALOG: &str =
     deletes this replica. If this side is to be kept, see \"A group of the catalog has lost its \
     majority\" in docs/operations.md";
 
+/// The grounds for a warning.
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Rivalry {
+    /// Some replica has another history. A recovery stops this formation as usual.
+    #[default]
+    Divergence,
+    /// Two formations have a leader. This one does not stop for the other's recovery.
+    SplitBrain,
+}
+
+impl Rivalry {
+    /// The code with which members pass the warning on.
+    fn code(self) -> Code {
+        match self {
+            Rivalry::Divergence => Code::Corrupted,
+            Rivalry::SplitBrain => Code::GroupExists,
+        }
+    }
+}
+
 #[derive(Default, Serialize, Deserialize)]
 pub struct Rivals {
     /// The last tick at which this replica led, or had recently heard from its leader.
     leader_seen_at: Option<Tick>,
     warning: Option<Error>,
     warns_until: Tick,
+    rivalry: Rivalry,
 }
 
 impl Rivals {
@@ -68,7 +89,8 @@ impl<C> HealthHandler<'_, C> {
         }
         let (rivals, clock) = (&mut self.health.rivals, self.cx.clock);
         rivals.leader_seen_at = Some(clock.now());
-        if clock.now() > rivals.warns_until.max(clock.elections(RECENT_ELECTIONS)) {
+        let split_ends = if rivals.rivalry == Rivalry::SplitBrain { rivals.warns_until } else { 0 };
+        if clock.now() > split_ends.max(clock.elections(RECENT_ELECTIONS)) {
             self.set_contested(false);
         }
     }
@@ -98,7 +120,8 @@ impl<C> HealthHandler<'_, C> {
         let is_earlier = envelope.to_incarnation.precedes(self.cx.options.incarnation);
         if envelope.raft_type() != Some(MessageType::MsgHeartbeat) {
             if is_founder && is_earlier {
-                self.warn_of_rival(&describe_survivor(self.cx.node_id(), node), None);
+                let message = describe_survivor(self.cx.node_id(), node);
+                self.warn_of_rival(Rivalry::Divergence, &message, None);
             }
             return Ok(());
         }
@@ -112,7 +135,7 @@ impl<C> HealthHandler<'_, C> {
         if self.had_leader_recently() {
             let message = describe_split_brain(self.cx.node_id(), node);
             self.cx.refuse_as_addressee(peer, envelope, Code::GroupExists, &message);
-            self.warn_of_rival(&message, None);
+            self.warn_of_rival(Rivalry::SplitBrain, &message, None);
         }
         Ok(())
     }
@@ -123,7 +146,8 @@ impl<C> HealthHandler<'_, C> {
     /// **Errors**: `WrongIdentity` if this replica must stop.
     pub fn on_recovered_without(&mut self, node: NodeId) -> Result<()> {
         if self.had_leader_recently() && !is_on(Bug::StopForAMistakenRecovery) {
-            self.warn_of_rival(&describe_split_brain(self.cx.node_id(), node), None);
+            let message = describe_split_brain(self.cx.node_id(), node);
+            self.warn_of_rival(Rivalry::SplitBrain, &message, None);
             return Ok(());
         }
         if self.cx.meta.is_contested {
@@ -148,13 +172,17 @@ impl<C> HealthHandler<'_, C> {
              marked\" in docs/operations.md",
             self.cx.node_id()
         );
-        self.warn_of_rival(&message, None);
+        self.warn_of_rival(Rivalry::Divergence, &message, None);
     }
 
     /// Raises the warning. It goes to the leader, and from there to all members, once per election
-    /// timeout. `told_by` is the member that has passed it on.
-    pub fn warn_of_rival(&mut self, message: &str, told_by: Option<RaftId>) {
-        let (clock, before) = (self.cx.clock, self.health.rivals.warns_until);
+    /// timeout. `told_by` is the member that has passed it on. A split brain outranks a divergence.
+    pub fn warn_of_rival(&mut self, rivalry: Rivalry, message: &str, told_by: Option<RaftId>) {
+        let (clock, rivals) = (self.cx.clock, &self.health.rivals);
+        if rivalry < rivals.rivalry && clock.now() < rivals.warns_until {
+            return;
+        }
+        let before = if rivalry == rivals.rivalry { rivals.warns_until } else { 0 };
         let (until, was_raised) =
             (clock.now() + clock.elections(RECENT_ELECTIONS), clock.now() < before);
         let Some(quorum) =
@@ -167,16 +195,16 @@ impl<C> HealthHandler<'_, C> {
         let is_led =
             quorum.roster.hears_leader() && (!leads || quorum.spare_voters(None).is_some());
         self.health.rivals.warning = Some(Error::rejected(Code::WrongIdentity, message));
-        self.health.rivals.warns_until = until;
+        (self.health.rivals.warns_until, self.health.rivals.rivalry) = (until, rivalry);
         if !was_raised {
             tracing::error!(group = self.cx.group_id(), "{message}");
-        } else if is_led {
+        } else if is_led && rivalry == Rivalry::SplitBrain {
             self.set_contested(true);
         }
         for to in self.members.membership().raft_ids() {
             if to != self.cx.raft_id() && (leads || to == leader && told_by.is_none()) {
                 let warning =
-                    PeerMessage::Refused { code: Code::GroupExists, message: message.into() };
+                    PeerMessage::Refused { code: rivalry.code(), message: message.into() };
                 self.members.send(self.cx, to, warning);
             }
         }

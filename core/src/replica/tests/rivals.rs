@@ -1,6 +1,6 @@
 //! Two formations of one group that meet.
 
-use super::world::{options, World};
+use super::world::{learner, options, World};
 use crate::replica::{Event, PeerIdentity, ReplicaOptions};
 use crate::types::error::Code;
 use crate::types::ids::Uuid;
@@ -69,6 +69,36 @@ fn without_proof_no_replica_stops_and_all_members_of_both_formations_warn() {
         assert!(status.failure.is_none());
         let warning = status.warning.expect("it warns");
         assert!(warning.message.contains("the group runs twice"), "{warning}");
+    }
+}
+
+#[test]
+fn a_survivor_of_the_first_formation_does_not_keep_a_recovery_from_stopping_the_second() {
+    let mut world = World::formed(3);
+    world.add(options(4, &[])).unwrap();
+    world.change(1, vec![learner(4)]);
+    world.run(&[&[1, 2, 3, 4]], 10);
+    for node_id in 1..=3 {
+        world.crash(node_id);
+        world.nodes.remove(&node_id);
+    }
+    for node_id in 1..=3 {
+        let incarnation = Uuid([node_id as u8 * 11; 16]);
+        world.add(ReplicaOptions { incarnation, ..options(node_id, &[1, 2, 3]) }).unwrap();
+    }
+    world.run(&[&[1, 2, 3, 4]], 100);
+    for node_id in 1..=3 {
+        let warning = world.status(node_id).warning.expect("it warns");
+        assert!(warning.message.contains("node 4 still has a replica"), "{warning}");
+    }
+
+    (1..=4).for_each(|node_id| world.crash(node_id));
+    world.recover(1);
+    (1..=3).for_each(|node_id| world.restart(node_id).unwrap());
+    for node_id in [2, 3] {
+        world.run(&[&[1, node_id]], 50);
+        let failure = world.status(node_id).failure.expect("it has stopped");
+        assert!(failure.message.contains("recovered without this member"), "{failure}");
     }
 }
 
