@@ -39,15 +39,24 @@ const BUSY_MAX: usize = 32;
 /// For how many election timeouts a node's replicas wait for a catalog without a leader.
 const PATIENCE_ELECTIONS: u32 = 3;
 
-const NOT_GIVEN: &str = "this node holds a replica that the catalog has not given it, and has \
-    stopped it. If the group was deleted or moved while this directory was away, stop the node and \
-    run `raftctl forget-group --force`, and delete the program's state. If the catalog was \
-    recovered or restored, this may be the only copy: `raftctl set-members` brings it back if the \
-    catalog has its generation, and otherwise the program can run it with `start_group`";
+const ID_IN_USE: &str = "the catalog has given this node the group, but another one has its id \
+    here: copy any data of the catalog's group to a group with another id, and then delete it in \
+    the catalog, which keeps the other one";
 const SUPERSEDED: &str = "a recovered replica was adopted in the place of the one that this node \
     holds, which is stopped. It may have entries that the group lacks. Stop the node, copy its \
     directory if you may need them, run `raftctl forget-group --force`, and delete the program's \
     state. A move off this node deletes it too";
+
+fn describe_not_given(generation: Generation) -> String {
+    format!(
+        "this node holds a replica that the catalog has not given it, of generation {generation}, \
+         and has stopped it. If the group was deleted or moved while this directory was away, stop \
+         the node and run `raftctl forget-group --force`, and delete the program's state. If the \
+         catalog was recovered or restored, this may be the only copy: `raftctl set-members` brings \
+         it back if the catalog has its generation, and otherwise the program can run it with \
+         `start_group`"
+    )
+}
 
 #[derive(Clone)]
 pub struct Replicas {
@@ -69,7 +78,7 @@ enum Step {
     /// The record names an earlier directory of this node.
     Rejoin,
     /// This node holds a replica that must not run, and has no eviction for it. The text says why.
-    Disown(&'static str),
+    Disown(String),
 }
 
 impl Replicas {
@@ -205,7 +214,7 @@ impl Replicas {
             Some(Step::Start(record)) => self.start(group_id, record).await,
             Some(Step::Evict(index, eviction)) => self.evict(group_id, index, eviction).await,
             Some(Step::FinishDeletion(state)) => self.finish_deletion(group_id, state).await,
-            Some(Step::Disown(why)) => self.disown(group_id, why).await,
+            Some(Step::Disown(why)) => self.disown(group_id, &why).await,
             Some(Step::Rejoin) => agent.propose(Command::Rejoin(agent.own_site())).await.map(drop),
         };
         {
@@ -250,13 +259,13 @@ impl Replicas {
             return is_due.then(|| Step::Evict(index, eviction.clone()));
         }
         if self.holds_superseded(&state, group_id) {
-            return is_caught_up.then_some(Step::Disown(SUPERSEDED));
+            return is_caught_up.then_some(Step::Disown(SUPERSEDED.to_string()));
         }
         let record = state.record(group_id).filter(|record| record.is_on(own.node_id));
         let generation = record.map_or(0, |record| record.charter.generation);
         let held = agent.node.recovered_lineage(group_id).unwrap_or_default().generation;
         if is_caught_up && held != 0 && held != generation {
-            return Some(Step::Disown(NOT_GIVEN));
+            return Some(Step::Disown(describe_not_given(held)));
         }
         let record = record?;
         let is_replaced = (record.members.iter())
@@ -281,10 +290,9 @@ impl Replicas {
             let Replicas { agent, factory, .. } = &replicas;
             // A replica that fails to start would still keep the program from starting its own.
             if agent.node.group(group_id).is_some() || agent.has_ordinary_group(group_id) {
-                let message = "the catalog has given this node the group, but another one has its \
-                               id here: delete it in the catalog, which keeps the other one, and \
-                               use another id. The callback `start` must not start a group or a \
-                               store itself";
+                let message = format!(
+                    "{ID_IN_USE}. The callback `start` must not start a group or a store itself"
+                );
                 return Err(Error::rejected(Code::GroupExists, message));
             }
             agent.node.check_not_fenced(group_id)?;
@@ -305,12 +313,17 @@ impl Replicas {
         self.agent.scheduler.spawn_blocking(start).await
     }
 
-    /// Fails, and so is repeated, until the program runs the group itself.
+    /// Fails, and so is repeated, until the program runs the group itself, and the catalog has no
+    /// other group with that id for this node.
     async fn disown(&self, group_id: GroupId, why: &str) -> Result<()> {
-        match self.agent.replica(group_id, |_| true) {
+        let agent = &self.agent;
+        let is_given =
+            || agent.applied.state().record(group_id).is_some_and(|it| it.is_on(agent.node_id()));
+        match agent.replica(group_id, |_| true) {
             Some(replica) => replica.abandon().await?,
-            None if self.agent.node.group(group_id).is_some() => return Ok(()),
-            None => {}
+            None if agent.node.group(group_id).is_none() => {}
+            None if is_given() => return Err(Error::rejected(Code::GroupExists, ID_IN_USE)),
+            None => return Ok(()),
         }
         Err(Error::rejected(Code::GroupExists, why))
     }

@@ -613,6 +613,29 @@ fn a_recovered_catalog_keeps_a_replica_that_has_returned_since_its_eviction() {
     assert_eq!(host.deletions(), 0);
 }
 
+#[test]
+fn a_node_is_unhealthy_if_the_catalog_reuses_the_id_of_a_group_that_it_has_lost() {
+    let folder = Folder::new();
+    let mut hosts = hosts(&folder, 3);
+    hosts.pop().unwrap().close();
+    eventually("a read", || hosts[0].catalog.list_groups().wait().ok());
+    let lost = create(&hosts[0], &[1]);
+    let [host, survivor] = recover_the_catalog(&folder, hosts);
+    add_learner(&folder, &survivor, 1);
+    host.wait_for_problem(&format!("has not given it, of generation {}", lost.generation));
+    let options = GroupOptions { group_id: ROOM, ..group_options(&[]) };
+    let by_hand = host.node.start_group(options, recorder(Behaviour::default()).0).unwrap();
+    host.wait_healthy();
+
+    survivor.catalog.create_group(GroupSpec::new(ROOM, [1])).on_complete(drop).unwrap();
+    host.wait_for_problem("another one has its id here");
+    // Follow the advice.
+    eventually("the deletion", || survivor.catalog.delete_group(ROOM).wait().ok());
+    host.wait_healthy();
+    propose(&by_hand, "kept").unwrap();
+    assert_eq!(host.deletions(), 0);
+}
+
 fn room_by_hand(folder: &Folder) -> GroupOptions {
     GroupOptions { group_id: ROOM, ..group_options(&[InitialMember::new(1, folder.address(1))]) }
 }

@@ -29,9 +29,13 @@ pub fn supersedes<C>(cx: &Context<C>, charter: &Charter) -> Result<bool> {
         0 => "a group with this id that no catalog has created".to_string(),
         _ => format!("generation {held}"),
     };
+    let advice = match cx.meta.is_tombstone() {
+        true => "This directory cannot hold an earlier generation. Move the catalog's group off this node",
+        false => "That data is kept. Move the catalog's group off this node",
+    };
     let message = format!(
-        "the catalog has generation {wanted} of group {}, but this node has held {other}. That \
-         data is kept. Move the catalog's group off this node, or delete it and use another id",
+        "the catalog has generation {wanted} of group {}, but this node has held {other}. {advice}, \
+         or see \"The catalog has lost its majority\" in docs/operations.md",
         cx.group_id()
     );
     Err(Error::rejected(Code::GroupExists, message))
