@@ -20,6 +20,8 @@ pub struct Peer {
     pub candidate: usize,
     /// The listed incarnations; empty if the node is not listed. A nil one matches any incarnation.
     pub incarnations: Vec<Uuid>,
+    /// The one of `incarnations` that is a member of no group: see [`Transport::set_emptied`].
+    pub emptied: Option<Uuid>,
     /// What the node advertised in its handshake; kept while it is connected to us.
     pub advertised: Option<Advertised>,
     /// The node's last seen incarnation and the address at which it was dialed. With TLS, the node
@@ -72,6 +74,7 @@ impl Peer {
             addresses: Vec::new(),
             candidate: 0,
             incarnations: Vec::new(),
+            emptied: None,
             advertised: None,
             met: None,
             welcome: None,
@@ -112,13 +115,14 @@ impl Peer {
         self.dial_error.clone().or(emptied)
     }
 
-    /// The listed incarnation that is connected to us, if `newcomer` must not displace it because
-    /// `newcomer` is unlisted or older. Otherwise two processes with the same node id would keep
-    /// replacing each other's connection.
+    /// The member that is connected to us, if `newcomer` must not displace it because `newcomer` is
+    /// no member or older. Otherwise two processes with the same node id would keep replacing each
+    /// other's connection.
     pub fn outranking(&self, newcomer: Uuid) -> Option<Uuid> {
         let connected = self.advertised.as_ref()?.incarnation;
         let is_later = self.incarnations.contains(&connected) && newcomer.precedes(connected);
-        (self.lists(connected) && !self.lists(newcomer) || is_later).then_some(connected)
+        let is_member = |incarnation| self.lists(incarnation) && self.emptied != Some(incarnation);
+        (is_member(connected) && (!is_member(newcomer) || is_later)).then_some(connected)
     }
 
     /// Whether envelopes for this node may be sent to this incarnation of it.
@@ -216,6 +220,15 @@ impl Transport {
             });
             self.track_opening(node_id);
             self.send_missing_receipt(node_id);
+        }
+    }
+
+    /// Names the entries of [`Transport::set_peers`] that are members of no group. They are listed
+    /// only to be told of one, and must not keep a member with the same node id from connecting.
+    pub fn set_emptied(&mut self, emptied: &[PeerIdentity]) {
+        for (node_id, peer) in &mut self.peers {
+            peer.emptied =
+                emptied.iter().find(|it| it.node_id == *node_id).map(|it| it.incarnation);
         }
     }
 

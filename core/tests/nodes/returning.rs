@@ -10,7 +10,7 @@ use crate::support::{
     Folder, Member, TIMEOUT,
 };
 use libraft::stopped::StoppedNode;
-use libraft::{Change, Code, GroupOptions, MemberRole, Node};
+use libraft::{Change, Code, GroupOptions, MemberRole, Node, NodeOptions};
 
 /// Closes a node, deletes its directory, and restarts it with its original options.
 fn empty(folder: &Folder, members: &mut [Member], at: usize) {
@@ -203,6 +203,26 @@ fn voters_that_form_their_group_again_are_unhealthy_while_a_member_of_the_first_
         for member in &members {
             eventually("good health", || member.node.health().unwrap().healthy.then_some(()));
         }
+    }
+}
+
+#[test]
+fn an_empty_process_with_the_id_of_a_voter_does_not_keep_that_voter_from_electing_a_leader() {
+    for folder in [Folder::with_key(), Folder::new()] {
+        folder.expect_elections();
+        let members = cluster(&folder, 3, |_| Behaviour::default());
+        members[1..].iter().for_each(|member| member.node.close().wait().unwrap());
+        eventually("no leader", || status(&members[0].group).leader.is_none().then_some(()));
+        let empty = NodeOptions { directory: folder.node(9), ..node_options(&folder, 3) };
+        let empty = start(Node::open(empty).unwrap(), waiting(), Behaviour::default());
+        eventually("a connection in each direction", || {
+            let is_connected = |member: &Member| member.node.status().unwrap().connected_peers > 0;
+            (is_connected(&members[0]) && is_connected(&empty)).then_some(())
+        });
+
+        let moved = NodeOptions { listen_address: folder.address(9), ..node_options(&folder, 3) };
+        let real = start(Node::open(moved).unwrap(), waiting(), Behaviour::default());
+        eventually("a write", || propose(&real.group, "served").ok());
     }
 }
 

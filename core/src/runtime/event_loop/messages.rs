@@ -393,6 +393,10 @@ impl EventLoop {
             }
         }
         self.network.set_peers(&peers);
+        let emptied = self.peers.emptied.iter().map(EmptiedNode::identity);
+        let outsiders: Vec<PeerIdentity> =
+            emptied.filter(|it| !self.shares_group_with(*it)).collect();
+        self.network.set_emptied(&outsiders);
     }
 }
 
