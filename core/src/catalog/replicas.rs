@@ -30,7 +30,9 @@ use crate::deliberate::{is_on, Bug};
 use crate::machine::{MachineError, MachineResult};
 use crate::os::lock::Mutex;
 use crate::store::waiting::{detach, unless, Latch};
-use crate::types::charter::{Evicted, Generation, Position, UndeletedState, DELETE_BY_HAND};
+use crate::types::charter::{
+    is_of_generation, Evicted, Generation, Position, UndeletedState, DELETE_BY_HAND,
+};
 use crate::{Code, Error, Events, GroupId, GroupOptions, Index, Pending, Result};
 
 /// How many groups are started or deleted at a time.
@@ -42,6 +44,8 @@ const PATIENCE_ELECTIONS: u32 = 3;
 const ID_IN_USE: &str = "the catalog has given this node the group, but another one has its id \
     here: copy any data of the catalog's group to a group with another id, and then delete it in \
     the catalog, which keeps the other one";
+const RUN_BY_HAND: &str = "the program runs the catalog's own replica with `start_group`: restart \
+    it without that call. Do not delete the group in the catalog: that deletes this replica too";
 const SUPERSEDED: &str = "a recovered replica was adopted in the place of the one that this node \
     holds, which is stopped. It may have entries that the group lacks. Stop the node, copy its \
     directory if you may need them, run `raftctl forget-group --force`, and delete the program's \
@@ -56,6 +60,19 @@ fn describe_not_given(generation: Generation) -> String {
          it back if the catalog has its generation, and otherwise the program can run it with \
          `start_group`"
     )
+}
+
+/// The catalog gives this node a generation of a group, but the program has started that id itself.
+/// An eviction spares the program's replica only if it is of another generation.
+fn describe_conflict(agent: &Agent, group_id: GroupId, generation: Generation) -> &'static str {
+    let running = agent.node.group(group_id).map(|group| group.status().formation);
+    let is_same = running.is_some_and(|formation| is_of_generation(formation, generation))
+        || agent.node.stopped_lineage(group_id).is_some_and(|held| held.generation == generation);
+    if is_same {
+        RUN_BY_HAND
+    } else {
+        ID_IN_USE
+    }
 }
 
 #[derive(Clone)]
@@ -290,8 +307,9 @@ impl Replicas {
             let Replicas { agent, factory, .. } = &replicas;
             // A replica that fails to start would still keep the program from starting its own.
             if agent.node.group(group_id).is_some() || agent.has_ordinary_group(group_id) {
+                let conflict = describe_conflict(agent, group_id, record.charter.generation);
                 let message = format!(
-                    "{ID_IN_USE}. The callback `start` must not start a group or a store itself"
+                    "{conflict}. The callback `start` must not start a group or a store itself"
                 );
                 return Err(Error::rejected(Code::GroupExists, message));
             }
@@ -313,17 +331,21 @@ impl Replicas {
         self.agent.scheduler.spawn_blocking(start).await
     }
 
-    /// Fails, and so is repeated, until the program runs the group itself, and the catalog has no
-    /// other group with that id for this node.
-    async fn disown(&self, group_id: GroupId, why: &str) -> Result<()> {
+    /// Fails, and so is repeated, until the program runs the group itself, and the catalog does not
+    /// give this node its id.
+    async fn disown(&self, group_id: GroupId, mut why: &str) -> Result<()> {
         let agent = &self.agent;
-        let is_given =
-            || agent.applied.state().record(group_id).is_some_and(|it| it.is_on(agent.node_id()));
-        match agent.replica(group_id, |_| true) {
-            Some(replica) => replica.abandon().await?,
-            None if agent.node.group(group_id).is_none() => {}
-            None if is_given() => return Err(Error::rejected(Code::GroupExists, ID_IN_USE)),
-            None => return Ok(()),
+        if let Some(replica) = agent.replica(group_id, |_| true) {
+            replica.abandon().await?;
+        } else if agent.node.group(group_id).is_some() {
+            let given = agent
+                .applied
+                .state()
+                .record(group_id)
+                .filter(|it| it.is_on(agent.node_id()))
+                .map(|it| it.charter.generation);
+            let Some(generation) = given else { return Ok(()) };
+            why = describe_conflict(agent, group_id, generation);
         }
         Err(Error::rejected(Code::GroupExists, why))
     }

@@ -636,6 +636,21 @@ fn a_node_is_unhealthy_if_the_catalog_reuses_the_id_of_a_group_that_it_has_lost(
     assert_eq!(host.deletions(), 0);
 }
 
+#[test]
+fn health_does_not_advise_deleting_a_group_whose_own_replica_the_program_has_started() {
+    let folder = Folder::new();
+    let [host, survivor] = recover_the_catalog(&folder, return_after_an_eviction(&folder));
+    add_learner(&folder, &survivor, 1);
+    host.wait_for_problem("a replica that the catalog has not given it");
+    let options = GroupOptions { group_id: ROOM, ..group_options(&[]) };
+    host.node.start_group(options, recorder(Behaviour::default()).0).unwrap();
+    host.catalog.set_members(ROOM, [1]).on_complete(drop).unwrap();
+    host.wait_for_problem("restart it without that call. Do not delete the group");
+
+    host.close();
+    assert_eq!(Host::open(&folder, 1).texts(), ["the only copy"]);
+}
+
 fn room_by_hand(folder: &Folder) -> GroupOptions {
     GroupOptions { group_id: ROOM, ..group_options(&[InitialMember::new(1, folder.address(1))]) }
 }

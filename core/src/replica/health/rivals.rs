@@ -129,7 +129,8 @@ impl<C> HealthHandler<'_, C> {
             return Err(self.record_stop(format!(
                 "this node has formed the group a second time, on an empty data directory: node \
                  {node} leads the group that an earlier directory of this node belonged to. Writes \
-                 that were acknowledged here are not in that group. {ADVICE}"
+                 that were acknowledged here are not in that group. If it was formed with other nodes, \
+                 stop all of them first, or they take this one back. {ADVICE}"
             )));
         }
         if self.had_leader_recently() {

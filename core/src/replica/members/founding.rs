@@ -35,7 +35,7 @@ pub fn supersedes<C>(cx: &Context<C>, charter: &Charter) -> Result<bool> {
     };
     let message = format!(
         "the catalog has generation {wanted} of group {}, but this node has held {other}. {advice}, \
-         or see \"The catalog has lost its majority\" in docs/operations.md",
+         or see \"What a repaired catalog lacks\" in docs/operations.md",
         cx.group_id()
     );
     Err(Error::rejected(Code::GroupExists, message))
