@@ -651,6 +651,23 @@ fn health_does_not_advise_deleting_a_group_whose_own_replica_the_program_has_sta
     assert_eq!(Host::open(&folder, 1).texts(), ["the only copy"]);
 }
 
+#[test]
+fn a_founder_that_has_joined_through_start_group_does_not_found_the_group_after_forgetting_it() {
+    let folder = Folder::new();
+    let mut hosts = hosts(&folder, 3);
+    let options = GroupOptions { group_id: ROOM, ..group_options(&[]) };
+    let by_hand = hosts[2].node.start_group(options, recorder(Behaviour::default()).0).unwrap();
+    create(&hosts[0], &[1, 2, 3]);
+    eventually("a write", || propose(&by_hand, "acknowledged").ok());
+    hosts.pop().unwrap().close();
+    hosts.iter().for_each(|host| host.room().stop().wait().unwrap());
+    stopped::forget_group(&node_options(&folder, 3), ROOM, true).unwrap();
+
+    let emptied = Host::open(&folder, 3);
+    emptied.wait_for_problem("group 7: this node waits to be added");
+    assert!(emptied.room().members().unwrap().is_empty());
+}
+
 fn room_by_hand(folder: &Folder) -> GroupOptions {
     GroupOptions { group_id: ROOM, ..group_options(&[InitialMember::new(1, folder.address(1))]) }
 }

@@ -20,7 +20,14 @@ use crate::types::ids::{Uuid, FEATURE_LEVEL_SKIPS_AND_VERSIONS};
 /// earlier group, which the charter supersedes.
 ///
 /// **Errors**: `GroupExists` if it belongs to another group.
-pub fn supersedes<C>(cx: &Context<C>, charter: &Charter) -> Result<bool> {
+pub fn supersedes<C>(cx: &mut Context<C>, charter: &Charter) -> Result<bool> {
+    // A replica that the program has started itself may have joined without learning the
+    // generation. It has voted, so it must not found the group after it was forgotten.
+    let has_voted = |formation: &Uuid| is_of_generation(*formation, charter.generation);
+    if cx.meta.generation == 0 && cx.meta.is_tombstone() && cx.meta.forgotten.keys().any(has_voted)
+    {
+        cx.meta.generation = charter.generation;
+    }
     let (held, wanted) = (cx.meta.generation, charter.generation);
     if held == wanted || held < wanted && cx.meta.is_tombstone() {
         return Ok(held < wanted || cx.meta.is_tombstone() && is_on(Bug::FoundAGroupAgain));
