@@ -276,6 +276,89 @@ fn a_recovered_catalog_that_lacks_its_latest_decisions_loses_no_group() {
     assert_eq!((cluster.deleted_on(4), cluster.deleted_on(5)), (vec![9, 10], vec![]));
 }
 
+/// Recovers the catalog on node 1, which was closed earlier, and adds the nodes 2 to 5 again.
+fn recover_the_catalog_on_node_1(cluster: &mut Cluster, closed: &[u64]) {
+    (2..=5).filter(|id| !closed.contains(id)).for_each(|node_id| cluster.close(node_id));
+    cluster.raftctl(1, &format!("recover --group {CATALOG} --yes"));
+    cluster.open_with_catalog(1);
+    for node_id in 2..=5 {
+        cluster.raftctl(node_id, &format!("forget-group {CATALOG} --force"));
+        cluster.open_with_catalog(node_id);
+        let address = cluster.address(node_id);
+        cluster.until(
+            1,
+            &format!("add {node_id} {address} --learner --group {CATALOG}"),
+            "learner",
+        );
+    }
+}
+
+/// Creates group 7 on these nodes, which is the last decision that node 1 learns.
+fn close_node_1_after_a_creation(name: &str, members: &str) -> Cluster {
+    let mut cluster = Cluster::with_catalog(name, 5);
+    cluster.raftctl(2, &format!("create 7 {members}"));
+    cluster.write(2, 7, "old");
+    cluster.until(1, "groups", " settled");
+    cluster.close(1);
+    cluster.until(2, "groups", " settled");
+    cluster
+}
+
+#[test]
+fn a_majority_that_a_recovered_catalog_does_not_list_prevents_an_adoption() {
+    let mut cluster = close_node_1_after_a_creation("unlisted", "2");
+    cluster.raftctl(2, "set-members 7 2 4 5");
+    cluster.close(2);
+    let latest = cluster.write(4, 7, "latest");
+    cluster.raftctl(2, "recover --group 7 --yes");
+    recover_the_catalog_on_node_1(&mut cluster, &[2]);
+    [4, 5].iter().for_each(|id| drop(cluster.until(*id, "health", "it lacks a move")));
+
+    let said = cluster.refused(2, "adopt 7 --yes");
+    assert!(said.contains("its other replicas may be a majority"), "{said}");
+    cluster.close(2);
+    cluster.raftctl(2, "forget-group 7 --force");
+    cluster.open_with_catalog(2);
+    cluster.raftctl(1, "set-members 7 4 5");
+    assert_eq!(cluster.read(4, 7), latest);
+}
+
+#[test]
+fn health_tells_an_adoption_that_the_catalog_has_lost_from_a_move() {
+    let mut cluster = close_node_1_after_a_creation("lost-adoption", "2");
+    cluster.raftctl(2, "set-members 7 2 4");
+    cluster.close(4);
+    cluster.raftctl(4, "recover --group 7 --yes");
+    cluster.open_with_catalog_timeout(4, Duration::from_secs(2));
+    cluster.until(4, "adopt 7 --yes", "group 7 has the voters 4\n");
+    let latest = cluster.write(4, 7, "latest");
+    recover_the_catalog_on_node_1(&mut cluster, &[]);
+
+    let said = cluster.until(4, "health", "the catalog has no record of its adoption");
+    assert!(!said.contains("forget-group"), "{said}");
+    cluster.close(4);
+    cluster.open_with_catalog_timeout(4, Duration::from_secs(2));
+    cluster.until(4, "set-members 7 4", "has not settled yet");
+    cluster.until(4, "adopt 7 --yes", "group 7 has the voters 4\n");
+    assert_eq!(cluster.read(4, 7), latest);
+}
+
+#[test]
+fn a_removed_replica_fails_the_health_if_a_recovered_catalog_lacks_its_removal() {
+    let mut cluster = close_node_1_after_a_creation("lost-removal", "2 4 5");
+    cluster.close(4);
+    cluster.raftctl(2, "set-members 7 2 5");
+    recover_the_catalog_on_node_1(&mut cluster, &[4]);
+
+    cluster.until(
+        4,
+        "health",
+        "group 7: the catalog lists this node, but the group has removed it",
+    );
+    cluster.raftctl(1, "set-members 7 2 5");
+    cluster.until_healthy(4);
+}
+
 #[test]
 fn a_stale_eviction_spares_a_later_replica_of_a_group_that_was_recovered() {
     for is_recovered_again in [false, true] {

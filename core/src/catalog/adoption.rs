@@ -3,9 +3,10 @@
 //! which the operator orders on its node, and which no call of a program implies.
 //!
 //! The node first records a *challenge*. The replicas of the current formation *object* to it, even
-//! if they do not run. The challenge falls if one of them has a leader, or if they are a majority
-//! of the voters. The adoption takes effect only if it still stands. That only guards against a
-//! mistake: a majority may also be down, or cut off.
+//! if they do not run, or if a repaired catalog does not list their nodes. The challenge falls if
+//! one of them has a leader, or if they are a majority of the voters. The adoption takes effect
+//! only if it still stands. That only guards against a mistake: a majority may also be down, or cut
+//! off.
 
 use std::sync::Arc;
 
@@ -26,7 +27,7 @@ pub fn begin_objecting(agent: &Arc<Agent>, group_id: GroupId) {
         let state = agent.applied.state();
         let record = state.record(group_id)?;
         let challenge = record.challenge_index()?;
-        state.is_hosted(agent.node_id(), group_id, record.charter.generation).then_some(())?;
+        (!state.is_evicted(agent.node_id(), group_id, record.charter.generation)).then_some(())?;
         let record = record.clone();
         drop(state);
         Some(async move {
@@ -39,14 +40,14 @@ pub fn begin_objecting(agent: &Arc<Agent>, group_id: GroupId) {
 /// `None` if this node has nothing to say, or nothing new.
 fn objection(agent: &Agent, group_id: GroupId, record: &Record) -> Option<Objection> {
     let (node_id, generation) = (agent.node_id(), record.charter.generation);
-    let group = agent.replica(group_id, |running| running == generation);
+    let group = agent.member(group_id, generation);
     let is_led =
         |it: &Group| it.hears_leader() && agent.standing(it).ok() == Some(Standing::Current);
     if group.as_ref().is_some_and(is_led) {
         return Some(Objection::HasLeader);
     }
     let open = group.and_then(|group| {
-        let status = group.status().ok().filter(|status| !status.formation.is_nil())?;
+        let status = group.status().ok()?;
         Some(Lineage::new(generation, status.formation, status.raft_id, &group.members().ok()?))
     });
     let held = open.or_else(|| agent.node.stopped_lineage(group_id))?;
@@ -122,10 +123,8 @@ impl Adoption<'_> {
         agent.propose(Command::Challenge { group_id, generation }).await?;
         let standing = || agent.applied.state().record_of(group_id, generation)?.challenge_index();
         let Some(challenge) = standing() else { return Ok(0) };
-        if !self.is_alone() {
-            let has_ended = || (standing() != Some(challenge)).then_some(());
-            agent.wait_for(group_id, agent.deadline(), has_ended).await?;
-        }
+        let has_ended = || (standing() != Some(challenge)).then_some(());
+        agent.wait_for(group_id, agent.deadline(), has_ended).await?;
         agent.read().await?;
         Ok(challenge)
     }

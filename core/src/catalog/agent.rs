@@ -14,7 +14,7 @@ use super::transit::{Transit, TRANSIT_LENGTH_MAX};
 use crate::os::lock::Mutex;
 use crate::runtime::{HealthReport, NodeHandle};
 use crate::store::waiting::{detach, unless, Deadline, Latch};
-use crate::types::charter::{Generation, Lineage, Site};
+use crate::types::charter::{generation_of, Generation, Lineage, Site};
 use crate::{
     Change, ChangeKind, Code, Error, Group, GroupId, GroupStatus, MemberRole, Metric, NodeId,
     Result, Scheduler, Uuid,
@@ -22,6 +22,10 @@ use crate::{
 
 /// The first pause before something is tried again. Each further one is twice as long.
 const PAUSE_MIN: Duration = Duration::from_millis(5);
+
+const STOPPED: &str = "it is stopped on this node, until the catalog starts again";
+const REMOVED: &str = "the catalog lists this node, but the group has removed it. If this lasts, \
+    the catalog lacks a move: see \"What a repaired catalog lacks\" in docs/operations.md";
 
 pub struct Agent {
     /// Not a `Node`, which would keep the node open.
@@ -157,6 +161,13 @@ impl Agent {
     pub fn replica(&self, id: GroupId, is_wanted: impl Fn(Generation) -> bool) -> Option<Group> {
         let group = Group::new(self.node.clone(), self.node.group(id)?);
         (group.generation() != 0 && is_wanted(group.generation())).then_some(group)
+    }
+
+    /// The running replica that has joined this generation, even if the program has started it.
+    pub fn member(&self, id: GroupId, generation: Generation) -> Option<Group> {
+        let handle = self.node.group(id)?;
+        let is_member = generation_of(handle.status().formation) == generation;
+        is_member.then(|| Group::new(self.node.clone(), handle))
     }
 
     /// Whether a group that the program starts itself has this id, running or in the log.
@@ -300,10 +311,9 @@ impl Agent {
             }));
         }
         if is_ready && work.busy.is_empty() && work.due.is_empty() && !self.is_outside() {
-            let stopped = self.stopped_groups().into_iter();
-            problems.extend(stopped.filter(|id| !work.failures.contains_key(id)).map(|id| {
-                format!("group {id}: it is stopped on this node, until the catalog starts again")
-            }));
+            let mut missing = self.missing_replicas();
+            missing.retain(|(id, _)| !work.failures.contains_key(id));
+            problems.extend(missing.iter().map(|(id, why)| format!("group {id}: {why}")));
         }
         problems
             .extend(work.failures.iter().map(|(id, why)| format!("group {id}: {}", why.message)));
@@ -320,12 +330,15 @@ impl Agent {
         problems
     }
 
-    /// The settled groups of this node that do not run, and are not about to start.
-    fn stopped_groups(&self) -> Vec<GroupId> {
+    /// The settled groups that this node does not serve and is not about to start, and why.
+    fn missing_replicas(&self) -> Vec<(GroupId, &'static str)> {
         let state = self.applied.state();
         let own = state.records().filter(|(_, it)| it.is_settled() && it.is_on(self.node_id()));
-        let is_stopped = |id: &GroupId| self.node.group(*id).is_none() && !self.applied.is_due(*id);
-        own.map(|(id, _)| id).filter(is_stopped).collect()
+        let missing = own.filter_map(|(id, _)| match self.node.group(id) {
+            None => Some((id, STOPPED)),
+            Some(replica) => replica.has_moved_away().then_some((id, REMOVED)),
+        });
+        missing.filter(|(id, _)| !self.applied.is_due(*id)).collect()
     }
 
     /// Whether this node was removed from the catalog, and has not caught up after a return. It may
@@ -344,8 +357,8 @@ impl Agent {
     }
 
     pub fn standing(&self, group: &Group) -> Result<Standing> {
-        let (group_id, generation) = (group.group_id(), group.generation());
-        let GroupStatus { has_predecessor, formation, raft_id, .. } = group.status()?;
+        let GroupStatus { group_id, has_predecessor, formation, raft_id, .. } = group.status()?;
+        let generation = group.generation().max(generation_of(formation));
         // The members matter only after a recovery.
         let members = if has_predecessor { group.members()? } else { Vec::new() };
         let lineage = Lineage::new(generation, formation, raft_id, &members);

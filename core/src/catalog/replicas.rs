@@ -31,7 +31,7 @@ use crate::machine::{MachineError, MachineResult};
 use crate::os::lock::Mutex;
 use crate::store::waiting::{detach, unless, Latch};
 use crate::types::charter::{
-    is_of_generation, Evicted, Generation, Position, UndeletedState, DELETE_BY_HAND,
+    Evicted, Generation, Lineage, Position, UndeletedState, DELETE_BY_HAND,
 };
 use crate::{Code, Error, Events, GroupId, GroupOptions, Index, Pending, Result};
 
@@ -51,22 +51,36 @@ const SUPERSEDED: &str = "a recovered replica was adopted in the place of the on
     directory if you may need them, run `raftctl forget-group --force`, and delete the program's \
     state. A move off this node deletes it too";
 
-fn describe_not_given(generation: Generation) -> String {
+fn describe_not_given(state: &State, group_id: GroupId, held: Lineage) -> String {
+    const FORGET: &str = "while this directory was away, stop the node, run `raftctl forget-group \
+        --force`, and delete the program's state";
+    let Lineage { generation, formation, .. } = held;
+    let advice = match state.record_of(group_id, generation) {
+        None => format!(
+            "If the catalog was recovered or restored, this may be the only copy, which the \
+             program can run with `start_group`. Otherwise, if the group was deleted {FORGET}"
+        ),
+        Some(record) if formation.is_nil() || record.knows(group_id, formation) => format!(
+            "If the catalog was recovered or restored, it lacks a move, and this may be the only \
+             copy: `raftctl set-members` brings it back. Otherwise, if the group was moved {FORGET}"
+        ),
+        Some(_) => {
+            "It is of a recovered group, and the catalog has no record of its adoption. The \
+                    members that the catalog lists may serve older data. Delete nothing, and see \
+                    \"What a repaired catalog lacks\" in docs/operations.md"
+                .to_string()
+        }
+    };
     format!(
         "this node holds a replica that the catalog has not given it, of generation {generation}, \
-         and has stopped it. If the group was deleted or moved while this directory was away, stop \
-         the node and run `raftctl forget-group --force`, and delete the program's state. If the \
-         catalog was recovered or restored, this may be the only copy: `raftctl set-members` brings \
-         it back if the catalog has its generation, and otherwise the program can run it with \
-         `start_group`"
+         and has stopped it. {advice}"
     )
 }
 
 /// The catalog gives this node a generation of a group, but the program has started that id itself.
 /// An eviction spares the program's replica only if it is of another generation.
 fn describe_conflict(agent: &Agent, group_id: GroupId, generation: Generation) -> &'static str {
-    let running = agent.node.group(group_id).map(|group| group.status().formation);
-    let is_same = running.is_some_and(|formation| is_of_generation(formation, generation))
+    let is_same = agent.member(group_id, generation).is_some()
         || agent.node.stopped_lineage(group_id).is_some_and(|held| held.generation == generation);
     if is_same {
         RUN_BY_HAND
@@ -280,9 +294,9 @@ impl Replicas {
         }
         let record = state.record(group_id).filter(|record| record.is_on(own.node_id));
         let generation = record.map_or(0, |record| record.charter.generation);
-        let held = agent.node.recovered_lineage(group_id).unwrap_or_default().generation;
-        if is_caught_up && held != 0 && held != generation {
-            return Some(Step::Disown(describe_not_given(held)));
+        let held = agent.node.recovered_lineage(group_id).unwrap_or_default();
+        if is_caught_up && held.generation != 0 && held.generation != generation {
+            return Some(Step::Disown(describe_not_given(&state, group_id, held)));
         }
         let record = record?;
         let is_replaced = (record.members.iter())
@@ -291,7 +305,7 @@ impl Replicas {
             return is_caught_up.then_some(Step::Rejoin);
         }
         let runs = agent.replica(group_id, |running| running == generation).is_some();
-        let may_start = is_caught_up || held == generation && self.may_resume();
+        let may_start = is_caught_up || held.generation == generation && self.may_resume();
         (!runs && may_start).then(|| Step::Start(record.clone()))
     }
 
@@ -401,6 +415,11 @@ impl Replicas {
         let end = agent.deadline().at_most(agent.node.options.election_timeout());
         // A transfer or a callback takes a moment to notice that its group has stopped.
         while forgotten.as_ref().is_err_and(|error| error.code == Code::Busy) && !end.has_passed() {
+            // The program has started this one itself. It is stopped only now that it is known not
+            // to be exempt.
+            if let Some(replica) = agent.member(group_id, generation) {
+                replica.abandon().await?;
+            }
             backoff.pause().await?;
             forgotten = forget().await;
         }

@@ -457,17 +457,19 @@ impl Record {
     pub fn is_current(&self, group_id: GroupId, lineage: Lineage) -> bool {
         let Lineage { formation, has_single_vote, .. } = lineage;
         !self.has_superseded(group_id, formation)
-            && (!has_single_vote
-                || self.adopted.contains(&formation.0)
-                || formation == chartered_formation_id(group_id, &self.charter))
+            && (!has_single_vote || self.knows(group_id, formation))
+    }
+
+    /// Whether this formation is that of the founders, or one that was adopted.
+    pub fn knows(&self, group_id: GroupId, formation: Uuid) -> bool {
+        self.adopted.contains(&formation.0)
+            || formation == chartered_formation_id(group_id, &self.charter)
     }
 
     /// Whether another formation was adopted in the place of this one.
     pub fn has_superseded(&self, group_id: GroupId, formation: Uuid) -> bool {
-        self.adopted.split_last().is_some_and(|(_, earlier)| {
-            earlier.contains(&formation.0)
-                || formation == chartered_formation_id(group_id, &self.charter)
-        })
+        self.adopted.last().is_some_and(|last| *last != formation.0)
+            && self.knows(group_id, formation)
     }
 
     /// Empty if there is none.

@@ -14,6 +14,9 @@ pub type Generation = u64;
 /// A formation id begins with its generation, in this many bytes.
 const GENERATION_BYTES: usize = 6;
 pub const GENERATION_MAX: Generation = (1 << (8 * GENERATION_BYTES)) - 1;
+/// The UUID version of such an id: that for one that begins with a time in milliseconds (RFC 9562).
+/// It is the high half of the next byte. All other formation ids have version 8.
+const UUID_VERSION: u8 = 7;
 
 /// Takes the place of the initial members' exchange: all founders get the same charter, and so
 /// begin with the same log.
@@ -105,11 +108,22 @@ pub fn with_generation(mut formation: Uuid, generation: Generation) -> Uuid {
     if generation != 0 {
         let bytes = generation.to_be_bytes();
         formation.0[..GENERATION_BYTES].copy_from_slice(&bytes[bytes.len() - GENERATION_BYTES..]);
+        formation.0[GENERATION_BYTES] = UUID_VERSION << 4 | formation.0[GENERATION_BYTES] & 0x0f;
     }
     formation
 }
 
-/// Whether a formation may belong to a generation. Any may belong to generation 0.
-pub fn is_of_generation(formation: Uuid, generation: Generation) -> bool {
-    with_generation(formation, generation) == formation
+/// The inverse of [`with_generation`]. 0 for the nil id.
+pub fn generation_of(formation: Uuid) -> Generation {
+    let bytes = formation.0[..GENERATION_BYTES].iter();
+    match formation.0[GENERATION_BYTES] >> 4 {
+        UUID_VERSION => bytes.fold(0, |generation, byte| generation << 8 | Generation::from(*byte)),
+        _ => 0,
+    }
+}
+
+/// Whether a replica of this generation may belong to a formation. One that the program has started
+/// itself has generation 0 until it joins, and may join any.
+pub fn admits(generation: Generation, formation: Uuid) -> bool {
+    generation == 0 || generation == generation_of(formation)
 }

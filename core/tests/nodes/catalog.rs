@@ -668,6 +668,44 @@ fn a_founder_that_has_joined_through_start_group_does_not_found_the_group_after_
     assert!(emptied.room().members().unwrap().is_empty());
 }
 
+/// Moves the room from node 1 to node 3, whose program has started that id itself.
+fn move_to_a_replica_from_start_group(hosts: &[Host]) -> Group {
+    create(&hosts[0], &[1]);
+    propose(&hosts[0].room(), "moved").unwrap();
+    let options = GroupOptions { group_id: ROOM, ..group_options(&[]) };
+    let by_hand = hosts[2].node.start_group(options, recorder(Behaviour::default()).0).unwrap();
+    hosts[0].catalog.move_replica(ROOM, 1, 3).on_complete(drop).unwrap();
+    eventually("the move", || (status(&by_hand).role == Role::Leader).then_some(()));
+    eventually("a write", || propose(&by_hand, "by hand").ok());
+    hosts[2].wait_for_problem("restart it without that call");
+    by_hand
+}
+
+#[test]
+fn the_catalog_resumes_a_replica_that_has_joined_its_group_through_start_group() {
+    let folder = Folder::new();
+    let mut hosts = hosts(&folder, 3);
+    move_to_a_replica_from_start_group(&hosts);
+    hosts.pop().unwrap().close();
+
+    let restarted = Host::open(&folder, 3);
+    assert_eq!(restarted.texts()[..2], ["moved", "by hand"]);
+    restarted.wait_healthy();
+}
+
+#[test]
+fn a_deletion_ends_a_replica_that_has_joined_its_group_through_start_group() {
+    let folder = Folder::new();
+    let hosts = hosts(&folder, 3);
+    let by_hand = move_to_a_replica_from_start_group(&hosts);
+
+    hosts[0].catalog.delete_group(ROOM).wait().unwrap();
+    assert_eq!(propose(&by_hand, "too late").unwrap_err().code, Code::Stopped);
+    assert_eq!(hosts[2].deletions(), 1);
+    create(&hosts[2], &[3]);
+    assert!(hosts[2].texts().is_empty());
+}
+
 fn room_by_hand(folder: &Folder) -> GroupOptions {
     GroupOptions { group_id: ROOM, ..group_options(&[InitialMember::new(1, folder.address(1))]) }
 }

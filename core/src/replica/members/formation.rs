@@ -20,6 +20,7 @@ use crate::replica::data::clock::Tick;
 use crate::replica::data::membership::{ConfiguredRole, MachineVersion, Member, Membership};
 use crate::replica::data::meta::{formation_id, have_same_members, members_digest, Meta};
 use crate::replica::outbox::{Outbox, Ticket};
+use crate::types::charter::generation_of;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{
     NodeId, RaftId, Uuid, FEATURE_LEVEL_MIN, FEATURE_LEVEL_SKIPS_AND_VERSIONS,
@@ -107,7 +108,8 @@ pub fn start<C>(cx: &mut Context<C>) -> Unformed {
         forming.durable = cx.meta.stored.clone();
     } else {
         let (meta, raft_id) = (&mut cx.meta, initial_raft_id(own));
-        meta.raft_id = raft_id;
+        // A catalog may have started a replica here that has never joined its group.
+        (meta.raft_id, meta.generation) = (raft_id, 0);
         meta.initial_nodes = forming.members.iter().map(|member| member.node_id).collect();
         meta.stored = BTreeMap::from([(raft_id, cx.options.incarnation)]);
         meta.versions.clear();
@@ -467,6 +469,7 @@ pub fn join<C>(cx: &mut Context<C>, peer: PeerIdentity, envelope: &Envelope) -> 
     tracing::info!(node, group = cx.group_id(), "this node was added to the group");
     cx.options.initial_state = None;
     (cx.meta.raft_id, cx.meta.formation) = (envelope.to, envelope.formation);
+    cx.meta.generation = generation_of(envelope.formation);
     cx.meta.initial_nodes.clear();
     cx.meta.stored.clear();
     cx.sync_meta();

@@ -6,13 +6,14 @@
 //! be added.
 //!
 //! The id of a deleted group can be used again, with a higher generation. A replica ignores the
-//! messages of other generations, even before it has joined its own.
+//! messages of other generations, even before it has joined its own. One that the program has
+//! started without a charter takes the generation of the formation that it joins.
 
 use super::formation::{first_membership, initial_raft_id, Unformed};
 use crate::deliberate::{is_on, Bug};
 use crate::replica::context::Context;
 use crate::replica::data::meta::{chartered_formation_id, Meta};
-use crate::types::charter::{is_of_generation, Charter};
+use crate::types::charter::{admits, Charter};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{Uuid, FEATURE_LEVEL_SKIPS_AND_VERSIONS};
 
@@ -21,13 +22,6 @@ use crate::types::ids::{Uuid, FEATURE_LEVEL_SKIPS_AND_VERSIONS};
 ///
 /// **Errors**: `GroupExists` if it belongs to another group.
 pub fn supersedes<C>(cx: &mut Context<C>, charter: &Charter) -> Result<bool> {
-    // A replica that the program has started itself may have joined without learning the
-    // generation. It has voted, so it must not found the group after it was forgotten.
-    let has_voted = |formation: &Uuid| is_of_generation(*formation, charter.generation);
-    if cx.meta.generation == 0 && cx.meta.is_tombstone() && cx.meta.forgotten.keys().any(has_voted)
-    {
-        cx.meta.generation = charter.generation;
-    }
     let (held, wanted) = (cx.meta.generation, charter.generation);
     if held == wanted || held < wanted && cx.meta.is_tombstone() {
         return Ok(held < wanted || cx.meta.is_tombstone() && is_on(Bug::FoundAGroupAgain));
@@ -73,5 +67,5 @@ pub fn start<C>(cx: &mut Context<C>, charter: &Charter) -> Result<Unformed> {
 
 /// Whether a message with this formation is from an earlier or a later group with the same id.
 pub fn is_foreign<C>(cx: &Context<C>, formation: Uuid) -> bool {
-    !is_of_generation(formation, cx.meta.generation) && !is_on(Bug::JoinAnyGeneration)
+    !admits(cx.meta.generation, formation) && !is_on(Bug::JoinAnyGeneration)
 }

@@ -388,6 +388,11 @@ impl GroupHandle {
         (problems, view.can_stop())
     }
 
+    /// Whether a catalog has started the replica, and the group has removed it.
+    pub(crate) fn has_moved_away(&self) -> bool {
+        self.is_moved(&self.view().status)
+    }
+
     /// The catalog is about to delete such a replica, so its failure is no problem.
     fn is_moved(&self, status: &GroupStatus) -> bool {
         self.charter.is_some() && status.failure.as_ref().is_some_and(|it| it.code == Code::Removed)

@@ -22,7 +22,7 @@ use crate::log::{Lsn, Record, RecoveredGroup};
 use crate::replica::{
     exemption, is_tombstone, tombstone, undeleted_state, with_undeleted_state, Exemption, HeldGroup,
 };
-use crate::types::charter::{is_of_generation, Evicted, Generation, UndeletedState};
+use crate::types::charter::{generation_of, Evicted, Generation, UndeletedState};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::GroupId;
 use crate::types::message::Envelope;
@@ -69,7 +69,8 @@ fn refuse(group_id: GroupId, code: Code, why: &str) -> Result<()> {
 
 impl EventLoop {
     /// Calls `done` when the deletion is durable. For a replica that is `evicted`,
-    /// `GroupNotFound` means that the id belongs to another group here, or to a later replica.
+    /// `GroupNotFound` means that the id belongs to another group here, or to a later replica, and
+    /// `Busy` that it is meant, but still runs or is in use.
     pub(super) fn forget_group(&mut self, group_id: GroupId, evicted: Option<Evicted>, done: Done) {
         if let Err(error) = self.check_forgettable(group_id, evicted.as_ref()) {
             return self.call_done(done, Err(error));
@@ -189,7 +190,8 @@ impl EventLoop {
         evicted.map_or(Ok(()), |evicted| self.check_evicted(group_id, evicted))?;
         let refuse = |code, why: &str| refuse(group_id, code, why);
         if self.keys.contains_key(&group_id) {
-            return refuse(Code::GroupExists, "runs on this node: stop it before it is forgotten");
+            let code = if evicted.is_some() { Code::Busy } else { Code::GroupExists };
+            return refuse(code, "runs on this node: stop it before it is forgotten");
         }
         if lingering::is_guarded(self.node.state_id(group_id)) {
             return refuse(
@@ -285,7 +287,7 @@ impl EventLoop {
         let stopped = self.stopped_groups.get(&envelope.group_id);
         let held = stopped.filter(|it| is_tombstone(&it.held)).map(|it| HeldGroup::of(&it.held));
         held.and_then(Result::ok).is_some_and(|HeldGroup { generation, .. }| {
-            generation != 0 && is_of_generation(envelope.formation, generation)
+            generation != 0 && generation == generation_of(envelope.formation)
         })
     }
 

@@ -14,7 +14,7 @@ use super::transfers::Transfers;
 use crate::os::stream::Stream;
 use crate::replica::{Event, SnapshotMeta};
 use crate::snapshot::{receive_snapshot, Begin, Manifest, SnapshotPoint};
-use crate::types::charter::is_of_generation;
+use crate::types::charter::admits;
 use crate::types::error::{Code, Error, Result};
 use crate::types::message::PeerIdentity;
 use crate::types::status::Member;
@@ -205,7 +205,7 @@ fn accept(transfers: &Transfers, peer: PeerIdentity, begin: &Begin) -> Result<Ar
     let status = group.status();
     let generation = group.charter.as_ref().map_or(0, |charter| charter.generation);
     let is_rival = !status.formation.is_nil() && status.formation != begin.formation;
-    if is_rival || !is_of_generation(begin.formation, generation) {
+    if is_rival || !admits(generation, begin.formation) {
         return Err(Error::rejected(
             Code::WrongIdentity,
             format!("group {group_id} has a different formation on node {}", transfers.node_id),
