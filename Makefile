@@ -69,10 +69,10 @@ RUN = @tests/run --with-parent
 test: runner ## the tests to run after every change: about ten minutes the first time
 	$(RUN) --at-once test
 
-test-all: runner ## the tests that CI runs: also conformance, power cuts, network faults
+test-all: runner ## the tests that CI runs: also killed processes, power cuts, network faults
 	$(RUN) test-all
 
-test-long: runner ## the tests that take too long for CI: deliberate bugs, upgrades, valgrind, more simulation
+test-long: runner ## the tests that take too long for CI: conformance, deliberate bugs, upgrades, valgrind, more simulation
 	$(RUN) long
 
 # For example PARTS="rust c". LOAD is the number of busy processes that compete for the processors.
