@@ -72,16 +72,68 @@ fn a_recovered_replica_that_was_moved_away_is_kept_and_does_not_displace_its_gro
 
     cluster.raftctl(4, "recover --group 7 --yes");
     cluster.open_with_catalog_timeout(4, Duration::from_secs(2));
-    cluster.until(4, "health", "group 7 was recovered on this node, but the catalog has moved it");
+    cluster.until(4, "health", "group 7 was recovered, but the catalog has moved it off");
     cluster.until(4, "move 7 3 4", "has not settled yet: on this node, group 7 was recovered");
     cluster.until(4, "adopt 7 --yes", "the catalog runs no replica here");
     assert_eq!(cluster.read(3, 7), latest);
 
-    let kept = cluster.start_group(4, 7, &[]);
+    cluster.start_group(4, 7, &[]);
     assert_eq!((cluster.read(4, 7), cluster.deleted_on(4)), ("outdated".into(), vec![]));
-    kept.stop().wait().unwrap();
+}
+
+#[test]
+fn a_deletion_keeps_a_recovered_replica_on_a_node_that_it_does_not_name() {
+    let (mut cluster, _) = moved_while_down("deleted-elsewhere");
+    cluster.raftctl(4, "recover --group 7 --yes");
     cluster.raftctl(1, "delete-group 7 --yes");
+
+    cluster.open_with_catalog(4);
+    cluster.until(4, "health", "Its data is kept");
+    cluster.start_group(4, 7, &[]);
+    assert_eq!((cluster.read(4, 7), cluster.deleted_on(4)), ("outdated".into(), vec![]));
+}
+
+#[test]
+fn a_replica_that_was_not_adopted_is_kept_although_it_has_got_another_member() {
+    let mut cluster = Cluster::with_catalog("recovered-and-grown", 5);
+    cluster.raftctl(1, "create 7 4 5");
+    cluster.write(4, 7, "common");
+    cluster.read(5, 7);
+    [4, 5].into_iter().for_each(|node_id| cluster.close(node_id));
+    // The second recovery gives the adoption a higher position than anything on node 4.
+    for node_id in [4, 5, 5] {
+        cluster.raftctl(node_id, "recover --group 7 --yes");
+    }
+    cluster.open_with_catalog_timeout(5, Duration::from_secs(2));
+    cluster.until(5, "adopt 7 --yes", "group 7 has the voters 5\n");
+    cluster.open(4);
+    [3, 4].into_iter().for_each(|node_id| drop(cluster.start_group(node_id, 7, &[])));
+    cluster.write(4, 7, "only on 4");
+    cluster.raftctl(4, &format!("add 3 {} --learner --group 7", cluster.address(3)));
+    cluster.close(4);
+
+    cluster.open_with_catalog(4);
+    cluster.until(4, "health", "Its data is kept");
+    cluster.start_group(4, 7, &[]);
+    assert_eq!((cluster.read(4, 7), cluster.deleted_on(4)), ("only on 4".into(), vec![]));
+}
+
+#[test]
+fn a_move_deletes_an_adopted_replica_on_a_node_that_was_down_until_after_the_deletion() {
+    let mut cluster = Cluster::with_catalog("adopted-and-moved", 4);
+    cluster.raftctl(1, "create 7 4");
+    cluster.close(4);
+    cluster.raftctl(4, "recover --group 7 --yes");
+    cluster.open_with_catalog_timeout(4, Duration::from_secs(2));
+    cluster.until(4, "adopt 7 --yes", "group 7 has the voters 4\n");
+    cluster.raftctl(1, "set-members 7 2 3 4");
+    cluster.close(4);
+    cluster.raftctl(1, "set-members 7 2 3");
+    cluster.raftctl(1, "delete-group 7 --yes");
+
+    cluster.open_with_catalog(4);
     cluster.until_deleted(4, &[7]);
+    cluster.until_healthy(4);
 }
 
 /// Its second recovery has a higher position than the move, as if it had joined again.
@@ -98,7 +150,7 @@ fn an_outdated_replica_that_was_recovered_twice_does_not_pass_for_a_later_one() 
     cluster.close(4);
     cluster.raftctl(4, "recover --group 7 --yes");
     cluster.open_with_catalog_timeout(4, Duration::from_secs(2));
-    cluster.until(4, "health", "group 7 was recovered on this node, but the catalog has moved it");
+    cluster.until(4, "health", "group 7 was recovered, but the catalog has moved it off");
     cluster.until(4, "adopt 7 --yes", "the catalog runs no replica here");
     assert_eq!((cluster.read(3, 7), cluster.deleted_on(4)), (latest, vec![]));
 
@@ -276,14 +328,17 @@ fn a_recovered_catalog_that_lacks_its_latest_decisions_loses_no_group() {
     assert_eq!((cluster.deleted_on(4), cluster.deleted_on(5)), (vec![9, 10], vec![]));
 }
 
-/// Recovers the catalog on node 1, which was closed earlier, and adds the nodes 2 to 5 again.
-fn recover_the_catalog_on_node_1(cluster: &mut Cluster, closed: &[u64]) {
-    (2..=5).filter(|id| !closed.contains(id)).for_each(|node_id| cluster.close(node_id));
+/// Closes the `running` nodes, and recovers the catalog on node 1, which was closed earlier.
+fn recover_the_catalog_on_node_1(cluster: &mut Cluster, running: &[u64]) {
+    running.iter().for_each(|node_id| cluster.close(*node_id));
     cluster.raftctl(1, &format!("recover --group {CATALOG} --yes"));
     cluster.open_with_catalog(1);
-    for node_id in 2..=5 {
+}
+
+fn add_to_the_recovered_catalog(cluster: &mut Cluster, nodes: &[u64]) {
+    for &node_id in nodes {
         cluster.raftctl(node_id, &format!("forget-group {CATALOG} --force"));
-        cluster.open_with_catalog(node_id);
+        cluster.open_with_catalog_timeout(node_id, Duration::from_secs(3));
         let address = cluster.address(node_id);
         cluster.until(
             1,
@@ -311,7 +366,8 @@ fn a_majority_that_a_recovered_catalog_does_not_list_prevents_an_adoption() {
     cluster.close(2);
     let latest = cluster.write(4, 7, "latest");
     cluster.raftctl(2, "recover --group 7 --yes");
-    recover_the_catalog_on_node_1(&mut cluster, &[2]);
+    recover_the_catalog_on_node_1(&mut cluster, &[3, 4, 5]);
+    add_to_the_recovered_catalog(&mut cluster, &[2, 4, 5]);
     [4, 5].iter().for_each(|id| drop(cluster.until(*id, "health", "it lacks a move")));
 
     let said = cluster.refused(2, "adopt 7 --yes");
@@ -332,14 +388,39 @@ fn health_tells_an_adoption_that_the_catalog_has_lost_from_a_move() {
     cluster.open_with_catalog_timeout(4, Duration::from_secs(2));
     cluster.until(4, "adopt 7 --yes", "group 7 has the voters 4\n");
     let latest = cluster.write(4, 7, "latest");
-    recover_the_catalog_on_node_1(&mut cluster, &[]);
+    recover_the_catalog_on_node_1(&mut cluster, &[2, 3, 4, 5]);
+    add_to_the_recovered_catalog(&mut cluster, &[2, 4]);
 
     let said = cluster.until(4, "health", "the catalog has no record of its adoption");
     assert!(!said.contains("forget-group"), "{said}");
-    cluster.close(4);
-    cluster.open_with_catalog_timeout(4, Duration::from_secs(2));
     cluster.until(4, "set-members 7 4", "has not settled yet");
     cluster.until(4, "adopt 7 --yes", "group 7 has the voters 4\n");
+    assert_eq!(cluster.read(4, 7), latest);
+}
+
+#[test]
+fn a_former_member_does_not_revive_its_data_once_a_lost_adoption_was_repeated() {
+    let mut cluster = close_node_1_after_a_creation("adopted-again", "2 4");
+    cluster.raftctl(2, "set-members 7 2 5");
+    cluster.until_deleted(4, &[7]);
+    [2, 5].into_iter().for_each(|node_id| cluster.close(node_id));
+    cluster.raftctl(2, "recover --group 7 --yes");
+    cluster.open_with_catalog_timeout(2, Duration::from_secs(2));
+    cluster.until(2, "adopt 7 --yes", "group 7 has the voters 2\n");
+    cluster.raftctl(3, "set-members 7 2 4");
+    let latest = cluster.write(4, 7, "latest");
+    recover_the_catalog_on_node_1(&mut cluster, &[2, 3, 4]);
+    add_to_the_recovered_catalog(&mut cluster, &[2, 4]);
+
+    // The catalog lists the right members, but has the formation that node 5 still holds.
+    cluster.until(4, "health", "run `raftctl adopt 7` on this node");
+    cluster.until(4, "adopt 7 --yes", "group 7 has the voters 2, 4\n");
+    [2, 4].into_iter().for_each(|node_id| cluster.until_healthy(node_id));
+    add_to_the_recovered_catalog(&mut cluster, &[5]);
+    cluster.until(5, "health", "a recovered replica was adopted in the place of the one");
+    cluster.refused(2, "set-members 7 2 4 5 --timeout 2");
+    cluster.until(5, "groups", "2, 4, 5");
+    assert!(cluster.node(5).group(7).is_none());
     assert_eq!(cluster.read(4, 7), latest);
 }
 
@@ -348,7 +429,8 @@ fn a_removed_replica_fails_the_health_if_a_recovered_catalog_lacks_its_removal()
     let mut cluster = close_node_1_after_a_creation("lost-removal", "2 4 5");
     cluster.close(4);
     cluster.raftctl(2, "set-members 7 2 5");
-    recover_the_catalog_on_node_1(&mut cluster, &[4]);
+    recover_the_catalog_on_node_1(&mut cluster, &[2, 3, 5]);
+    add_to_the_recovered_catalog(&mut cluster, &[2, 4, 5]);
 
     cluster.until(
         4,
@@ -366,7 +448,7 @@ fn a_stale_eviction_spares_a_later_replica_of_a_group_that_was_recovered() {
         cluster.raftctl(1, "create 7 1");
         cluster.close(1);
         cluster.raftctl(1, "recover --group 7 --yes");
-        cluster.open_with_catalog(1);
+        cluster.open_with_catalog_timeout(1, Duration::from_secs(2));
         cluster.until(1, "adopt 7 --yes", "group 7 has the voters 1\n");
         cluster.refuse_deletions(true);
         cluster.until(3, "set-members 7 2", "group 7 has the voters 2\n");

@@ -7,16 +7,22 @@
 //! one of them has a leader, or if they are a majority of the voters. The adoption takes effect
 //! only if it still stands. That only guards against a mistake: a majority may also be down, or cut
 //! off.
+//!
+//! A catalog that is recovered or restored may lose an adoption, which the operator then repeats.
+//! The formation may have several voters by then. Until then it objects like the current one.
 
+use std::cmp::Reverse;
 use std::sync::Arc;
 
 use super::agent::{Agent, Duty, Standing};
-use super::state::{Command, Objection, Record};
-use crate::types::charter::{Lineage, Position};
-use crate::{Code, Error, Group, GroupId, Index, Outcome, Result, Role, Uuid};
+use super::state::{Challenge, Command, Objection, Record};
+use crate::types::charter::{Lineage, Position, Site};
+use crate::types::order::Order;
+use crate::{Code, Error, Group, GroupId, Index, Member, MemberRole, Outcome, Result, Uuid};
 
 const NOT_RECOVERED: &str =
-    "this replica does not await an adoption. Run this after `raftctl recover`, on the same node";
+    "this replica does not await an adoption: it is adopted already, or was \
+    not recovered. Run this after `raftctl recover`, on the same node";
 const NOT_LOST: &str = "its other replicas may be a majority, or have just had a leader, and \
     their writes would be lost. Compare both sides before you delete anything: see \"A group of \
     the catalog has lost its majority\" in docs/operations.md";
@@ -41,20 +47,22 @@ pub fn begin_objecting(agent: &Arc<Agent>, group_id: GroupId) {
 fn objection(agent: &Agent, group_id: GroupId, record: &Record) -> Option<Objection> {
     let (node_id, generation) = (agent.node_id(), record.charter.generation);
     let group = agent.member(group_id, generation);
-    let is_led =
-        |it: &Group| it.hears_leader() && agent.standing(it).ok() == Some(Standing::Current);
-    if group.as_ref().is_some_and(is_led) {
-        return Some(Objection::HasLeader);
-    }
-    let open = group.and_then(|group| {
+    let open = group.as_ref().and_then(|group| {
         let status = group.status().ok()?;
         Some(Lineage::new(generation, status.formation, status.raft_id, &group.members().ok()?))
     });
     let held = open.or_else(|| agent.node.stopped_lineage(group_id))?;
-    let is_new = record.challenge.as_ref()?.objectors.iter().all(|(id, _)| *id != node_id);
-    let votes = held.generation == generation && held.voters > 0;
-    (is_new && votes && record.is_current(group_id, held))
-        .then_some(Objection::Votes { node_id, voters: held.voters })
+    let Challenge { formation, objectors, .. } = record.challenge.as_ref()?;
+    let was_adopted = held.voters > 1 && !record.knows(group_id, held.formation);
+    let is_opposed = record.is_current(group_id, held.formation) || was_adopted;
+    if held.generation != generation || held.formation.0 == *formation || !is_opposed {
+        return None;
+    }
+    if group.is_some_and(|it| it.hears_leader()) {
+        return Some(Objection::HasLeader);
+    }
+    let is_new = objectors.iter().all(|(id, _)| *id != node_id);
+    (is_new && held.voters > 0).then_some(Objection::Votes { node_id, voters: held.voters })
 }
 
 /// One call of `raftctl adopt`.
@@ -66,7 +74,7 @@ pub struct Adoption<'a> {
 }
 
 impl Adoption<'_> {
-    /// Makes this node the only member of the group, and evicts all others.
+    /// Makes the voters of this node's formation the members of the group, and evicts all others.
     pub async fn run(&self) -> Result<()> {
         let Adoption { agent, group_id, record } = *self;
         let group = self.replica().await?;
@@ -76,14 +84,14 @@ impl Adoption<'_> {
             Standing::Current if !record.adopted.is_empty() && self.is_alone() => return Ok(()),
             _ => return Err(self.refusal(Code::InvalidArgument, NOT_RECOVERED)),
         };
-        let challenge = self.challenge().await.map_err(|error| {
+        let challenge = self.challenge(formation).await.map_err(|error| {
             self.refusal(error.code, &format!("the catalog does not serve: {}", error.message))
         })?;
         self.check_fitness(&group).await?;
         let position =
             group.status().map(|it| Position { term: it.term, index: it.commit_index })?;
-        let member = agent.own_site();
-        let command = Command::Adopt { group_id, challenge, member, formation, position };
+        let members = self.voters(&group)?;
+        let command = Command::Adopt { group_id, challenge, members, formation, position };
         match agent.propose(command).await {
             Ok(Some(_)) => Ok(()),
             Ok(None) if self.is_hosted() => Err(self.refusal(Code::GroupExists, NOT_LOST)),
@@ -117,11 +125,15 @@ impl Adoption<'_> {
     }
 
     /// Gives the other nodes time to object. Returns the challenge, or 0 if it has ended at once.
-    async fn challenge(&self) -> Result<Index> {
+    async fn challenge(&self, formation: [u8; 16]) -> Result<Index> {
         let Adoption { agent, group_id, record } = *self;
         let generation = record.charter.generation;
-        agent.propose(Command::Challenge { group_id, generation }).await?;
-        let standing = || agent.applied.state().record_of(group_id, generation)?.challenge_index();
+        agent.propose(Command::Challenge { group_id, generation, formation }).await?;
+        let standing = || {
+            let state = agent.applied.state();
+            let challenge = state.record_of(group_id, generation)?.challenge.as_ref()?;
+            (challenge.formation == formation).then_some(challenge.index)
+        };
         let Some(challenge) = standing() else { return Ok(0) };
         let has_ended = || (standing() != Some(challenge)).then_some(());
         agent.wait_for(group_id, agent.deadline(), has_ended).await?;
@@ -135,15 +147,32 @@ impl Adoption<'_> {
             let why = format!("the recovered replica does not serve: {}", error.message);
             self.refusal(error.code, &why)
         })?;
-        let status = group.status()?;
-        if status.role != Role::Leader {
-            return Err(self.refusal(Code::InvalidArgument, NOT_RECOVERED));
-        }
         // A leader that cannot reach the catalog may still reach this replica.
-        match status.warning.filter(|warning| warning.code == Code::WrongIdentity) {
+        match group.status()?.warning.filter(|warning| warning.code == Code::WrongIdentity) {
             Some(_) => Err(self.refusal(Code::GroupExists, NOT_LOST)),
             None => Ok(()),
         }
+    }
+
+    /// The voters of the recovered formation that the catalog runs, sorted by node id.
+    fn voters(&self, group: &Group) -> Result<Vec<Site>> {
+        let (mut members, state) = (group.members()?, self.agent.applied.state());
+        let generation = self.record.charter.generation;
+        members.retain(|it| it.role != MemberRole::Learner);
+        members.retain(|it| state.is_hosted(it.node_id, self.group_id, generation));
+        // Of two members on one node, the newer one is about to replace the other.
+        members.order_by_key(|it| (it.node_id, Reverse(it.raft_id)));
+        members.dedup_by_key(|it| it.node_id);
+        if members.iter().all(|it| it.node_id != self.agent.node_id()) {
+            let why = "this node is not one of its voters, or the catalog has evicted its replica";
+            return Err(self.refusal(Code::InvalidArgument, why));
+        }
+        let site = |Member { node_id, incarnation, address, .. }| Site {
+            node_id,
+            incarnation: incarnation.0,
+            address,
+        };
+        Ok(members.into_iter().map(site).collect())
     }
 
     fn is_alone(&self) -> bool {

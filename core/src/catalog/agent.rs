@@ -24,8 +24,9 @@ use crate::{
 const PAUSE_MIN: Duration = Duration::from_millis(5);
 
 const STOPPED: &str = "it is stopped on this node, until the catalog starts again";
-const REMOVED: &str = "the catalog lists this node, but the group has removed it. If this lasts, \
-    the catalog lacks a move: see \"What a repaired catalog lacks\" in docs/operations.md";
+const REMOVED: &str = "the catalog lists this node, but the group has removed it. If the \
+    catalog was recovered or restored, see \"What a repaired catalog lacks\" in \
+    docs/operations.md. Otherwise `raftctl groups --unsettled` shows why it is not added again";
 
 pub struct Agent {
     /// Not a `Node`, which would keep the node open.
@@ -330,13 +331,17 @@ impl Agent {
         problems
     }
 
-    /// The settled groups that this node does not serve and is not about to start, and why.
+    /// The groups that this node should serve, but does not and is not about to start, and why.
     fn missing_replicas(&self) -> Vec<(GroupId, &'static str)> {
         let state = self.applied.state();
-        let own = state.records().filter(|(_, it)| it.is_settled() && it.is_on(self.node_id()));
-        let missing = own.filter_map(|(id, _)| match self.node.group(id) {
-            None => Some((id, STOPPED)),
-            Some(replica) => replica.has_moved_away().then_some((id, REMOVED)),
+        let (node_id, now) = (self.node_id(), self.scheduler.now());
+        // A replica may learn of an ordinary move before the catalog on its node does.
+        let has_lasted = |since| now.saturating_duration_since(since) >= TRANSIT_LENGTH_MAX;
+        let own =
+            state.records().filter(|(_, it)| it.is_on(node_id) && !it.leaving.contains(&node_id));
+        let missing = own.filter_map(|(id, record)| match self.node.group(id) {
+            None => record.is_settled().then_some((id, STOPPED)),
+            Some(replica) => replica.moved_at().is_some_and(has_lasted).then_some((id, REMOVED)),
         });
         missing.filter(|(id, _)| !self.applied.is_due(*id)).collect()
     }
@@ -357,13 +362,12 @@ impl Agent {
     }
 
     pub fn standing(&self, group: &Group) -> Result<Standing> {
-        let GroupStatus { group_id, has_predecessor, formation, raft_id, .. } = group.status()?;
-        let generation = group.generation().max(generation_of(formation));
-        // The members matter only after a recovery.
-        let members = if has_predecessor { group.members()? } else { Vec::new() };
-        let lineage = Lineage::new(generation, formation, raft_id, &members);
-        Ok(match self.applied.state().record_of(group_id, generation) {
-            Some(it) if it.is_current(group_id, lineage) => Standing::Current,
+        let GroupStatus { group_id, formation, .. } = group.status()?;
+        Ok(match self.applied.state().record_of(group_id, group.generation()) {
+            // One that waits to be added can do no harm.
+            Some(it) if formation.is_nil() || it.is_current(group_id, formation) => {
+                Standing::Current
+            }
             Some(it) if !it.has_superseded(group_id, formation) => Standing::Unadopted(formation),
             _ => Standing::Superseded,
         })
@@ -377,7 +381,7 @@ impl Agent {
             Some(format!(
                 "group {id}: it was recovered, and the catalog has not adopted it: if the old \
                  majority is lost for good, run `raftctl adopt {id}` on this node, which deletes \
-                 all other replicas"
+                 all replicas that have not followed the recovery"
             ))
         };
         let groups = self.node.groups().into_iter().filter(|group| group.charter.is_some());

@@ -33,7 +33,7 @@ use crate::store::waiting::{detach, unless, Latch};
 use crate::types::charter::{
     Evicted, Generation, Lineage, Position, UndeletedState, DELETE_BY_HAND,
 };
-use crate::{Code, Error, Events, GroupId, GroupOptions, Index, Pending, Result};
+use crate::{Code, Error, Events, Group, GroupId, GroupOptions, Index, Pending, Result};
 
 /// How many groups are started or deleted at a time.
 const BUSY_MAX: usize = 32;
@@ -171,11 +171,30 @@ impl Replicas {
     /// Stops the group's replica if it must not serve, and otherwise begins its tasks.
     fn supervise(&self, group_id: GroupId) {
         adoption::begin_objecting(&self.agent, group_id);
-        let Some(replica) = self.agent.replica(group_id, |_| true) else { return };
+        let Some(replica) = self.agent.replica(group_id, |_| true) else {
+            return self.stop_if_deleted(group_id);
+        };
         let Some(reason) = self.reason_to_stop(group_id, replica.generation()) else {
             placement::begin(&self.agent, group_id);
             return probe::begin(&self.agent, group_id);
         };
+        self.stop(replica, reason);
+    }
+
+    /// Stops a replica that the program has started itself, if its group is deleted. After a move
+    /// it may be exempt, which only [`Replicas::delete`] finds out.
+    fn stop_if_deleted(&self, group_id: GroupId) {
+        let state = self.agent.applied.state();
+        let deletion = state.eviction(self.agent.node_id(), group_id).filter(|it| !it.1.is_move());
+        let generation = deletion.map(|(_, eviction)| eviction.generation);
+        drop(state);
+        if let Some(replica) = generation.and_then(|it| self.agent.member(group_id, it)) {
+            self.stop(replica, "the group is deleted");
+        }
+    }
+
+    fn stop(&self, replica: Group, reason: &str) {
+        let group_id = replica.group_id();
         tracing::info!(group = group_id, "the replica stops: {reason}");
         let agent = self.agent.clone();
         detach(&self.agent.scheduler, async move {
@@ -389,25 +408,26 @@ impl Replicas {
             );
             return Err(Error::rejected(Code::Busy, message));
         };
-        self.delete(group_id, Eviction { generation, data, removed_by: Position::MAX }).await?;
+        let (removed_by, adopted) = (Position::MAX, Vec::new());
+        self.delete(group_id, Eviction { generation, data, removed_by, adopted }).await?;
         self.agent.applied.make_due([group_id]);
         Ok(())
     }
 
     /// Deletes the log and the snapshots of a replica, and then has the program delete its state.
     async fn delete(&self, group_id: GroupId, eviction: Eviction) -> Result<()> {
-        let (agent, Eviction { generation, data, removed_by }) = (&self.agent, eviction);
+        let (agent, is_move) = (&self.agent, eviction.is_move());
+        let Eviction { generation, data, removed_by, adopted } = eviction;
         if let Some(replica) = agent.replica(group_id, |running| running == generation) {
             replica.abandon().await?;
         }
         let held = agent.node.stopped_lineage(group_id).unwrap_or_default();
         let is_superseded = |record: &Record| record.has_superseded(group_id, held.formation);
         let is_superseded =
-            agent.applied.state().record_of(group_id, generation).map(is_superseded);
+            agent.applied.state().record_of(group_id, generation).is_some_and(is_superseded);
         // The terms of a formation that was replaced may be higher than those of its successor.
-        let removed_by = if is_superseded == Some(true) { Position::MAX } else { removed_by };
-        let is_move = is_superseded.is_some();
-        let evicted = Evicted { generation, data: data.clone(), is_move, removed_by };
+        let removed_by = if is_superseded { Position::MAX } else { removed_by };
+        let evicted = Evicted { generation, data: data.clone(), is_move, adopted, removed_by };
         let forget = || {
             Pending::new(|done| agent.node.forget(group_id, Some(evicted.clone()), done.deliver))
         };

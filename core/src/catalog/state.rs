@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::group::CatalogGroup;
 use crate::deliberate::{is_on, Bug};
 use crate::replica::chartered_formation_id;
-use crate::types::charter::{Charter, Generation, Lineage, Position, Site, GENERATION_MAX};
+use crate::types::charter::{Charter, Generation, Position, Site, GENERATION_MAX};
 use crate::{Bytes, GroupId, Index, NodeId, Uuid};
 
 #[derive(Default, Serialize, Deserialize)]
@@ -47,12 +47,14 @@ pub struct Record {
 pub struct Challenge {
     /// Of the command that has made it.
     pub index: Index,
+    /// The one that is to be adopted.
+    pub formation: [u8; 16],
     /// The nodes of the voters that have objected, each with the number of voters that it counts.
     /// They are no majority of any of these.
     pub objectors: Vec<(NodeId, usize)>,
 }
 
-/// Why a replica of the current formation doubts that its group is lost.
+/// Why a replica of another formation doubts that its group is lost.
 #[derive(Serialize, Deserialize)]
 pub enum Objection {
     HasLeader,
@@ -80,6 +82,8 @@ pub struct Eviction {
     pub data: Bytes,
     /// Where the group's log had no member on the node; the maximum if the group is deleted.
     pub removed_by: Position,
+    /// That of the record, which may be gone by the time that the node returns.
+    pub adopted: Vec<[u8; 16]>,
 }
 
 #[derive(Default, Serialize, Deserialize)]
@@ -139,18 +143,19 @@ pub enum Command {
         node_id: NodeId,
         index: Index,
     },
-    /// From a recovered replica, which becomes the only one. All other nodes are evicted.
+    /// From a recovered formation, whose voters become the members. All other nodes are evicted.
     Adopt {
         group_id: GroupId,
         challenge: Index,
-        member: Site,
+        members: Vec<Site>,
         formation: [u8; 16],
         position: Position,
     },
-    /// Announces an adoption. A challenge that stands keeps its index.
+    /// Announces an adoption. A challenge that stands for the same formation keeps its index.
     Challenge {
         group_id: GroupId,
         generation: Generation,
+        formation: [u8; 16],
     },
     /// A leader, or a majority of the voters, ends the challenge.
     Object {
@@ -170,14 +175,17 @@ impl State {
             Command::Place { group_id, revision, members } => {
                 self.place(index, group_id, revision, members).map(|()| group_id)
             }
-            Command::Adopt { group_id, challenge, member, formation, position } => self
-                .adopt(index, group_id, challenge, member, formation, position)
+            Command::Adopt { group_id, challenge, members, formation, position } => self
+                .adopt(index, group_id, challenge, members, formation, position)
                 .map(|()| group_id),
-            Command::Challenge { group_id, generation } => {
+            Command::Challenge { group_id, generation, formation } => {
                 let record = self.groups.get_mut(&group_id);
                 let record = record.filter(|it| it.charter.generation == generation);
-                let challenge = Challenge { index, objectors: Vec::new() };
-                record.map(|it| it.challenge.get_or_insert(challenge)).map(|_| group_id)
+                record.map(|Record { challenge, .. }| {
+                    challenge.take_if(|it| it.formation != formation);
+                    challenge.get_or_insert(Challenge { index, formation, objectors: Vec::new() });
+                    group_id
+                })
             }
             Command::Object { group_id, challenge, objection } => {
                 let record = self.groups.get_mut(&group_id);
@@ -349,7 +357,7 @@ impl State {
         index: Index,
         id: GroupId,
         challenge: Index,
-        member: Site,
+        members: Vec<Site>,
         formation: [u8; 16],
         position: Position,
     ) -> Option<()> {
@@ -357,12 +365,11 @@ impl State {
         if record.adopted.contains(&formation) {
             return (record.adopted.last() == Some(&formation)).then_some(());
         }
-        if record.challenge_index() != Some(challenge)
-            || !self.is_hosted(member.node_id, id, record.charter.generation)
-        {
+        let is_hosted = |site: &Site| self.is_hosted(site.node_id, id, record.charter.generation);
+        if record.challenge_index() != Some(challenge) || !members.iter().all(is_hosted) {
             return None;
         }
-        self.place(index, id, record.revision, vec![member])?;
+        self.place(index, id, record.revision, members)?;
         let record = self.groups.get_mut(&id)?;
         record.adopted.push(formation);
         record.challenge = None;
@@ -399,7 +406,8 @@ impl State {
     }
 
     fn evict_leaving(&mut self, index: Index, id: GroupId, removed_by: Position) {
-        let Some(Record { charter, data, leaving, former_founders, .. }) = self.groups.get_mut(&id)
+        let Some(Record { charter, data, leaving, former_founders, adopted, .. }) =
+            self.groups.get_mut(&id)
         else {
             return;
         };
@@ -408,11 +416,18 @@ impl State {
             if is_founder && !former_founders.contains(&node_id) {
                 former_founders.push(node_id);
             }
-            let eviction =
-                Eviction { generation: charter.generation, data: data.clone(), removed_by };
+            let (generation, data, adopted) = (charter.generation, data.clone(), adopted.clone());
+            let eviction = Eviction { generation, data, removed_by, adopted };
             self.evictions.insert((node_id, id, index), eviction);
             self.probes.remove(&(id, node_id));
         }
+    }
+}
+
+impl Eviction {
+    /// Whether a move or an adoption has made it, and not a deletion.
+    pub fn is_move(&self) -> bool {
+        self.removed_by != Position::MAX
     }
 }
 
@@ -452,12 +467,10 @@ impl Record {
         Some(())
     }
 
-    /// Whether a formation of this generation acts for the group. One with several votes was
-    /// adopted, even if a recovery of the catalog has lost that.
-    pub fn is_current(&self, group_id: GroupId, lineage: Lineage) -> bool {
-        let Lineage { formation, has_single_vote, .. } = lineage;
-        !self.has_superseded(group_id, formation)
-            && (!has_single_vote || self.knows(group_id, formation))
+    /// Whether this is the one formation that acts for the group.
+    pub fn is_current(&self, group_id: GroupId, formation: Uuid) -> bool {
+        let of_founders = || chartered_formation_id(group_id, &self.charter);
+        formation == self.adopted.last().map_or_else(of_founders, |last| Uuid(*last))
     }
 
     /// Whether this formation is that of the founders, or one that was adopted.
@@ -519,16 +532,16 @@ mod tests {
         let adopt = |challenge| Command::Adopt {
             group_id,
             challenge,
-            member: site(2),
+            members: vec![site(2)],
             formation,
             position,
         };
         let mut state = State::default();
         state.apply(1, Command::Create { group_id, charter, data: Bytes::new() });
-        state.apply(2, Command::Challenge { group_id, generation });
-        state.apply(3, Command::Challenge { group_id, generation });
+        state.apply(2, Command::Challenge { group_id, generation, formation });
+        state.apply(3, Command::Challenge { group_id, generation, formation });
         state.apply(4, Command::Object { group_id, challenge: 2, objection: Objection::HasLeader });
-        state.apply(5, Command::Challenge { group_id, generation });
+        state.apply(5, Command::Challenge { group_id, generation, formation });
         state.apply(6, adopt(2));
         state.apply(7, adopt(3));
         assert!(state.is_hosted(1, group_id, generation));
@@ -539,7 +552,7 @@ mod tests {
         }
         state.apply(10, adopt(5));
         assert!(state.is_hosted(1, group_id, generation));
-        state.apply(11, Command::Challenge { group_id, generation });
+        state.apply(11, Command::Challenge { group_id, generation, formation });
         state.apply(12, adopt(11));
         assert!(state.is_evicted(1, group_id, generation));
     }

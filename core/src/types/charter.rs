@@ -37,8 +37,6 @@ pub struct Lineage {
     /// How many members vote, without those that are losing their votes: every quorum includes a
     /// majority of these. 0 if the replica has no vote.
     pub voters: usize,
-    /// Exactly one member has a vote, as after a recovery.
-    pub has_single_vote: bool,
 }
 
 impl Lineage {
@@ -46,9 +44,7 @@ impl Lineage {
         let votes =
             members.iter().any(|it| it.raft_id == raft_id && it.role != MemberRole::Learner);
         let voters = members.iter().filter(|it| votes && it.role == MemberRole::Voter).count();
-        let has_single_vote =
-            members.iter().filter(|it| it.role != MemberRole::Learner).count() == 1;
-        Lineage { generation, formation, voters, has_single_vote }
+        Lineage { generation, formation, voters }
     }
 }
 
@@ -57,8 +53,10 @@ impl Lineage {
 pub struct Evicted {
     pub generation: Generation,
     pub data: Bytes,
-    /// The group still exists.
+    /// It was made by a move or an adoption, whatever has become of the group since.
     pub is_move: bool,
+    /// The recovered formations that the catalog had adopted by then.
+    pub adopted: Vec<[u8; 16]>,
     /// A replica that has a later membership than this has joined since, and is not meant.
     pub removed_by: Position,
 }

@@ -706,6 +706,17 @@ fn a_deletion_ends_a_replica_that_has_joined_its_group_through_start_group() {
     assert!(hosts[2].texts().is_empty());
 }
 
+#[test]
+fn a_deleted_replica_from_start_group_stops_although_the_callbacks_of_other_groups_hang() {
+    let folder = Folder::new();
+    let hosts = hosts(&folder, 3);
+    move_to_a_replica_from_start_group(&hosts);
+    let _hanging = hosts[2].occupy();
+
+    hosts[0].catalog.delete_group(ROOM).on_complete(drop).unwrap();
+    eventually("the stop", || hosts[2].node.group(ROOM).is_none().then_some(()));
+}
+
 fn room_by_hand(folder: &Folder) -> GroupOptions {
     GroupOptions { group_id: ROOM, ..group_options(&[InitialMember::new(1, folder.address(1))]) }
 }

@@ -432,7 +432,9 @@ impl<C> Diagnosis<'_, C> {
              member has a leader, see \"A group of the catalog has lost its majority\" in \
              docs/operations.md, or the section after it if no node has a replica"
         } else if self.cx.meta.is_tombstone() && self.cx.meta.generation != 0 {
-            ": a catalog has deleted its replica here. Use the catalog, or another id"
+            ": a catalog has created the group, and its replica here was deleted. If the catalog \
+             has lost the group and the program runs it instead, use `raftctl add`. Otherwise use \
+             the catalog, or another id"
         } else if self.cx.meta.is_tombstone() {
             ": the group was forgotten here (`raftctl forget-group`), so `initial_members` and \
              `restore_from` are ignored. If no member has the group any more, only new data \

@@ -11,7 +11,8 @@ pub enum Exemption {
     /// The node has joined the group again. A catalog that was recovered or restored repeats an
     /// eviction that the node had carried out before.
     HasRejoined,
-    /// The replica was recovered after a move had removed it, or while another one was adopted.
+    /// The replica was recovered after a move had removed it, or while another one was adopted. Or
+    /// it has joined such a replica.
     WasRecovered,
 }
 
@@ -23,7 +24,8 @@ pub fn exemption(log: &RecoveredGroup, held: &HeldGroup, evicted: &Evicted) -> O
     if is_comparable && membership_position(log) > evicted.removed_by {
         return Some(Exemption::HasRejoined);
     }
-    (was_recovered && evicted.is_move).then_some(Exemption::WasRecovered)
+    let is_unadopted = held.has_predecessor && !evicted.adopted.contains(&held.formation.0);
+    ((was_recovered || is_unadopted) && evicted.is_move).then_some(Exemption::WasRecovered)
 }
 
 /// The position of a replica's newest membership. That of a removed one is its removal at most.

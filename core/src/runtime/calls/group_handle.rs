@@ -3,6 +3,7 @@
 use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::Arc;
+use std::time::Instant;
 
 use serde::{Deserialize, Serialize};
 
@@ -51,6 +52,7 @@ pub(crate) struct GroupHandle {
     /// How many events are queued for the listener.
     group_events: AtomicUsize,
     end: Mutex<End>,
+    moved_at: Mutex<Option<Instant>>,
     pub(crate) metrics: Arc<GroupMetrics>,
     pub(crate) old_state_save: OldStateSave,
 }
@@ -178,6 +180,7 @@ impl GroupHandle {
             subscriptions: Subscriptions::default(),
             group_events: AtomicUsize::new(0),
             end: Mutex::default(),
+            moved_at: Mutex::default(),
             metrics: Arc::default(),
             old_state_save: OldStateSave::default(),
         }
@@ -388,9 +391,16 @@ impl GroupHandle {
         (problems, view.can_stop())
     }
 
-    /// Whether a catalog has started the replica, and the group has removed it.
-    pub(crate) fn has_moved_away(&self) -> bool {
-        self.is_moved(&self.view().status)
+    /// When the group removed this replica, if a catalog has started it and it is still removed.
+    pub(crate) fn moved_at(&self) -> Option<Instant> {
+        *self.moved_at.lock()
+    }
+
+    /// Precedes [`GroupHandle::publish`].
+    pub(crate) fn note_move(&self, status: &GroupStatus, now: impl FnOnce() -> Instant) {
+        if self.is_moved(status) {
+            self.moved_at.lock().get_or_insert_with(now);
+        }
     }
 
     /// The catalog is about to delete such a replica, so its failure is no problem.
@@ -433,6 +443,7 @@ impl GroupHandle {
         }
         if was_removed && !stopped {
             self.out_of_service.store(false, Ordering::Release);
+            *self.moved_at.lock() = None;
         } else {
             view.status.failure = first_failure;
             view.status.role = Role::Stopped;

@@ -232,6 +232,7 @@ impl EventLoop {
             hosted.group.publish_progress(|members| replica.fill_in_progress(members));
             hosted.group.publish_condition(replica.condition_of(condition_key));
         }
+        hosted.group.note_move(&status, || self.node.system.now());
         hosted.group.publish(status);
     }
 }

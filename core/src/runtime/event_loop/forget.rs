@@ -158,11 +158,12 @@ impl EventLoop {
         let log = log.or(stopped.map(|stopped| &stopped.held));
         let (held, generation) = (log.map(HeldGroup::of).transpose()?, evicted.generation);
         let is_unused = running.is_none() && log.is_none_or(|log| log.meta.is_empty());
+        let is_over = running.is_none() && log.is_some_and(is_tombstone);
         let is_foreign = match held.as_ref().map_or(0, |held| held.generation) {
             _ if self.awaits_deletion(group_id, generation) => false,
-            0 => !is_unused && (running.is_some() || !log.is_some_and(is_tombstone)),
+            0 => !is_unused && !is_over,
             // An earlier one has had its own eviction, unless the catalog has lost it.
-            held => held > generation || held < generation && !log.is_some_and(is_tombstone),
+            held => held > generation || held < generation && !is_over,
         };
         if is_foreign {
             return refuse(group_id, Code::GroupNotFound, "is another group on this node");
@@ -174,11 +175,11 @@ impl EventLoop {
             }
             Some(Exemption::WasRecovered) => {
                 let why = format!(
-                    "was recovered on this node, but the catalog has moved it away, so this \
-                     replica is not the group's. Its data is kept. If the group has all that you \
-                     need, stop this node and run `raftctl forget-group {group_id} --force`. \
+                    "was recovered, but the catalog has moved it off this node without adopting \
+                     this replica. Its data is kept. If you need none of it, stop this node, run \
+                     `raftctl forget-group {group_id} --force`, and delete the program's state. \
                      Otherwise the program can run this replica with `start_group`, and copy its \
-                     data to a new group"
+                     data to a new group. Add no members to it"
                 );
                 refuse(group_id, Code::GroupExists, &why)
             }
@@ -225,7 +226,8 @@ impl EventLoop {
             {
                 refuse(
                     Code::MembershipInvalid,
-                    "belongs to a catalog: use its `move_replica` or `delete_group`",
+                    "belongs to a catalog: use its `move_replica` or `delete_group`. If the catalog \
+                     has lost the group, stop the node and run `raftctl forget-group --force`",
                 )
             }
             (_, Some((stopped, _))) if tombstone(&stopped.held)?.is_some() => refuse(
