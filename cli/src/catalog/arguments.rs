@@ -74,8 +74,9 @@ pub enum CatalogCommand {
     ///
     /// Run it after `recover`, once the node has started. All other nodes delete their replicas,
     /// and the entries that only they have are lost. It is refused if they are seen to have a
-    /// majority. If a repaired catalog has lost an adoption, repeat it on any voter: the group's
-    /// other voters then stay. Asks for confirmation before it changes anything.
+    /// majority. If a repaired catalog has lost an adoption, name all voters with `set-members`,
+    /// and repeat it on one of them: the others then stay. Asks for confirmation before it changes
+    /// anything.
     Adopt {
         #[command(flatten)]
         target: Target,

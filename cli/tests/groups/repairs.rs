@@ -36,7 +36,7 @@ fn a_group_of_the_catalog_that_lost_its_majority_is_recovered_and_gets_its_membe
         assert_eq!(cluster.read(node_id, 7), "hello");
         cluster.until_healthy(node_id);
     }
-    cluster.until(1, "adopt 7 --yes", "this replica does not await an adoption");
+    cluster.until(1, "adopt 7 --yes", "group 7 has the voters 1, 2, 3, 4, 5\n");
     assert_eq!(cluster.deleted_on(1), [0; 0]);
 }
 
@@ -245,8 +245,16 @@ fn of_two_recovered_replicas_one_is_adopted_and_the_other_is_kept() {
         cluster.until(node_id, "health", "raftctl adopt 7");
     }
     let latest = cluster.write(4, 7, "latest");
+    cluster.read(5, 7);
+    cluster.close(4);
+    cluster.open_with_catalog(4);
+    let said = cluster.refused(4, "adopt 7 --yes");
+    assert!(said.contains("have just had a leader"), "{said}");
 
+    [4, 5].into_iter().for_each(|node_id| cluster.close(node_id));
+    cluster.open_with_catalog_timeout(4, Duration::from_secs(2));
     cluster.until(4, "adopt 7 --yes", "group 7 has the voters 4\n");
+    cluster.open_with_catalog_timeout(5, Duration::from_secs(2));
     cluster.refused(5, "adopt 7 --yes");
     cluster.until(5, "health", "Its data is kept");
     cluster.raftctl(1, "set-members 7 1 2 3");
@@ -422,6 +430,25 @@ fn a_former_member_does_not_revive_its_data_once_a_lost_adoption_was_repeated() 
     cluster.until(5, "groups", "2, 4, 5");
     assert!(cluster.node(5).group(7).is_none());
     assert_eq!(cluster.read(4, 7), latest);
+}
+
+#[test]
+fn a_repeated_adoption_drops_no_voter_that_the_catalog_does_not_list() {
+    let mut cluster = close_node_1_after_a_creation("unlisted-voter", "2 4");
+    [2, 4].into_iter().for_each(|node_id| cluster.close(node_id));
+    cluster.raftctl(2, "recover --group 7 --yes");
+    cluster.open_with_catalog_timeout(2, Duration::from_secs(2));
+    cluster.until(2, "adopt 7 --yes", "group 7 has the voters 2\n");
+    cluster.raftctl(3, "set-members 7 2 3 5");
+    let latest = cluster.write(5, 7, "latest");
+    recover_the_catalog_on_node_1(&mut cluster, &[2, 3, 5]);
+    add_to_the_recovered_catalog(&mut cluster, &[2, 3, 5]);
+
+    cluster.until(2, "set-members 7 2 3", "has not settled yet");
+    cluster.until(2, "adopt 7 --yes", "the catalog does not list its voters [5]");
+    cluster.until(2, "set-members 7 2 3 5", "has not settled yet");
+    cluster.until(2, "adopt 7 --yes", "group 7 has the voters 2, 3, 5\n");
+    assert_eq!(cluster.read(5, 7), latest);
 }
 
 #[test]

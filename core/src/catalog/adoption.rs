@@ -2,14 +2,14 @@
 //! outdated, beside a majority that still serves. So it replaces the first only by an *adoption*,
 //! which the operator orders on its node, and which no call of a program implies.
 //!
-//! The node first records a *challenge*. The replicas of the current formation *object* to it, even
-//! if they do not run, or if a repaired catalog does not list their nodes. The challenge falls if
-//! one of them has a leader, or if they are a majority of the voters. The adoption takes effect
-//! only if it still stands. That only guards against a mistake: a majority may also be down, or cut
-//! off.
+//! The node first records a *challenge*. The replicas of any other formation that is not superseded
+//! *object* to it, even if they do not run, or if a repaired catalog does not list their nodes. The
+//! challenge falls if one of them has a leader, or if they are a majority of the voters. The
+//! adoption takes effect only if it still stands. That only guards against a mistake: a majority
+//! may also be down, or cut off.
 //!
 //! A catalog that is recovered or restored may lose an adoption, which the operator then repeats.
-//! The formation may have several voters by then. Until then it objects like the current one.
+//! The formation may have several voters by then.
 
 use std::cmp::Reverse;
 use std::sync::Arc;
@@ -18,11 +18,13 @@ use super::agent::{Agent, Duty, Standing};
 use super::state::{Challenge, Command, Objection, Record};
 use crate::types::charter::{Lineage, Position, Site};
 use crate::types::order::Order;
-use crate::{Code, Error, Group, GroupId, Index, Member, MemberRole, Outcome, Result, Uuid};
+use crate::{
+    Code, Error, Group, GroupId, Index, Member, MemberRole, NodeId, Outcome, Result, Uuid,
+};
 
 const NOT_RECOVERED: &str =
-    "this replica does not await an adoption: it is adopted already, or was \
-    not recovered. Run this after `raftctl recover`, on the same node";
+    "this replica does not await an adoption. Run this after `raftctl recover`, on the same node";
+const EVICTED: &str = "the catalog has evicted this replica";
 const NOT_LOST: &str = "its other replicas may be a majority, or have just had a leader, and \
     their writes would be lost. Compare both sides before you delete anything: see \"A group of \
     the catalog has lost its majority\" in docs/operations.md";
@@ -36,6 +38,9 @@ pub fn begin_objecting(agent: &Arc<Agent>, group_id: GroupId) {
         (!state.is_evicted(agent.node_id(), group_id, record.charter.generation)).then_some(())?;
         let record = record.clone();
         drop(state);
+        let node = &agent.node;
+        (node.group(group_id).is_some() || node.stopped_lineage(group_id).is_some())
+            .then_some(())?;
         Some(async move {
             let Some(objection) = objection(&agent, group_id, &record) else { return Ok(false) };
             agent.propose(Command::Object { group_id, challenge, objection }).await.map(|_| true)
@@ -53,9 +58,8 @@ fn objection(agent: &Agent, group_id: GroupId, record: &Record) -> Option<Object
     });
     let held = open.or_else(|| agent.node.stopped_lineage(group_id))?;
     let Challenge { formation, objectors, .. } = record.challenge.as_ref()?;
-    let was_adopted = held.voters > 1 && !record.knows(group_id, held.formation);
-    let is_opposed = record.is_current(group_id, held.formation) || was_adopted;
-    if held.generation != generation || held.formation.0 == *formation || !is_opposed {
+    let is_rival = held.generation == generation && held.formation.0 != *formation;
+    if !is_rival || record.has_superseded(group_id, held.formation) {
         return None;
     }
     if group.is_some_and(|it| it.hears_leader()) {
@@ -81,9 +85,12 @@ impl Adoption<'_> {
         let formation = match agent.standing(&group)? {
             Standing::Unadopted(Uuid(formation)) => formation,
             // The call is repeated.
-            Standing::Current if !record.adopted.is_empty() && self.is_alone() => return Ok(()),
+            Standing::Current if !record.adopted.is_empty() => {
+                return self.check_serves(&group).await
+            }
             _ => return Err(self.refusal(Code::InvalidArgument, NOT_RECOVERED)),
         };
+        self.voters(&group)?;
         let challenge = self.challenge(formation).await.map_err(|error| {
             self.refusal(error.code, &format!("the catalog does not serve: {}", error.message))
         })?;
@@ -91,13 +98,16 @@ impl Adoption<'_> {
         let position =
             group.status().map(|it| Position { term: it.term, index: it.commit_index })?;
         let members = self.voters(&group)?;
+        if members.iter().all(|site| site.node_id != agent.node_id()) {
+            return Err(self.refusal(Code::InvalidArgument, "run this on one of its voters"));
+        }
         let command = Command::Adopt { group_id, challenge, members, formation, position };
         match agent.propose(command).await {
             Ok(Some(_)) => Ok(()),
-            Ok(None) if self.is_hosted() => Err(self.refusal(Code::GroupExists, NOT_LOST)),
-            Ok(None) => {
-                Err(self.refusal(Code::Overwritten, "the catalog has evicted this replica"))
+            Ok(None) if self.is_hosted(agent.node_id()) => {
+                Err(self.refusal(Code::GroupExists, NOT_LOST))
             }
+            Ok(None) => Err(self.refusal(Code::Overwritten, EVICTED)),
             Err(error) => {
                 let message = format!(
                     "the adoption of group {group_id} may still take effect, so keep this replica \
@@ -114,7 +124,7 @@ impl Adoption<'_> {
         let Adoption { agent, group_id, record } = *self;
         let (end, mut backoff) = (agent.deadline(), agent.backoff());
         let has_formed = |group: &Group| group.status().is_ok_and(|it| !it.formation.is_nil());
-        while self.is_hosted() && !end.has_passed() {
+        while self.is_hosted(agent.node_id()) && !end.has_passed() {
             match agent.replica(group_id, |it| it == record.charter.generation).filter(has_formed) {
                 Some(group) => return Ok(group),
                 None => backoff.pause().await?,
@@ -143,10 +153,7 @@ impl Adoption<'_> {
 
     /// All other copies are about to go, so this one must have its state.
     async fn check_fitness(&self, group: &Group) -> Result<()> {
-        group.read_index().await.map_err(|error| {
-            let why = format!("the recovered replica does not serve: {}", error.message);
-            self.refusal(error.code, &why)
-        })?;
+        self.check_serves(group).await?;
         // A leader that cannot reach the catalog may still reach this replica.
         match group.status()?.warning.filter(|warning| warning.code == Code::WrongIdentity) {
             Some(_) => Err(self.refusal(Code::GroupExists, NOT_LOST)),
@@ -154,18 +161,34 @@ impl Adoption<'_> {
         }
     }
 
-    /// The voters of the recovered formation that the catalog runs, sorted by node id.
+    async fn check_serves(&self, group: &Group) -> Result<()> {
+        group.read_index().await.map(drop).map_err(|error| {
+            let why = format!("the recovered replica does not serve: {}", error.message);
+            self.refusal(error.code, &why)
+        })
+    }
+
+    /// The voters of the recovered formation, sorted by node id.
+    ///
+    /// **Errors**: `UnknownMember` unless the catalog gives the group to all of them.
     fn voters(&self, group: &Group) -> Result<Vec<Site>> {
-        let (mut members, state) = (group.members()?, self.agent.applied.state());
-        let generation = self.record.charter.generation;
+        let mut members = group.members()?;
         members.retain(|it| it.role != MemberRole::Learner);
-        members.retain(|it| state.is_hosted(it.node_id, self.group_id, generation));
         // Of two members on one node, the newer one is about to replace the other.
         members.order_by_key(|it| (it.node_id, Reverse(it.raft_id)));
         members.dedup_by_key(|it| it.node_id);
-        if members.iter().all(|it| it.node_id != self.agent.node_id()) {
-            let why = "this node is not one of its voters, or the catalog has evicted its replica";
-            return Err(self.refusal(Code::InvalidArgument, why));
+        let mut unlisted: Vec<NodeId> = members.iter().map(|it| it.node_id).collect();
+        unlisted.retain(|node_id| !self.is_hosted(*node_id));
+        if unlisted.contains(&self.agent.node_id()) {
+            return Err(self.refusal(Code::Overwritten, EVICTED));
+        }
+        if !unlisted.is_empty() {
+            let why = format!(
+                "the catalog does not list its voters {unlisted:?}, or has evicted their replicas. \
+                 Add them to the catalog, and name all voters with `raftctl set-members` first. An \
+                 empty node with its id can stand in for one that is lost"
+            );
+            return Err(self.refusal(Code::UnknownMember, &why));
         }
         let site = |Member { node_id, incarnation, address, .. }| Site {
             node_id,
@@ -175,12 +198,8 @@ impl Adoption<'_> {
         Ok(members.into_iter().map(site).collect())
     }
 
-    fn is_alone(&self) -> bool {
-        self.record.nodes().eq([self.agent.node_id()])
-    }
-
-    fn is_hosted(&self) -> bool {
-        let (node_id, generation) = (self.agent.node_id(), self.record.charter.generation);
+    fn is_hosted(&self, node_id: NodeId) -> bool {
+        let generation = self.record.charter.generation;
         self.agent.applied.state().is_hosted(node_id, self.group_id, generation)
     }
 

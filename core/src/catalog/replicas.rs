@@ -57,8 +57,9 @@ fn describe_not_given(state: &State, group_id: GroupId, held: Lineage) -> String
     let Lineage { generation, formation, .. } = held;
     let advice = match state.record_of(group_id, generation) {
         None => format!(
-            "If the catalog was recovered or restored, this may be the only copy, which the \
-             program can run with `start_group`. Otherwise, if the group was deleted {FORGET}"
+            "If the catalog was recovered or restored, this may be the only copy, or an outdated \
+             one: see \"What a repaired catalog lacks\" in docs/operations.md. Otherwise, if the \
+             group was deleted {FORGET}"
         ),
         Some(record) if formation.is_nil() || record.knows(group_id, formation) => format!(
             "If the catalog was recovered or restored, it lacks a move, and this may be the only \
