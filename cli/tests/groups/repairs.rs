@@ -36,7 +36,8 @@ fn a_group_of_the_catalog_that_lost_its_majority_is_recovered_and_gets_its_membe
         assert_eq!(cluster.read(node_id, 7), "hello");
         cluster.until_healthy(node_id);
     }
-    cluster.until(1, "adopt 7 --yes", "group 7 has the voters 1, 2, 3, 4, 5\n");
+    let said = cluster.refused(1, "adopt 7 --yes");
+    assert!(said.contains("nothing was changed: the replica of group 7 on node 1"), "{said}");
     assert_eq!(cluster.deleted_on(1), [0; 0]);
 }
 
@@ -448,6 +449,34 @@ fn a_repeated_adoption_drops_no_voter_that_the_catalog_does_not_list() {
     cluster.until(2, "adopt 7 --yes", "the catalog does not list its voters [5]");
     cluster.until(2, "set-members 7 2 3 5", "has not settled yet");
     cluster.until(2, "adopt 7 --yes", "group 7 has the voters 2, 3, 5\n");
+    assert_eq!(cluster.read(5, 7), latest);
+}
+
+/// The node that makes the second recovery has left the group when its adoption is repeated.
+#[test]
+fn an_adoption_supersedes_the_earlier_recoveries_that_the_catalog_has_lost() {
+    let mut cluster = close_node_1_after_a_creation("recovered-often", "2 5");
+    let recover = |cluster: &mut Cluster, node_id: u64, next_members: &str| {
+        [node_id, 5].into_iter().for_each(|node_id| cluster.close(node_id));
+        cluster.raftctl(node_id, "recover --group 7 --yes");
+        cluster.open_with_catalog_timeout(node_id, Duration::from_secs(2));
+        cluster.until(node_id, "adopt 7 --yes", &format!("group 7 has the voters {node_id}\n"));
+        if next_members.contains('5') {
+            cluster.open_with_catalog(5);
+        }
+        cluster.raftctl(3, &format!("set-members 7 {next_members}"));
+    };
+    recover(&mut cluster, 2, "2 5");
+    recover(&mut cluster, 2, "4");
+    let latest = cluster.write(4, 7, "latest");
+    recover_the_catalog_on_node_1(&mut cluster, &[2, 3, 4]);
+    add_to_the_recovered_catalog(&mut cluster, &[4]);
+    cluster.until(4, "set-members 7 4", "has not settled yet");
+    cluster.until(4, "adopt 7 --yes", "group 7 has the voters 4\n");
+
+    add_to_the_recovered_catalog(&mut cluster, &[5]);
+    cluster.until_deleted(5, &[7]);
+    cluster.raftctl(1, "set-members 7 4 5");
     assert_eq!(cluster.read(5, 7), latest);
 }
 

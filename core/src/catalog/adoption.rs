@@ -84,10 +84,7 @@ impl Adoption<'_> {
         let group = self.replica().await?;
         let formation = match agent.standing(&group)? {
             Standing::Unadopted(Uuid(formation)) => formation,
-            // The call is repeated.
-            Standing::Current if !record.adopted.is_empty() => {
-                return self.check_serves(&group).await
-            }
+            Standing::Current if !record.adopted.is_empty() => return self.repeat(),
             _ => return Err(self.refusal(Code::InvalidArgument, NOT_RECOVERED)),
         };
         self.voters(&group)?;
@@ -101,7 +98,9 @@ impl Adoption<'_> {
         if members.iter().all(|site| site.node_id != agent.node_id()) {
             return Err(self.refusal(Code::InvalidArgument, "run this on one of its voters"));
         }
-        let command = Command::Adopt { group_id, challenge, members, formation, position };
+        let mut formations = agent.node.predecessors_of(Uuid(formation));
+        formations.push(formation);
+        let command = Command::Adopt { group_id, challenge, members, formations, position };
         match agent.propose(command).await {
             Ok(Some(_)) => Ok(()),
             Ok(None) if self.is_hosted(agent.node_id()) => {
@@ -153,7 +152,10 @@ impl Adoption<'_> {
 
     /// All other copies are about to go, so this one must have its state.
     async fn check_fitness(&self, group: &Group) -> Result<()> {
-        self.check_serves(group).await?;
+        group.read_index().await.map_err(|error| {
+            let why = format!("the recovered replica does not serve: {}", error.message);
+            self.refusal(error.code, &why)
+        })?;
         // A leader that cannot reach the catalog may still reach this replica.
         match group.status()?.warning.filter(|warning| warning.code == Code::WrongIdentity) {
             Some(_) => Err(self.refusal(Code::GroupExists, NOT_LOST)),
@@ -161,11 +163,17 @@ impl Adoption<'_> {
         }
     }
 
-    async fn check_serves(&self, group: &Group) -> Result<()> {
-        group.read_index().await.map(drop).map_err(|error| {
-            let why = format!("the recovered replica does not serve: {}", error.message);
-            self.refusal(error.code, &why)
-        })
+    /// The replica is adopted already. If it has other members, one of them may be meant.
+    fn repeat(&self) -> Result<()> {
+        let (group_id, node_id) = (self.group_id, self.agent.node_id());
+        if self.record.nodes().eq([node_id]) {
+            return Ok(());
+        }
+        let message = format!(
+            "nothing was changed: the replica of group {group_id} on node {node_id} is adopted \
+             already. If the group was recovered on another node since, run this there"
+        );
+        Err(Error::rejected(Code::InvalidArgument, message))
     }
 
     /// The voters of the recovered formation, sorted by node id.

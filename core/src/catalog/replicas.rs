@@ -65,12 +65,10 @@ fn describe_not_given(state: &State, group_id: GroupId, held: Lineage) -> String
             "If the catalog was recovered or restored, it lacks a move, and this may be the only \
              copy: `raftctl set-members` brings it back. Otherwise, if the group was moved {FORGET}"
         ),
-        Some(_) => {
-            "It is of a recovered group, and the catalog has no record of its adoption. The \
-                    members that the catalog lists may serve older data. Delete nothing, and see \
-                    \"What a repaired catalog lacks\" in docs/operations.md"
-                .to_string()
-        }
+        Some(_) => "It is of a recovered group, and the catalog has no record of its adoption. \
+                    Either it or the members that the catalog lists have outdated data. Delete \
+                    nothing, and see \"What a repaired catalog lacks\" in docs/operations.md"
+            .to_string(),
     };
     format!(
         "this node holds a replica that the catalog has not given it, of generation {generation}, \

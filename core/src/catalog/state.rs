@@ -148,7 +148,8 @@ pub enum Command {
         group_id: GroupId,
         challenge: Index,
         members: Vec<Site>,
-        formation: [u8; 16],
+        /// Its predecessors, oldest first, and then the formation itself.
+        formations: Vec<[u8; 16]>,
         position: Position,
     },
     /// Announces an adoption. A challenge that stands for the same formation keeps its index.
@@ -175,8 +176,8 @@ impl State {
             Command::Place { group_id, revision, members } => {
                 self.place(index, group_id, revision, members).map(|()| group_id)
             }
-            Command::Adopt { group_id, challenge, members, formation, position } => self
-                .adopt(index, group_id, challenge, members, formation, position)
+            Command::Adopt { group_id, challenge, members, formations, position } => self
+                .adopt(index, group_id, challenge, members, formations, position)
                 .map(|()| group_id),
             Command::Challenge { group_id, generation, formation } => {
                 let record = self.groups.get_mut(&group_id);
@@ -358,10 +359,10 @@ impl State {
         id: GroupId,
         challenge: Index,
         members: Vec<Site>,
-        formation: [u8; 16],
+        mut formations: Vec<[u8; 16]>,
         position: Position,
     ) -> Option<()> {
-        let record = self.record(id)?;
+        let (record, formation) = (self.record(id)?, *formations.last()?);
         if record.adopted.contains(&formation) {
             return (record.adopted.last() == Some(&formation)).then_some(());
         }
@@ -371,7 +372,9 @@ impl State {
         }
         self.place(index, id, record.revision, members)?;
         let record = self.groups.get_mut(&id)?;
-        record.adopted.push(formation);
+        // A repaired catalog may have lost their adoptions.
+        formations.retain(|formation| !record.knows(id, Uuid(*formation)));
+        record.adopted.extend(formations);
         record.challenge = None;
         self.evict_leaving(index, id, position);
         Some(())
@@ -533,7 +536,7 @@ mod tests {
             group_id,
             challenge,
             members: vec![site(2)],
-            formation,
+            formations: vec![formation],
             position,
         };
         let mut state = State::default();

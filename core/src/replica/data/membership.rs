@@ -52,6 +52,10 @@ pub struct Membership {
     /// This formation began with a restore or a recovery, and not with an empty state.
     #[prost(bool, tag = "8")]
     pub has_predecessor: bool,
+    /// Only in a group of a catalog: the ids of the formations from which this one was recovered,
+    /// oldest first. Its adoption supersedes them, also if the catalog has never known them.
+    #[prost(bytes = "vec", repeated, tag = "9")]
+    pub predecessors: Vec<Vec<u8>>,
 }
 
 /// The entries after `since` have this version.

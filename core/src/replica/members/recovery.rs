@@ -34,6 +34,8 @@ pub struct HeldGroup {
     pub former_formations: Vec<Uuid>,
     /// Unlike those, it is also known to members that have joined since.
     pub has_predecessor: bool,
+    /// All formations that a catalog's group had before this one, on whichever nodes.
+    pub predecessors: Vec<[u8; 16]>,
     pub members: Vec<Member>,
     /// The index up to which the state must come from a snapshot, because the log lacks those
     /// entries. `None` if it lacks none, or the state machine keeps its own state.
@@ -50,6 +52,7 @@ impl HeldGroup {
                 generation: 0,
                 former_formations: Vec::new(),
                 has_predecessor: false,
+                predecessors: Vec::new(),
                 members,
                 snapshot_index_min: None,
             });
@@ -68,6 +71,7 @@ impl HeldGroup {
             generation,
             former_formations,
             has_predecessor: membership.has_predecessor,
+            predecessors: membership.predecessors.iter().flat_map(|id| id[..].try_into()).collect(),
             members: membership.to_public(),
             snapshot_index_min,
         })
@@ -132,6 +136,7 @@ pub fn recover_alone(
     };
     (own.role, own.outgoing) = (ConfiguredRole::Voter as i32, false);
     membership.has_predecessor = true;
+    membership.predecessors.extend((meta.generation != 0).then(|| meta.formation.0.to_vec()));
     meta.former_formations.push(meta.formation);
     let recovered = recovered_formation_id(meta.formation, meta.incarnation, nonce);
     meta.formation = with_generation(recovered, meta.generation);

@@ -52,6 +52,10 @@ pub(in crate::runtime) fn make_event_loop(
         storage_calls,
         checkpoint_store,
         recovered_groups: tree_of(recovered.iter().map(|it| (it.group_id, live_lineage(it)))),
+        predecessors: (recovered.iter().flat_map(HeldGroup::of))
+            .filter(|held| !held.predecessors.is_empty())
+            .map(|held| (held.formation, held.predecessors))
+            .collect(),
         awaited_groups: recovered
             .iter()
             .filter(|group| HeldGroup::of(group).is_ok_and(|held| held.votes_with_others()))

@@ -92,6 +92,7 @@ pub(crate) struct NodeHandle {
     /// The groups that the log held when the node was opened, each with the lineage of its
     /// replica. That is empty for a tombstone, and once the group is forgotten.
     recovered_groups: Mutex<BTreeMap<GroupId, Lineage>>,
+    predecessors: Predecessors,
     /// The replicas as they were when they last stopped, until they are forgotten.
     stopped_replicas: Mutex<BTreeMap<GroupId, Box<StoppedReplica>>>,
     /// What the tombstones say of the program's states: see `event_loop/forget.rs`.
@@ -152,8 +153,13 @@ pub(in crate::runtime) struct Parts {
     pub(in crate::runtime) storage_calls: Arc<StorageCalls>,
     pub(in crate::runtime) checkpoint_store: Option<Arc<WatchedStore>>,
     pub(in crate::runtime) recovered_groups: BTreeMap<GroupId, Lineage>,
+    pub(in crate::runtime) predecessors: Predecessors,
     pub(in crate::runtime) awaited_groups: BTreeSet<GroupId>,
 }
+
+/// The recovered formations of a catalog's groups that the log held when the node was opened, each
+/// with those that came before it.
+type Predecessors = Vec<(Uuid, Vec<[u8; 16]>)>;
 
 struct StoppedReplica {
     generation: Generation,
@@ -265,6 +271,7 @@ impl NodeHandle {
             connections,
             groups,
             recovered_groups: Mutex::new(recovered_groups),
+            predecessors: parts.predecessors,
             stopped_replicas: Mutex::default(),
             undeleted_states: Mutex::default(),
             reachable_nodes: Mutex::default(),
@@ -488,6 +495,13 @@ impl NodeHandle {
     /// `None` unless the log held the group when the node was opened.
     pub(crate) fn recovered_lineage(&self, group_id: GroupId) -> Option<Lineage> {
         self.recovered_groups.lock().get(&group_id).copied()
+    }
+
+    /// The formations from which this one was recovered. Empty unless the node was opened with it,
+    /// as it is after any recovery, of the group or of its catalog.
+    pub(crate) fn predecessors_of(&self, formation: Uuid) -> Vec<[u8; 16]> {
+        let found = self.predecessors.iter().find(|(held, _)| *held == formation);
+        found.map(|(_, predecessors)| predecessors.clone()).unwrap_or_default()
     }
 
     /// The groups of a catalog that the log held when the node was opened, and still holds, and
