@@ -24,6 +24,8 @@ use crate::{
 const PAUSE_MIN: Duration = Duration::from_millis(5);
 
 const STOPPED: &str = "it is stopped on this node, until the catalog starts again";
+const STARTED_BY_HAND: &str = "the catalog gives it to this node, but the program runs it with \
+    `start_group`: restart the program without that call";
 const REMOVED: &str = "the catalog lists this node, but the group has removed it. If the \
     catalog was recovered or restored, see \"What a repaired catalog lacks\" in \
     docs/operations.md. Otherwise `raftctl groups --unsettled` shows why it is not added again";
@@ -341,6 +343,7 @@ impl Agent {
             state.records().filter(|(_, it)| it.is_on(node_id) && !it.leaving.contains(&node_id));
         let missing = own.filter_map(|(id, record)| match self.node.group(id) {
             None => record.is_settled().then_some((id, STOPPED)),
+            Some(replica) if replica.charter.is_none() => Some((id, STARTED_BY_HAND)),
             Some(replica) => replica.moved_at().is_some_and(has_lasted).then_some((id, REMOVED)),
         });
         missing.filter(|(id, _)| !self.applied.is_due(*id)).collect()

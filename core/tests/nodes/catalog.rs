@@ -717,6 +717,19 @@ fn a_deleted_replica_from_start_group_stops_although_the_callbacks_of_other_grou
     eventually("the stop", || hosts[2].node.group(ROOM).is_none().then_some(()));
 }
 
+#[test]
+fn a_stopped_replica_that_the_program_starts_again_itself_fails_the_health() {
+    let folder = Folder::new();
+    let hosts = hosts(&folder, 3);
+    create(&hosts[0], &[1]);
+    hosts[0].wait_healthy();
+    hosts[0].room().stop().wait().unwrap();
+    let options = GroupOptions { group_id: ROOM, ..group_options(&[]) };
+    let by_hand = hosts[0].node.start_group(options, recorder(Behaviour::default()).0).unwrap();
+    eventually("a write", || propose(&by_hand, "by hand").ok());
+    hosts[0].wait_for_problem("with `start_group`: restart");
+}
+
 fn room_by_hand(folder: &Folder) -> GroupOptions {
     GroupOptions { group_id: ROOM, ..group_options(&[InitialMember::new(1, folder.address(1))]) }
 }
