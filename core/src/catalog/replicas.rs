@@ -434,8 +434,7 @@ impl Replicas {
         let end = agent.deadline().at_most(agent.node.options.election_timeout());
         // A transfer or a callback takes a moment to notice that its group has stopped.
         while forgotten.as_ref().is_err_and(|error| error.code == Code::Busy) && !end.has_passed() {
-            // The program has started this one itself. It is stopped only now that it is known not
-            // to be exempt.
+            // A replica from `start_group` may still run. `Busy` shows that it is not exempt.
             if let Some(replica) = agent.member(group_id, generation) {
                 replica.abandon().await?;
             }

@@ -82,7 +82,7 @@ pub struct Eviction {
     pub data: Bytes,
     /// Where the group's log had no member on the node; the maximum if the group is deleted.
     pub removed_by: Position,
-    /// That of the record, which may be gone by the time that the node returns.
+    /// A copy of [`Record::adopted`], since the record may be gone when the node returns.
     pub adopted: Vec<[u8; 16]>,
 }
 
