@@ -240,8 +240,8 @@ pub fn recover(target: &StoppedTarget, group_id: Option<u64>, yes: bool) -> Outc
     node.recover(group_id)?;
     let next = match &node.undecided_groups()?[..] {
         [] if group.generation != 0 => format!(
-            "start it, run `raftctl adopt {group_id}` on it, and then name all members with \
-             `raftctl set-members`"
+            "start it, and run `raftctl adopt {group_id}` on it. The group serves only after that. \
+             Then name all members with `raftctl set-members`"
         ),
         [] => "start it, and add others with `raftctl add`".to_string(),
         undecided => format!(

@@ -17,7 +17,7 @@ fn a_group_of_the_catalog_that_lost_its_majority_is_recovered_and_gets_its_membe
     let said = cluster.raftctl(1, "recover --group 7 --yes");
     assert!(said.contains("`raftctl adopt 7`"), "{said}");
     cluster.open_with_catalog_timeout(1, Duration::from_secs(2));
-    assert_eq!(cluster.read(1, 7), "hello");
+    cluster.assert_awaits_adoption(1, 7);
     cluster.until(1, "health", "run `raftctl adopt 7` on this node");
     cluster.until(2, "adopt 7 --yes", "this replica does not await an adoption");
     cluster.until(1, "adopt 7", "nothing was changed");
@@ -25,6 +25,7 @@ fn a_group_of_the_catalog_that_lost_its_majority_is_recovered_and_gets_its_membe
     for _ in 0..2 {
         cluster.until(1, "adopt 7 --yes", "group 7 has the voters 1\n");
     }
+    assert_eq!(cluster.read(1, 7), "hello");
     // Node 2 has survived with a replica of the old formation, and node 5 returns with one.
     cluster.until_deleted(2, &[7]);
     (3..=5).for_each(|node_id| cluster.open_with_catalog(node_id));
@@ -245,8 +246,7 @@ fn of_two_recovered_replicas_one_is_adopted_and_the_other_is_kept() {
         cluster.open_with_catalog_timeout(node_id, Duration::from_secs(2));
         cluster.until(node_id, "health", "raftctl adopt 7");
     }
-    let latest = cluster.write(4, 7, "latest");
-    cluster.read(5, 7);
+    [4, 5].into_iter().for_each(|node_id| cluster.assert_awaits_adoption(node_id, 7));
     cluster.close(4);
     cluster.open_with_catalog(4);
     let said = cluster.refused(4, "adopt 7 --yes");
@@ -255,6 +255,7 @@ fn of_two_recovered_replicas_one_is_adopted_and_the_other_is_kept() {
     [4, 5].into_iter().for_each(|node_id| cluster.close(node_id));
     cluster.open_with_catalog_timeout(4, Duration::from_secs(2));
     cluster.until(4, "adopt 7 --yes", "group 7 has the voters 4\n");
+    let latest = cluster.write(4, 7, "latest");
     cluster.open_with_catalog_timeout(5, Duration::from_secs(2));
     cluster.refused(5, "adopt 7 --yes");
     cluster.until(5, "health", "Its data is kept");
@@ -430,6 +431,50 @@ fn a_former_member_does_not_revive_its_data_once_a_lost_adoption_was_repeated() 
     cluster.refused(2, "set-members 7 2 4 5 --timeout 2");
     cluster.until(5, "groups", "2, 4, 5");
     assert!(cluster.node(5).group(7).is_none());
+    assert_eq!(cluster.read(4, 7), latest);
+}
+
+#[test]
+fn a_move_to_a_replica_whose_adoption_was_lost_does_not_split_the_group() {
+    let mut cluster = close_node_1_after_a_creation("lost-and-moved", "2 5");
+    cluster.raftctl(2, "set-members 7 4 5");
+    [4, 5].into_iter().for_each(|node_id| cluster.close(node_id));
+    cluster.raftctl(4, "recover --group 7 --yes");
+    cluster.open_with_catalog_timeout(4, Duration::from_secs(2));
+    cluster.until(4, "adopt 7 --yes", "group 7 has the voters 4\n");
+    recover_the_catalog_on_node_1(&mut cluster, &[2, 3, 4]);
+    cluster.raftctl(5, "recover --group 7 --yes");
+    add_to_the_recovered_catalog(&mut cluster, &[5]);
+    cluster.until(5, "adopt 7 --yes", "group 7 has the voters 5\n");
+    add_to_the_recovered_catalog(&mut cluster, &[4]);
+
+    cluster.refused(4, "set-members 7 4 5 --timeout 2");
+    cluster.assert_awaits_adoption(4, 7);
+    cluster.close(4);
+    cluster.open_with_catalog(4);
+    cluster.assert_awaits_adoption(4, 7);
+    let latest = cluster.write(5, 7, "latest");
+
+    cluster.close(4);
+    cluster.raftctl(4, "forget-group 7 --force");
+    cluster.open_with_catalog(4);
+    assert_eq!(cluster.read(4, 7), latest);
+}
+
+#[test]
+fn a_group_whose_creation_was_lost_gets_a_member_that_has_held_an_earlier_generation() {
+    let mut cluster = close_node_1_after_a_creation("lost-successor", "2 4");
+    cluster.raftctl(2, "delete-group 7 --yes");
+    cluster.raftctl(2, "create 7 5");
+    let latest = cluster.write(5, 7, "latest");
+    recover_the_catalog_on_node_1(&mut cluster, &[2, 3, 4, 5]);
+    cluster.raftctl(1, "delete-group 7 --yes");
+    add_to_the_recovered_catalog(&mut cluster, &[4, 5]);
+    cluster.until(1, "groups --evicted --node 4", "no replica waits to be deleted");
+
+    [4, 5].into_iter().for_each(|node_id| drop(cluster.start_group(node_id, 7, &[])));
+    cluster.until(4, "health", "use `raftctl add`");
+    cluster.until(5, &format!("add 4 {} --group 7", cluster.address(4)), "node 4 is a voter");
     assert_eq!(cluster.read(4, 7), latest);
 }
 

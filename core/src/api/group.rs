@@ -17,7 +17,7 @@ use crate::types::change::Change;
 use crate::types::charter::Generation;
 use crate::types::error::{Code, Error, Leader, Result};
 use crate::types::event::GroupEvent;
-use crate::types::ids::{GroupId, Index, NodeId};
+use crate::types::ids::{GroupId, Index, NodeId, Uuid};
 use crate::types::message::Completion;
 use crate::types::status::{GroupStatus, Member};
 use crate::types::storage::Storage;
@@ -359,6 +359,22 @@ impl Group {
     /// Unlike the leader in the status, this expires also on a member that never campaigns.
     pub(crate) fn hears_leader(&self) -> bool {
         self.handle.hears_leader()
+    }
+
+    /// A linearizable read that a replica also answers before its adoption.
+    pub(crate) fn check_fitness(&self) -> Pending<'_, Completion> {
+        let timeout_ticks = self.handle.proposal_timeout_ticks;
+        let event = move |completion| Event::CheckFitness { completion, timeout_ticks };
+        Pending::new(move |callback| self.submit_event(callback, event))
+    }
+
+    /// See [`Event::CurrentFormation`]. Calls must not overlap.
+    pub(crate) fn set_current_formation(&self, formation: Uuid) {
+        if self.handle.set_current_formation(formation) {
+            let event = Event::CurrentFormation { formation };
+            // A closing node refuses it, and serves nothing any more.
+            let _ = self.node.command(Command::Event { key: self.handle.key, event });
+        }
     }
 
     fn stop_with(&self, command: Command) -> Pending<'_, ()> {

@@ -1,6 +1,7 @@
 //! `raftctl recover` gives a group a second formation, without the catalog. That one may be
 //! outdated, beside a majority that still serves. So it replaces the first only by an *adoption*,
-//! which the operator orders on its node, and which no call of a program implies.
+//! which the operator orders on its node, and which no call of a program implies. Until then it
+//! runs, but holds back all proposals and reads.
 //!
 //! The node first records a *challenge*. The replicas of any other formation that is not superseded
 //! *object* to it, even if they do not run, or if a repaired catalog does not list their nodes. The
@@ -57,7 +58,7 @@ fn objection(agent: &Agent, group_id: GroupId, record: &Record) -> Option<Object
         Some(Lineage::new(generation, status.formation, status.raft_id, &group.members().ok()?))
     });
     let held = open.or_else(|| agent.node.stopped_lineage(group_id))?;
-    let Challenge { formation, objectors, .. } = record.challenge.as_ref()?;
+    let Challenge { formation, objectors, .. } = record.challenge.as_deref()?;
     let is_rival = held.generation == generation && held.formation.0 != *formation;
     if !is_rival || record.has_superseded(group_id, held.formation) {
         return None;
@@ -152,8 +153,8 @@ impl Adoption<'_> {
 
     /// All other copies are about to go, so this one must have its state.
     async fn check_fitness(&self, group: &Group) -> Result<()> {
-        group.read_index().await.map_err(|error| {
-            let why = format!("the recovered replica does not serve: {}", error.message);
+        group.check_fitness().await.map_err(|error| {
+            let why = format!("the recovered replica is not fit to serve: {}", error.message);
             self.refusal(error.code, &why)
         })?;
         // A leader that cannot reach the catalog may still reach this replica.

@@ -303,7 +303,7 @@ impl Agent {
 
     pub fn problems(&self) -> Vec<String> {
         let is_ready = self.ready().is_set();
-        let (mut problems, work) = (self.recoveries(), self.work.lock());
+        let (mut problems, work) = (Vec::new(), self.work.lock());
         if work.awaits_predecessor && !work.due.is_empty() {
             problems.push("a callback of the previous catalog still runs".to_string());
         } else if !is_ready {
@@ -368,27 +368,12 @@ impl Agent {
         let GroupStatus { group_id, formation, .. } = group.status()?;
         Ok(match self.applied.state().record_of(group_id, group.generation()) {
             // One that waits to be added can do no harm.
-            Some(it) if formation.is_nil() || it.is_current(group_id, formation) => {
+            Some(it) if formation.is_nil() || it.current_formation(group_id) == formation => {
                 Standing::Current
             }
             Some(it) if !it.has_superseded(group_id, formation) => Standing::Unadopted(formation),
             _ => Standing::Superseded,
         })
-    }
-
-    /// `raftctl recover` changes the members of a group without the catalog.
-    fn recoveries(&self) -> Vec<String> {
-        let describe = |group: Group| {
-            let Ok(Standing::Unadopted(_)) = self.standing(&group) else { return None };
-            let id = group.group_id();
-            Some(format!(
-                "group {id}: it was recovered, and the catalog has not adopted it: if the old \
-                 majority is lost for good, run `raftctl adopt {id}` on this node, which deletes \
-                 all replicas that have not followed the recovery"
-            ))
-        };
-        let groups = self.node.groups().into_iter().filter(|group| group.charter.is_some());
-        groups.filter_map(|group| describe(Group::new(self.node.clone(), group))).collect()
     }
 
     /// A node outside the catalog would not start its groups again.

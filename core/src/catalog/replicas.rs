@@ -174,10 +174,23 @@ impl Replicas {
             return self.stop_if_deleted(group_id);
         };
         let Some(reason) = self.reason_to_stop(group_id, replica.generation()) else {
+            self.tell_current_formation(&replica);
             placement::begin(&self.agent, group_id);
             return probe::begin(&self.agent, group_id);
         };
         self.stop(replica, reason);
+    }
+
+    /// An earlier state, which a restarted catalog replays, must not undo an adoption. The lock of
+    /// the state orders the calls.
+    fn tell_current_formation(&self, replica: &Group) {
+        let group_id = replica.group_id();
+        let (is_caught_up, state) = (self.agent.caught_up.is_set(), self.agent.applied.state());
+        if let Some(record) =
+            state.record_of(group_id, replica.generation()).filter(|_| is_caught_up)
+        {
+            replica.set_current_formation(record.current_formation(group_id));
+        }
     }
 
     /// Stops a replica that the program has started itself, if its group is deleted. After a move
@@ -355,10 +368,8 @@ impl Replicas {
             {
                 return Ok(());
             }
-            agent
-                .node
-                .start_group(options, Some(record.charter_for(agent.node_id())), machine)
-                .map(drop)
+            let mandate = record.mandate_for(agent.node_id(), group_id);
+            agent.node.start_group(options, Some(mandate), machine).map(drop)
         };
         self.agent.scheduler.spawn_blocking(start).await
     }

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::group::CatalogGroup;
 use crate::deliberate::{is_on, Bug};
 use crate::replica::chartered_formation_id;
-use crate::types::charter::{Charter, Generation, Position, Site, GENERATION_MAX};
+use crate::types::charter::{Charter, Generation, Mandate, Position, Site, GENERATION_MAX};
 use crate::{Bytes, GroupId, Index, NodeId, Uuid};
 
 #[derive(Default, Serialize, Deserialize)]
@@ -39,7 +39,7 @@ pub struct Record {
     pub progress: Progress,
     /// The recovered formations that have taken the group's place, oldest first.
     pub adopted: Vec<[u8; 16]>,
-    pub challenge: Option<Challenge>,
+    pub challenge: Option<Box<Challenge>>,
 }
 
 /// The announcement of an adoption, while it stands: see `adoption.rs`.
@@ -184,7 +184,8 @@ impl State {
                 let record = record.filter(|it| it.charter.generation == generation);
                 record.map(|Record { challenge, .. }| {
                     challenge.take_if(|it| it.formation != formation);
-                    challenge.get_or_insert(Challenge { index, formation, objectors: Vec::new() });
+                    let new = Challenge { index, formation, objectors: Vec::new() };
+                    challenge.get_or_insert(Box::new(new));
                     group_id
                 })
             }
@@ -444,12 +445,14 @@ impl Record {
         !self.is_settled() && self.leaving.is_empty() && self.members == self.charter.founders
     }
 
-    /// The charter with which a node starts the group. A former founder is none any more.
-    pub fn charter_for(&self, node_id: NodeId) -> Arc<Charter> {
-        match self.former_founders.contains(&node_id) && !is_on(Bug::FoundAGroupAgain) {
+    /// With which a node starts the group. A former founder is none any more.
+    pub fn mandate_for(&self, node_id: NodeId, group_id: GroupId) -> Mandate {
+        let charter = match self.former_founders.contains(&node_id) && !is_on(Bug::FoundAGroupAgain)
+        {
             true => Arc::new(Charter { founders: Vec::new(), ..*self.charter }),
             false => self.charter.clone(),
-        }
+        };
+        Mandate { charter, current_formation: self.current_formation(group_id) }
     }
 
     pub fn challenge_index(&self) -> Option<Index> {
@@ -457,7 +460,8 @@ impl Record {
     }
 
     fn object(&mut self, index: Index, objection: Objection) -> Option<()> {
-        let Challenge { objectors, .. } = self.challenge.as_mut().filter(|it| it.index == index)?;
+        let Challenge { objectors, .. } =
+            self.challenge.as_deref_mut().filter(|it| it.index == index)?;
         let falls = match objection {
             Objection::HasLeader => true,
             Objection::Votes { node_id, voters } => {
@@ -470,10 +474,10 @@ impl Record {
         Some(())
     }
 
-    /// Whether this is the one formation that acts for the group.
-    pub fn is_current(&self, group_id: GroupId, formation: Uuid) -> bool {
+    /// The one formation that acts for the group.
+    pub fn current_formation(&self, group_id: GroupId) -> Uuid {
         let of_founders = || chartered_formation_id(group_id, &self.charter);
-        formation == self.adopted.last().map_or_else(of_founders, |last| Uuid(*last))
+        self.adopted.last().map_or_else(of_founders, |last| Uuid(*last))
     }
 
     /// Whether this formation is that of the founders, or one that was adopted.

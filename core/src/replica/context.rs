@@ -68,6 +68,12 @@ impl<C> Context<C> {
         self.meta.raft_id
     }
 
+    /// False while a catalog takes another formation for the group, as it does after a recovery
+    /// until the adoption. That one may serve, so this one must not.
+    pub fn is_current(&self) -> bool {
+        self.options.current_formation.is_none_or(|current| current == self.meta.formation)
+    }
+
     /// The option of that name, or less if the node's log is smaller.
     pub fn snapshot_log_bytes(&self) -> u64 {
         self.options.group.snapshot_log_bytes.min(self.options.log_bytes_max)

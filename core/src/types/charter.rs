@@ -1,5 +1,7 @@
 //! What the catalog has decided about a group when it created it.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
@@ -27,6 +29,13 @@ pub struct Charter {
     pub founders: Vec<Site>,
     /// The version of the state machine from the first entry on.
     pub machine_version: u64,
+}
+
+/// What the catalog tells a node when it starts a replica there.
+pub struct Mandate {
+    pub charter: Arc<Charter>,
+    /// The founders' formation, or the one that was last adopted.
+    pub current_formation: Uuid,
 }
 
 /// Which of the groups with one id a replica belongs to, and to which of its formations.

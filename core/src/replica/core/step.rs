@@ -60,7 +60,12 @@ impl<C> Replica<C> {
             Event::ReadIndex { completion, timeout_ticks } => {
                 if let Some(call) = self.admit(completion, self.diagnosis().check_in_service()) {
                     self.health_handler().restart_quiet_period();
-                    self.calls.read(call, self.cx.clock.deadline(timeout_ticks));
+                    self.calls.read(&self.cx, call, self.cx.clock.deadline(timeout_ticks));
+                }
+            }
+            Event::CheckFitness { completion, timeout_ticks } => {
+                if let Some(call) = self.admit(completion, self.diagnosis().check_in_service()) {
+                    self.calls.check_fitness(call, self.cx.clock.deadline(timeout_ticks));
                 }
             }
             Event::WaitForRoom { completion, timeout_ticks, wanted } => {
@@ -83,6 +88,9 @@ impl<C> Replica<C> {
                 self.health_handler().request_transfer(to, completion, timeout_ticks);
             }
             Event::TakeSnapshot { completion } => self.request_snapshot(completion),
+            Event::CurrentFormation { formation } => {
+                self.cx.options.current_formation = Some(formation)
+            }
             Event::HandOver => self.health_handler().on_stopping(),
             Event::Drain { is_drained } => self.health_handler().on_drain(is_drained),
             Event::Balance { to } => self.health_handler().on_balance(to),

@@ -35,6 +35,16 @@ pub enum Event<C> {
         completion: C,
         timeout_ticks: u64,
     },
+    /// Like `ReadIndex`, but also in a formation that is not the current one.
+    CheckFitness {
+        completion: C,
+        timeout_ticks: u64,
+    },
+    /// The catalog names the formation that acts for the group. In any other, this node's proposals
+    /// and reads wait.
+    CurrentFormation {
+        formation: Uuid,
+    },
     /// Completes once the group accepts proposals again and has room for `wanted`.
     WaitForRoom {
         completion: C,

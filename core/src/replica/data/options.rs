@@ -17,6 +17,9 @@ pub struct ReplicaOptions {
     pub log_bytes_max: u64,
     /// `None` unless a catalog has started the group.
     pub charter: Option<Arc<Charter>>,
+    /// The formation that acts for a catalog's group, and `None` for any other group: see
+    /// [`Event::CurrentFormation`](crate::replica::Event::CurrentFormation).
+    pub current_formation: Option<Uuid>,
     /// `advertised_address` is the one that other nodes dial, even if the program left it empty.
     pub node: Arc<NodeOptions>,
     /// Identifies the data directory. A directory that was emptied gets a new incarnation.

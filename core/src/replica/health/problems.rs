@@ -34,6 +34,7 @@ enum Problem {
     SnapshotNotStored,
     SnapshotLost,
     SnapshotsFail,
+    Unadopted,
     Stopping,
     NotAdded,
     Fetching,
@@ -51,7 +52,7 @@ enum Problem {
 
 /// Persistent problems of the replica itself, causes before their effects. The first one present is
 /// the `warning` of its status.
-const WARNINGS: [Problem; 14] = [
+const WARNINGS: [Problem; 15] = [
     Problem::Refused,
     Problem::BackupUnavailable,
     Problem::LostState,
@@ -66,6 +67,7 @@ const WARNINGS: [Problem; 14] = [
     Problem::SnapshotNotStored,
     Problem::SnapshotLost,
     Problem::SnapshotsFail,
+    Problem::Unadopted,
 ];
 
 /// Transient states of a healthy replica, and problems caused by other members.
@@ -86,8 +88,9 @@ const NOT_READY: [Problem; 13] = [
 ];
 
 /// While a replica has one of these, no proposal of its own completes soon.
-const BLOCKING: [Problem; 10] = [
+const BLOCKING: [Problem; 11] = [
     Problem::OutOfService,
+    Problem::Unadopted,
     Problem::LostState,
     Problem::RestoreDelayed,
     Problem::MachineStuck,
@@ -294,6 +297,7 @@ impl<C> Diagnosis<'_, C> {
             Problem::SnapshotNotStored => self.snapshots.refusal(machine.applied()).is_some(),
             Problem::SnapshotsFail => self.snapshots.warning().is_some(),
             Problem::SnapshotLost => self.snapshots.loss().is_some() && machine.has_state(),
+            Problem::Unadopted => !self.cx.is_current(),
             Problem::Stopping => self.health.handover.is_stopping(),
             Problem::NoLeader => !roster.hears_leader(),
             Problem::Stalled if roster.leads() => self.is_stalled(roster),
@@ -307,6 +311,7 @@ impl<C> Diagnosis<'_, C> {
                 self.calls.has_overdue_proposals()
                     && roster.hears_leader()
                     && !self.has(Problem::Stalled)
+                    && !self.has(Problem::Unadopted)
             }
             Problem::Returning => member_to_succeed(roster, self.cx.node_id()).is_some(),
             Problem::OutOfService
@@ -389,6 +394,7 @@ impl<C> Diagnosis<'_, C> {
             Problem::SnapshotNotStored => self.snapshots.refusal(machine.applied()).cloned(),
             Problem::SnapshotsFail => self.snapshots.warning().cloned(),
             Problem::SnapshotLost => said(Code::Corrupted, self.snapshots.loss()?),
+            Problem::Unadopted => said(Code::Forming, &self.describe_unadopted()),
             Problem::Stopping => said(Code::Stopped, "the group is stopping on this node"),
             Problem::NoLeader => said(Code::NoLeader, &self.describe_missing_leader(roster)),
             Problem::Stalled => said(Code::Busy, &self.describe_stall(roster)),
@@ -423,6 +429,16 @@ impl<C> Diagnosis<'_, C> {
         self.cx.clock.seconds(self.cx.clock.since(then))
     }
 
+    fn describe_unadopted(&self) -> String {
+        format!(
+            "it was recovered, and does not serve until the catalog has adopted it: if the old \
+             majority is lost for good, run `raftctl adopt {}` on this node, which deletes all \
+             replicas that have not followed the recovery. If the group serves elsewhere, see \"A \
+             group of the catalog has lost its majority\" in docs/operations.md",
+            self.cx.group_id()
+        )
+    }
+
     fn describe_waiting(&self) -> String {
         let why = if self.cx.options.charter.is_some() {
             ". If this lasts, `raftctl groups --unsettled` shows the obstacle that the leader has \
@@ -433,8 +449,9 @@ impl<C> Diagnosis<'_, C> {
              docs/operations.md, or the section after it if no node has a replica"
         } else if self.cx.meta.is_tombstone() && self.cx.meta.generation != 0 {
             ": a catalog has created the group, and its replica here was deleted. If the catalog \
-             has lost the group and the program runs it instead, use `raftctl add`. Otherwise use \
-             the catalog, or another id"
+             has lost the group and the program runs it instead, use `raftctl add`, unless `raftctl \
+             inspect` shows a higher generation here than on its members. Otherwise use the \
+             catalog, or another id"
         } else if self.cx.meta.is_tombstone() {
             ": the group was forgotten here (`raftctl forget-group`), so `initial_members` and \
              `restore_from` are ignored. If no member has the group any more, only new data \

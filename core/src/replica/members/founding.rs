@@ -13,7 +13,7 @@ use super::formation::{first_membership, initial_raft_id, Unformed};
 use crate::deliberate::{is_on, Bug};
 use crate::replica::context::Context;
 use crate::replica::data::meta::{chartered_formation_id, Meta};
-use crate::types::charter::{admits, Charter};
+use crate::types::charter::{admits, generation_of, Charter};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{Uuid, FEATURE_LEVEL_SKIPS_AND_VERSIONS};
 
@@ -67,5 +67,9 @@ pub fn start<C>(cx: &mut Context<C>, charter: &Charter) -> Result<Unformed> {
 
 /// Whether a message with this formation is from an earlier or a later group with the same id.
 pub fn is_foreign<C>(cx: &Context<C>, formation: Uuid) -> bool {
-    !admits(cx.meta.generation, formation) && !is_on(Bug::JoinAnyGeneration)
+    // As in `supersedes`, a tombstone gives way to a higher generation.
+    let is_successor = cx.options.charter.is_none()
+        && cx.meta.is_tombstone()
+        && generation_of(formation) > cx.meta.generation;
+    !admits(cx.meta.generation, formation) && !is_successor && !is_on(Bug::JoinAnyGeneration)
 }

@@ -17,10 +17,10 @@ use crate::machine::ThreadPool;
 use crate::options::GroupOptions;
 use crate::os::lock::{Mutex, MutexGuard};
 use crate::replica::{Condition, Wanted, FORMATION_INDEX};
-use crate::types::charter::{Charter, Generation};
+use crate::types::charter::{Charter, Generation, Mandate};
 use crate::types::error::{Code, Error, Outcome, Result};
 use crate::types::event::GroupEvent;
-use crate::types::ids::{Index, NodeId, Term};
+use crate::types::ids::{Index, NodeId, Term, Uuid};
 use crate::types::packed::{self, Pack, Packable};
 use crate::types::status::{GroupStatus, Member, Role};
 
@@ -37,6 +37,8 @@ pub(crate) struct GroupHandle {
     pub(crate) options: Arc<GroupOptions>,
     /// `None` unless a catalog has started the group.
     pub(crate) charter: Option<Arc<Charter>>,
+    /// Nil without a charter.
+    current_formation: Mutex<Uuid>,
     pub(crate) proposal_timeout_ticks: u64,
     /// If set, calls are refused with the failure in `view`.
     out_of_service: AtomicBool,
@@ -169,6 +171,7 @@ impl GroupHandle {
             proposal_timeout_ticks: ticks(options.proposal_timeout_ms, tick_ms),
             options: Arc::new(options),
             charter: None,
+            current_formation: Mutex::default(),
             out_of_service: AtomicBool::new(false),
             pending_count: AtomicUsize::new(0),
             pending_bytes: PendingBytes::new(key, ThreadPool::Common, unlimited),
@@ -190,9 +193,12 @@ impl GroupHandle {
         self,
         budget: Arc<Budget>,
         threads: ThreadPool,
-        charter: Option<Arc<Charter>>,
+        mandate: Option<Mandate>,
     ) -> GroupHandle {
-        GroupHandle { pending_bytes: PendingBytes::new(self.key, threads, budget), charter, ..self }
+        let (charter, formation) = mandate.map(|it| (it.charter, it.current_formation)).unzip();
+        let current_formation = Mutex::new(formation.unwrap_or_default());
+        let pending_bytes = PendingBytes::new(self.key, threads, budget);
+        GroupHandle { pending_bytes, charter, current_formation, ..self }
     }
 
     /// Returns the error that put the group out of service on this node, if there is one.
@@ -221,6 +227,16 @@ impl GroupHandle {
     /// The generation that a catalog has given the group; 0 if none has started it.
     pub(crate) fn generation(&self) -> Generation {
         self.charter.as_ref().map_or(0, |charter| charter.generation)
+    }
+
+    /// The formation that acts for the group, if a catalog has started it.
+    pub(crate) fn current_formation(&self) -> Option<Uuid> {
+        self.charter.as_ref().map(|_| *self.current_formation.lock())
+    }
+
+    /// Returns whether it has changed.
+    pub(crate) fn set_current_formation(&self, formation: Uuid) -> bool {
+        std::mem::replace(&mut *self.current_formation.lock(), formation) != formation
     }
 
     /// Whether the replica has applied an entry, or was removed and has no need to.

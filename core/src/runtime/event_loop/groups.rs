@@ -401,6 +401,10 @@ impl EventLoop {
         (hosted.held, hosted.stage) = (Some(held), Stage::Running(Packable::new(replica)));
         hosted.queue.push(Work::Open);
         hosted.mark_dirty(&mut self.dirty);
+        // It may have changed while the replica was being opened.
+        if let Some(formation) = hosted.group.current_formation() {
+            self.step(key, Event::CurrentFormation { formation });
+        }
         // Send the current admission state; later changes reach every running replica.
         self.step(key, self.space_event(key));
         if self.shares.is_drained() {
@@ -600,6 +604,7 @@ fn replica_options(
         group,
         log_bytes_max,
         charter: hosted.group.charter.clone(),
+        current_formation: hosted.group.current_formation(),
         node: node.options_of_replicas.clone(),
         incarnation: node.identity.incarnation,
         boot_counter: node.identity.boot_counter,

@@ -228,6 +228,7 @@ impl EventLoop {
                 }
             }
             Event::ReadIndex { completion, .. }
+            | Event::CheckFitness { completion, .. }
             | Event::WaitForRoom { completion, .. }
             | Event::ChangeMembership { completion, .. }
             | Event::TransferLeadership { completion, .. }
@@ -248,6 +249,7 @@ pub(super) fn carries_call(event: &Event<Call>) -> bool {
         event,
         Event::Propose { .. }
             | Event::ReadIndex { .. }
+            | Event::CheckFitness { .. }
             | Event::WaitForRoom { .. }
             | Event::ChangeMembership { .. }
             | Event::TransferLeadership { .. }
@@ -260,6 +262,7 @@ fn timeout_of(event: &mut Event<Call>) -> Option<&mut u64> {
     match event {
         Event::Propose { timeout_ticks, .. }
         | Event::ReadIndex { timeout_ticks, .. }
+        | Event::CheckFitness { timeout_ticks, .. }
         | Event::WaitForRoom { timeout_ticks, .. }
         | Event::ChangeMembership { timeout_ticks, .. }
         | Event::TransferLeadership { timeout_ticks, .. } => Some(timeout_ticks),

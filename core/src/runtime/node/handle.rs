@@ -46,7 +46,7 @@ use crate::security::{Credentials, Security};
 use crate::snapshot::SnapshotStore;
 use crate::transport::SuppliedSocket;
 use crate::types::charter::{
-    Charter, Evicted, Generation, Lineage, UndeletedState, DELETE_BY_HAND,
+    Evicted, Generation, Lineage, Mandate, UndeletedState, DELETE_BY_HAND,
 };
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{GroupId, NodeId, Uuid};
@@ -312,14 +312,14 @@ impl NodeHandle {
     pub(crate) fn start_group(
         &self,
         options: GroupOptions,
-        charter: Option<Arc<Charter>>,
+        mandate: Option<Mandate>,
         machine: Machine,
     ) -> Result<Arc<GroupHandle>> {
         self.check_not_fenced(options.group_id)?;
         self.check_state_deleted(options.group_id)?;
         let key = self.next_key.fetch_add(1, Ordering::Relaxed);
         let group = GroupHandle::new(key, options, self.options.tick_ms);
-        let mut group = group.on_node(self.budget.clone(), machine.pool, charter);
+        let mut group = group.on_node(self.budget.clone(), machine.pool, mandate);
         group.metrics = Arc::new(GroupMetrics::new(self.counters.clone()));
         let group = Arc::new(group);
         // This runs the program's code. If that panics, the group id must remain free.
