@@ -19,6 +19,7 @@ use serde::{Deserialize, Serialize};
 
 use super::HealthHandler;
 use crate::deliberate::{is_on, Bug};
+use crate::replica::context::Context;
 use crate::replica::data::clock::Tick;
 use crate::replica::data::membership::Member;
 use crate::types::error::{Code, Error, Result};
@@ -134,7 +135,7 @@ impl<C> HealthHandler<'_, C> {
             )));
         }
         if self.had_leader_recently() {
-            let message = describe_split_brain(self.cx.node_id(), node);
+            let message = describe_split_brain(self.cx, node);
             self.cx.refuse_as_addressee(peer, envelope, Code::GroupExists, &message);
             self.warn_of_rival(Rivalry::SplitBrain, &message, None);
         }
@@ -147,7 +148,7 @@ impl<C> HealthHandler<'_, C> {
     /// **Errors**: `WrongIdentity` if this replica must stop.
     pub fn on_recovered_without(&mut self, node: NodeId) -> Result<()> {
         if self.had_leader_recently() && !is_on(Bug::StopForAMistakenRecovery) {
-            let message = describe_split_brain(self.cx.node_id(), node);
+            let message = describe_split_brain(self.cx, node);
             self.warn_of_rival(Rivalry::SplitBrain, &message, None);
             return Ok(());
         }
@@ -233,11 +234,22 @@ fn describe_survivor(founder: NodeId, survivor: NodeId) -> String {
     )
 }
 
-fn describe_split_brain(one: NodeId, other: NodeId) -> String {
+fn describe_split_brain<C>(cx: &Context<C>, other: NodeId) -> String {
+    let advice = match cx.options.charter {
+        Some(_) => {
+            "A recovered one that the catalog has not adopted does not serve, but may have done so \
+             before. Delete nothing, and see \"A group of the catalog has lost its majority\" in \
+             docs/operations.md"
+        }
+        None => {
+            "Both may have acknowledged writes: stop the clients, back up both sides into separate \
+             archives, and decide which one to keep. If one of the two nodes was only just added by \
+             mistake, `raftctl remove` it instead"
+        }
+    };
     format!(
-        "the group runs twice: node {one} and node {other} belong to different formations of it, \
-         and each has a leader, or had one seconds ago. Both may have acknowledged writes: stop the \
-         clients, back up both sides into separate archives, and decide which one to keep. If one \
-         of the two nodes was only just added by mistake, `raftctl remove` it instead"
+        "the group runs twice: node {} and node {other} belong to different formations of it, and \
+         each has a leader, or had one seconds ago. {advice}",
+        cx.node_id()
     )
 }
