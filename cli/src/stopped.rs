@@ -65,7 +65,9 @@ fn print(groups: &[StoppedGroup]) {
     let names = ["GROUP", "TERM", "ENTRIES", "COMMITTED", "LAST ENTRY", "SNAPSHOT", "VOTERS"];
     let mut rows = vec![names.map(str::to_string).to_vec()];
     let have_generations = groups.iter().any(|group| group.generation != 0);
-    rows[0].extend(have_generations.then(|| "GENERATION".to_string()));
+    if have_generations {
+        rows[0].extend(["GENERATION", "FORMATION"].map(str::to_string));
+    }
     for group in groups {
         let (first, last) = (group.first_index, group.last_index);
         let snapshot =
@@ -79,10 +81,11 @@ fn print(groups: &[StoppedGroup]) {
             snapshot.unwrap_or_else(|| "-".to_string()),
             voters(group),
         ];
-        row.extend(have_generations.then(|| match group.generation {
-            0 => "-".to_string(),
-            generation => generation.to_string(),
-        }));
+        match group.generation {
+            _ if !have_generations => {}
+            0 => row.extend(["-", "-"].map(str::to_string)),
+            generation => row.extend([generation.to_string(), group.formation.to_string()]),
+        }
         rows.push(row);
     }
     match groups.len() {

@@ -11,7 +11,9 @@ use libraft::catalog::{CatalogGroup, GroupFactory};
 use libraft::machine::{
     AppliedEntry, MachineError, MachineResult, SnapshotReader, SnapshotWriter, StateMachine,
 };
-use libraft::{Bytes, Catalog, Group, GroupOptions, InitialMember, Machine, Node, NodeOptions};
+use libraft::{
+    Bytes, Catalog, Group, GroupOptions, InitialMember, Machine, Node, NodeOptions, Storage,
+};
 use libraft_rig::{poll, Port, TIMEOUT};
 use serde_json::Value;
 
@@ -86,6 +88,8 @@ pub struct Cluster {
     ports: Vec<Port>,
     nodes: BTreeMap<u64, Node>,
     programs: Arc<Programs>,
+    /// For the nodes that are opened from now on.
+    pub snapshot_storage: Option<Arc<dyn Storage>>,
 }
 
 impl Cluster {
@@ -98,6 +102,7 @@ impl Cluster {
             ports: (0..6).map(|_| Port::reserve().expect("a port is free")).collect(),
             nodes: BTreeMap::new(),
             programs: Arc::default(),
+            snapshot_storage: None,
         }
     }
 
@@ -136,6 +141,7 @@ impl Cluster {
             listen_address: self.address(node_id),
             cluster_key: self.key.clone(),
             election_ticks: 20,
+            snapshot_storage: self.snapshot_storage.clone(),
             ..NodeOptions::new("orders", node_id, self.directory(node_id))
         });
         self.nodes.insert(node_id, node.expect("the node opens"));

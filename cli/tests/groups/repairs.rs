@@ -1,7 +1,9 @@
 //! The repairs with a catalog that `docs/operations.md` describes.
 
+use std::sync::{Arc, RwLock};
 use std::time::Duration;
 
+use libraft::{DirectoryStorage, Result, Storage};
 use serde_json::json;
 
 use crate::cluster::{eventually, Cluster, CATALOG};
@@ -40,6 +42,54 @@ fn a_group_of_the_catalog_that_lost_its_majority_is_recovered_and_gets_its_membe
     let said = cluster.refused(1, "adopt 7 --yes");
     assert!(said.contains("nothing was changed: the replica of group 7 on node 1"), "{said}");
     assert_eq!(cluster.deleted_on(1), [0; 0]);
+}
+
+/// Reads of blocks wait while it is locked for writing.
+struct Stalling(DirectoryStorage, RwLock<()>);
+
+impl Storage for Stalling {
+    fn put(&self, name: &str, content: &[u8]) -> Result<()> {
+        self.0.put(name, content)
+    }
+
+    fn get(&self, name: &str, content: &mut Vec<u8>) -> Result<bool> {
+        drop(name.contains("/blocks/").then(|| self.1.read()));
+        self.0.get(name, content)
+    }
+
+    fn remove(&self, name: &str) -> Result<()> {
+        self.0.remove(name)
+    }
+
+    fn list(&self, prefix: &str) -> Result<Vec<String>> {
+        self.0.list(prefix)
+    }
+}
+
+#[test]
+fn an_adopted_group_serves_after_a_slow_restart_without_a_majority_of_the_catalog() {
+    let mut cluster = Cluster::with_catalog("adopted-and-replayed", 3);
+    let storage = DirectoryStorage::at(cluster.directory(6)).unwrap();
+    let storage = Arc::new(Stalling(storage, RwLock::default()));
+    cluster.snapshot_storage = Some(storage.clone());
+    cluster.open_with_catalog(4);
+    cluster.raftctl(1, &format!("add 4 {} --learner --group {CATALOG}", cluster.address(4)));
+    cluster.raftctl(4, "create 7 4");
+    cluster.raftctl(4, &format!("snapshot --group {CATALOG}"));
+    cluster.close(4);
+    cluster.raftctl(4, "recover --group 7 --yes");
+    cluster.open_with_catalog_timeout(4, Duration::from_secs(2));
+    cluster.until(4, "adopt 7 --yes", "group 7 has the voters 4\n");
+    let latest = cluster.write(4, 7, "latest");
+    (1..=4).for_each(|node_id| cluster.close(node_id));
+
+    // The node stops waiting for the catalog before that has restored its snapshot.
+    let stall = storage.1.write();
+    cluster.open_with_catalog_timeout(4, Duration::from_secs(1));
+    cluster.refused(4, "groups");
+    cluster.refused(4, "groups");
+    drop(stall);
+    assert_eq!(cluster.read(4, 7), latest);
 }
 
 #[test]
@@ -444,6 +494,11 @@ fn a_move_to_a_replica_whose_adoption_was_lost_does_not_split_the_group() {
     cluster.until(4, "adopt 7 --yes", "group 7 has the voters 4\n");
     recover_the_catalog_on_node_1(&mut cluster, &[2, 3, 4]);
     cluster.raftctl(5, "recover --group 7 --yes");
+    for node_id in [4, 5] {
+        let held = &cluster.json(node_id, "inspect")["groups"][1];
+        let table = cluster.raftctl(node_id, "inspect");
+        assert!(table.contains(held["formation"].as_str().unwrap()), "{table}");
+    }
     add_to_the_recovered_catalog(&mut cluster, &[5]);
     cluster.until(5, "adopt 7 --yes", "group 7 has the voters 5\n");
     add_to_the_recovered_catalog(&mut cluster, &[4]);

@@ -14,10 +14,10 @@ use crate::replica::Event;
 use crate::runtime::{Asker, Batch, Call, Callback, Command, GroupHandle, NodeHandle};
 use crate::types::cancellation::Cancellation;
 use crate::types::change::Change;
-use crate::types::charter::Generation;
+use crate::types::charter::{Formations, Generation};
 use crate::types::error::{Code, Error, Leader, Result};
 use crate::types::event::GroupEvent;
-use crate::types::ids::{GroupId, Index, NodeId, Uuid};
+use crate::types::ids::{GroupId, Index, NodeId};
 use crate::types::message::Completion;
 use crate::types::status::{GroupStatus, Member};
 use crate::types::storage::Storage;
@@ -368,13 +368,16 @@ impl Group {
         Pending::new(move |callback| self.submit_event(callback, event))
     }
 
-    /// See [`Event::CurrentFormation`]. Calls must not overlap.
-    pub(crate) fn set_current_formation(&self, formation: Uuid) {
-        if self.handle.set_current_formation(formation) {
-            let event = Event::CurrentFormation { formation };
-            // A closing node refuses it, and serves nothing any more.
-            let _ = self.node.command(Command::Event { key: self.handle.key, event });
-        }
+    pub(crate) fn formations(&self) -> Option<Formations> {
+        self.handle.formations()
+    }
+
+    /// Wakes the replica. Calls must not overlap.
+    pub(crate) fn set_formations(&self, formations: Formations) {
+        self.handle.set_formations(formations);
+        let event = Event::Formations(formations);
+        // A closing node refuses it, and serves nothing any more.
+        let _ = self.node.command(Command::Event { key: self.handle.key, event });
     }
 
     fn stop_with(&self, command: Command) -> Pending<'_, ()> {

@@ -1,7 +1,8 @@
 //! `raftctl recover` gives a group a second formation, without the catalog. That one may be
 //! outdated, beside a majority that still serves. So it replaces the first only by an *adoption*,
 //! which the operator orders on its node, and which no call of a program implies. Until then it
-//! runs, but holds back all proposals and reads.
+//! runs, but holds back all proposals and reads, and its members ignore each other unless their
+//! challenge stands.
 //!
 //! The node first records a *challenge*. The replicas of any other formation that is not superseded
 //! *object* to it, even if they do not run, or if a repaired catalog does not list their nodes. The
@@ -154,7 +155,11 @@ impl Adoption<'_> {
     /// All other copies are about to go, so this one must have its state.
     async fn check_fitness(&self, group: &Group) -> Result<()> {
         group.check_fitness().await.map_err(|error| {
-            let why = format!("the recovered replica is not fit to serve: {}", error.message);
+            let why = format!(
+                "the recovered replica is not fit to serve: {}. If it has lost its majority again, \
+                 recover it again",
+                error.message
+            );
             self.refusal(error.code, &why)
         })?;
         // A leader that cannot reach the catalog may still reach this replica.
@@ -194,8 +199,8 @@ impl Adoption<'_> {
         if !unlisted.is_empty() {
             let why = format!(
                 "the catalog does not list its voters {unlisted:?}, or has evicted their replicas. \
-                 Add them to the catalog, and name all voters with `raftctl set-members` first. An \
-                 empty node with its id can stand in for one that is lost"
+                 This node may be a former member: see \"What a repaired catalog lacks\" in \
+                 docs/operations.md"
             );
             return Err(self.refusal(Code::UnknownMember, &why));
         }

@@ -368,7 +368,7 @@ impl Agent {
         let GroupStatus { group_id, formation, .. } = group.status()?;
         Ok(match self.applied.state().record_of(group_id, group.generation()) {
             // One that waits to be added can do no harm.
-            Some(it) if formation.is_nil() || it.current_formation(group_id) == formation => {
+            Some(it) if formation.is_nil() || it.formations(group_id).current == formation => {
                 Standing::Current
             }
             Some(it) if !it.has_superseded(group_id, formation) => Standing::Unadopted(formation),

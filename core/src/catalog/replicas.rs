@@ -174,22 +174,23 @@ impl Replicas {
             return self.stop_if_deleted(group_id);
         };
         let Some(reason) = self.reason_to_stop(group_id, replica.generation()) else {
-            self.tell_current_formation(&replica);
+            self.update_formations(&replica);
             placement::begin(&self.agent, group_id);
             return probe::begin(&self.agent, group_id);
         };
         self.stop(replica, reason);
     }
 
-    /// An earlier state, which a restarted catalog replays, must not undo an adoption. The lock of
-    /// the state orders the calls.
-    fn tell_current_formation(&self, replica: &Group) {
+    /// Tells a replica of an adoption or a challenge. The lock of the state orders the calls.
+    fn update_formations(&self, replica: &Group) {
         let group_id = replica.group_id();
         let (is_caught_up, state) = (self.agent.caught_up.is_set(), self.agent.applied.state());
-        if let Some(record) =
-            state.record_of(group_id, replica.generation()).filter(|_| is_caught_up)
-        {
-            replica.set_current_formation(record.current_formation(group_id));
+        let record = state.record_of(group_id, replica.generation());
+        let Some((record, told)) = record.zip(replica.formations()) else { return };
+        let formations = record.formations(group_id);
+        // An earlier state, which a restarted catalog replays, must not undo an adoption.
+        if formations != told && (is_caught_up || record.knows(group_id, told.current)) {
+            replica.set_formations(formations);
         }
     }
 

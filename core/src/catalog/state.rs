@@ -11,7 +11,9 @@ use serde::{Deserialize, Serialize};
 use super::group::CatalogGroup;
 use crate::deliberate::{is_on, Bug};
 use crate::replica::chartered_formation_id;
-use crate::types::charter::{Charter, Generation, Mandate, Position, Site, GENERATION_MAX};
+use crate::types::charter::{
+    Charter, Formations, Generation, Mandate, Position, Site, GENERATION_MAX,
+};
 use crate::{Bytes, GroupId, Index, NodeId, Uuid};
 
 #[derive(Default, Serialize, Deserialize)]
@@ -452,7 +454,7 @@ impl Record {
             true => Arc::new(Charter { founders: Vec::new(), ..*self.charter }),
             false => self.charter.clone(),
         };
-        Mandate { charter, current_formation: self.current_formation(group_id) }
+        Mandate { charter, formations: self.formations(group_id) }
     }
 
     pub fn challenge_index(&self) -> Option<Index> {
@@ -474,10 +476,12 @@ impl Record {
         Some(())
     }
 
-    /// The one formation that acts for the group.
-    pub fn current_formation(&self, group_id: GroupId) -> Uuid {
+    pub fn formations(&self, group_id: GroupId) -> Formations {
         let of_founders = || chartered_formation_id(group_id, &self.charter);
-        self.adopted.last().map_or_else(of_founders, |last| Uuid(*last))
+        Formations {
+            current: self.adopted.last().map_or_else(of_founders, |last| Uuid(*last)),
+            challenger: self.challenge.as_ref().map_or(Uuid::NIL, |it| Uuid(it.formation)),
+        }
     }
 
     /// Whether this formation is that of the founders, or one that was adopted.

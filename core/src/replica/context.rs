@@ -69,9 +69,15 @@ impl<C> Context<C> {
     }
 
     /// False while a catalog takes another formation for the group, as it does after a recovery
-    /// until the adoption. That one may serve, so this one must not.
+    /// until the adoption. That one may serve, so this node's proposals and reads wait.
     pub fn is_current(&self) -> bool {
-        self.options.current_formation.is_none_or(|current| current == self.meta.formation)
+        self.options.formations.is_none_or(|it| it.current == self.meta.formation)
+    }
+
+    /// Whether this replica may take part in a formation. In any other, its vote could complete a
+    /// quorum for members that do not follow this node's catalog.
+    pub fn may_take_part_in(&self, formation: Uuid) -> bool {
+        self.options.formations.is_none_or(|it| [it.current, it.challenger].contains(&formation))
     }
 
     /// The option of that name, or less if the node's log is smaller.

@@ -34,8 +34,16 @@ pub struct Charter {
 /// What the catalog tells a node when it starts a replica there.
 pub struct Mandate {
     pub charter: Arc<Charter>,
-    /// The founders' formation, or the one that was last adopted.
-    pub current_formation: Uuid,
+    pub formations: Formations,
+}
+
+/// The formations of a group whose replicas may exchange messages.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Formations {
+    /// The only one that serves: the founders', or the one that was last adopted.
+    pub current: Uuid,
+    /// The one whose adoption has been announced, or nil. It has to show that it could serve.
+    pub challenger: Uuid,
 }
 
 /// Which of the groups with one id a replica belongs to, and to which of its formations.

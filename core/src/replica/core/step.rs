@@ -88,9 +88,7 @@ impl<C> Replica<C> {
                 self.health_handler().request_transfer(to, completion, timeout_ticks);
             }
             Event::TakeSnapshot { completion } => self.request_snapshot(completion),
-            Event::CurrentFormation { formation } => {
-                self.cx.options.current_formation = Some(formation)
-            }
+            Event::Formations(formations) => self.cx.options.formations = Some(formations),
             Event::HandOver => self.health_handler().on_stopping(),
             Event::Drain { is_drained } => self.health_handler().on_drain(is_drained),
             Event::Balance { to } => self.health_handler().on_balance(to),
@@ -462,6 +460,9 @@ impl<C> Replica<C> {
             _ if is_stale && !is_on(Bug::IgnoreTheIncarnation) => self.cx.drop_stale_message(),
             PeerMessage::Refused { code, message } => {
                 self.on_refused(peer, &envelope, *code, message)?
+            }
+            _ if !self.cx.may_take_part_in(formation) => {
+                self.cx.drop_message("the catalog has not adopted its formation");
             }
             _ if has_started || self.start_for(peer, &envelope)? => {
                 self.on_member_message(peer, envelope)?

@@ -8,6 +8,7 @@ use super::entry::Payload;
 use super::snapshot::{InitialState, SnapshotMeta, SnapshotTaken};
 use crate::log::Admission;
 use crate::types::change::Change;
+use crate::types::charter::Formations;
 use crate::types::error::{Error, Result};
 use crate::types::ids::{Index, NodeId, RaftId, Term, Uuid};
 use crate::types::message::{Envelope, PeerIdentity};
@@ -40,11 +41,8 @@ pub enum Event<C> {
         completion: C,
         timeout_ticks: u64,
     },
-    /// The catalog names the formation that acts for the group. In any other, this node's proposals
-    /// and reads wait.
-    CurrentFormation {
-        formation: Uuid,
-    },
+    /// The catalog has recorded an adoption, or the beginning or end of a challenge.
+    Formations(Formations),
     /// Completes once the group accepts proposals again and has room for `wanted`.
     WaitForRoom {
         completion: C,

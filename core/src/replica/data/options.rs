@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::snapshot::{InitialState, SnapshotMeta};
 use crate::machine::MachineKind;
 use crate::options::{GroupOptions, NodeOptions};
-use crate::types::charter::Charter;
+use crate::types::charter::{Charter, Formations};
 use crate::types::ids::Uuid;
 
 /// The options of a replica.
@@ -17,9 +17,9 @@ pub struct ReplicaOptions {
     pub log_bytes_max: u64,
     /// `None` unless a catalog has started the group.
     pub charter: Option<Arc<Charter>>,
-    /// The formation that acts for a catalog's group, and `None` for any other group: see
-    /// [`Event::CurrentFormation`](crate::replica::Event::CurrentFormation).
-    pub current_formation: Option<Uuid>,
+    /// `None` unless a catalog has started the group. It changes with
+    /// [`Event::Formations`](crate::replica::Event::Formations).
+    pub formations: Option<Formations>,
     /// `advertised_address` is the one that other nodes dial, even if the program left it empty.
     pub node: Arc<NodeOptions>,
     /// Identifies the data directory. A directory that was emptied gets a new incarnation.

@@ -243,8 +243,13 @@ impl<C> Diagnosis<'_, C> {
         };
         let harmless =
             [StateDiffers, SnapshotsFail, SnapshotLost, Unlinked, Returning, ProposalsWait];
-        let causes = self.problems().filter(|problem| !harmless.contains(problem));
-        let causes: Vec<String> = causes.map(|problem| self.describe(problem).message).collect();
+        let mut causes: Vec<Problem> =
+            self.problems().filter(|it| !harmless.contains(it)).collect();
+        // The advice to adopt does not help while something else blocks the adoption's own read.
+        if causes.iter().filter(|cause| BLOCKING.contains(cause)).count() > 1 {
+            causes.retain(|problem| *problem != Problem::Unadopted);
+        }
+        let causes: Vec<String> = causes.into_iter().map(|it| self.describe(it).message).collect();
         match self.roster().filter(|_| causes.is_empty()) {
             Some(roster) => self.describe_wait(&roster),
             None => causes.join("; "),
@@ -299,7 +304,9 @@ impl<C> Diagnosis<'_, C> {
             Problem::SnapshotLost => self.snapshots.loss().is_some() && machine.has_state(),
             Problem::Unadopted => !self.cx.is_current(),
             Problem::Stopping => self.health.handover.is_stopping(),
-            Problem::NoLeader => !roster.hears_leader(),
+            Problem::NoLeader => {
+                !roster.hears_leader() && self.cx.may_take_part_in(self.cx.meta.formation)
+            }
             Problem::Stalled if roster.leads() => self.is_stalled(roster),
             Problem::Stalled => roster.leader_report().is_some_and(|report| report.is_stalled),
             Problem::Unheard => roster.leader_report().is_some_and(|report| report.is_unheard),
@@ -448,10 +455,13 @@ impl<C> Diagnosis<'_, C> {
              member has a leader, see \"A group of the catalog has lost its majority\" in \
              docs/operations.md, or the section after it if no node has a replica"
         } else if self.cx.meta.is_tombstone() && self.cx.meta.generation != 0 {
-            ": a catalog has created the group, and its replica here was deleted. If the catalog \
-             has lost the group and the program runs it instead, use `raftctl add`, unless `raftctl \
-             inspect` shows a higher generation here than on its members. Otherwise use the \
-             catalog, or another id"
+            &format!(
+                ": a catalog has created the group, and its replica here was deleted. If the catalog \
+                 has lost the group and the program runs it instead, use `raftctl add`, unless \
+                 `raftctl inspect` on a member shows a generation below {}, which cannot run here. \
+                 Otherwise use the catalog, or another id",
+                self.cx.meta.generation
+            )
         } else if self.cx.meta.is_tombstone() {
             ": the group was forgotten here (`raftctl forget-group`), so `initial_members` and \
              `restore_from` are ignored. If no member has the group any more, only new data \

@@ -232,7 +232,7 @@ pub fn options(node_id: NodeId, initial: &[NodeId]) -> ReplicaOptions {
     ReplicaOptions {
         group: group.into(),
         log_bytes_max: u64::MAX,
-        current_formation: None,
+        formations: None,
         charter: None,
         node: node.into(),
         incarnation: Uuid([node_id as u8; 16]),

@@ -17,10 +17,10 @@ use crate::machine::ThreadPool;
 use crate::options::GroupOptions;
 use crate::os::lock::{Mutex, MutexGuard};
 use crate::replica::{Condition, Wanted, FORMATION_INDEX};
-use crate::types::charter::{Charter, Generation, Mandate};
+use crate::types::charter::{Charter, Formations, Generation, Mandate};
 use crate::types::error::{Code, Error, Outcome, Result};
 use crate::types::event::GroupEvent;
-use crate::types::ids::{Index, NodeId, Term, Uuid};
+use crate::types::ids::{Index, NodeId, Term};
 use crate::types::packed::{self, Pack, Packable};
 use crate::types::status::{GroupStatus, Member, Role};
 
@@ -38,7 +38,7 @@ pub(crate) struct GroupHandle {
     /// `None` unless a catalog has started the group.
     pub(crate) charter: Option<Arc<Charter>>,
     /// Nil without a charter.
-    current_formation: Mutex<Uuid>,
+    formations: Mutex<Formations>,
     pub(crate) proposal_timeout_ticks: u64,
     /// If set, calls are refused with the failure in `view`.
     out_of_service: AtomicBool,
@@ -171,7 +171,7 @@ impl GroupHandle {
             proposal_timeout_ticks: ticks(options.proposal_timeout_ms, tick_ms),
             options: Arc::new(options),
             charter: None,
-            current_formation: Mutex::default(),
+            formations: Mutex::default(),
             out_of_service: AtomicBool::new(false),
             pending_count: AtomicUsize::new(0),
             pending_bytes: PendingBytes::new(key, ThreadPool::Common, unlimited),
@@ -195,10 +195,10 @@ impl GroupHandle {
         threads: ThreadPool,
         mandate: Option<Mandate>,
     ) -> GroupHandle {
-        let (charter, formation) = mandate.map(|it| (it.charter, it.current_formation)).unzip();
-        let current_formation = Mutex::new(formation.unwrap_or_default());
+        let (charter, formations) = mandate.map(|it| (it.charter, it.formations)).unzip();
+        let formations = Mutex::new(formations.unwrap_or_default());
         let pending_bytes = PendingBytes::new(self.key, threads, budget);
-        GroupHandle { pending_bytes, charter, current_formation, ..self }
+        GroupHandle { pending_bytes, charter, formations, ..self }
     }
 
     /// Returns the error that put the group out of service on this node, if there is one.
@@ -229,14 +229,13 @@ impl GroupHandle {
         self.charter.as_ref().map_or(0, |charter| charter.generation)
     }
 
-    /// The formation that acts for the group, if a catalog has started it.
-    pub(crate) fn current_formation(&self) -> Option<Uuid> {
-        self.charter.as_ref().map(|_| *self.current_formation.lock())
+    /// `None` unless a catalog has started the group.
+    pub(crate) fn formations(&self) -> Option<Formations> {
+        self.charter.as_ref().map(|_| *self.formations.lock())
     }
 
-    /// Returns whether it has changed.
-    pub(crate) fn set_current_formation(&self, formation: Uuid) -> bool {
-        std::mem::replace(&mut *self.current_formation.lock(), formation) != formation
+    pub(crate) fn set_formations(&self, formations: Formations) {
+        *self.formations.lock() = formations;
     }
 
     /// Whether the replica has applied an entry, or was removed and has no need to.
@@ -360,9 +359,11 @@ impl GroupHandle {
         status
     }
 
-    /// The current term, if this replica leads the group.
+    /// The current term, if this replica leads the group, and does not await its adoption.
     pub(crate) fn leader_term(&self) -> Option<Term> {
-        self.view().leader_term()
+        let (formations, view) = (self.formations(), self.view());
+        view.leader_term()
+            .filter(|_| formations.is_none_or(|it| it.current == view.status.formation))
     }
 
     pub(crate) fn publish_backups(&self, backups: BackupReport) {
@@ -619,6 +620,20 @@ mod tests {
         group.reserve(1, 4).expect("a refused call takes no room");
         group.release(1, 6);
         group.reserve(1, 6).expect("a completed call gives its room back");
+    }
+
+    #[test]
+    fn a_leader_that_awaits_its_adoption_runs_no_backup_schedule() {
+        let charter = Charter { generation: 1, founders: Vec::new(), machine_version: 0 };
+        let group = GroupHandle::new(1, GroupOptions::default(), 100);
+        let (group, own) =
+            (GroupHandle { charter: Some(charter.into()), ..group }, crate::Uuid([7; 16]));
+        let status = GroupStatus { role: Role::Leader, term: 5, ..GroupStatus::default() };
+        group.publish(GroupStatus { formation: own, ..status });
+        group.set_formations(Formations { challenger: own, ..Formations::default() });
+        assert_eq!(group.leader_term(), None);
+        group.set_formations(Formations { current: own, ..Formations::default() });
+        assert_eq!(group.leader_term(), Some(5));
     }
 
     #[test]

@@ -401,9 +401,9 @@ impl EventLoop {
         (hosted.held, hosted.stage) = (Some(held), Stage::Running(Packable::new(replica)));
         hosted.queue.push(Work::Open);
         hosted.mark_dirty(&mut self.dirty);
-        // It may have changed while the replica was being opened.
-        if let Some(formation) = hosted.group.current_formation() {
-            self.step(key, Event::CurrentFormation { formation });
+        // They may have changed while the replica was being opened.
+        if let Some(formations) = hosted.group.formations() {
+            self.step(key, Event::Formations(formations));
         }
         // Send the current admission state; later changes reach every running replica.
         self.step(key, self.space_event(key));
@@ -604,7 +604,7 @@ fn replica_options(
         group,
         log_bytes_max,
         charter: hosted.group.charter.clone(),
-        current_formation: hosted.group.current_formation(),
+        formations: hosted.group.formations(),
         node: node.options_of_replicas.clone(),
         incarnation: node.identity.incarnation,
         boot_counter: node.identity.boot_counter,
