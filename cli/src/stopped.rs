@@ -214,6 +214,9 @@ pub fn recover(target: &StoppedTarget, group_id: Option<u64>, yes: bool) -> Outc
     say("");
     say("Recover a group only if a majority of its voters is lost for good. Do it on one node only: the one whose log");
     say("ends at the highest number. `raftctl inspect` shows it as LAST ENTRY, first the term, then the index.");
+    if group.generation != 0 {
+        say(&format!("This replica has the generation {}. If `raftctl groups` lists another one, it is not that group's.", group.generation));
+    }
     say(&format!("Node {node_id} becomes the only member. Entries that only the others have are lost: those after {position}."));
     say(match group.generation {
         0 => "The others are refused until `raftctl forget-group` was run on them, and they were added again.",

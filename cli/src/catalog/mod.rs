@@ -117,7 +117,8 @@ fn adopt(target: &Target, group_id: u64, yes: bool) -> Outcome<()> {
     say(&format!("Group {group_id} has replicas on the nodes {}.", nodes_of(&group)));
     say("All but the voters of the recovered group on this node are deleted for good,");
     say("with the entries that only they have. `raftctl members` on this node shows those voters.");
-    say("If nodes that are down can be brought back to form a majority, do that instead,");
+    say("If you are repeating an adoption that the catalog has lost, keep the former members stopped.");
+    say("Otherwise, if nodes that are down can be brought back to form a majority, do that instead,");
     say("but stop this node first: they stop for good if they meet the recovered replica.");
     if !yes && !confirm(&group_id.to_string())? {
         return Err("nothing was changed".into());

@@ -32,7 +32,7 @@ fn a_group_is_created_moved_and_deleted_from_a_node_that_is_not_its_member() {
         (&held[0]["generation"], &held[1]["generation"]),
         (&json!(0), &created["generation"])
     );
-    assert!(cluster.raftctl(3, "inspect").contains(&format!("  {}\n", created["generation"])));
+    assert!(cluster.raftctl(3, "inspect").contains(&format!("  {}  ", created["generation"])));
     cluster.open_with_catalog(3);
 
     // The question gets no answer.

@@ -20,6 +20,9 @@ use serde_json::Value;
 /// The id of the catalog's own group.
 pub const CATALOG: u64 = 1;
 
+/// Of every group.
+pub const PENDING_COUNT_MAX: usize = 256;
+
 /// Remembers the last entry other than `?`, and answers each entry with it.
 #[derive(Default)]
 pub struct Register(Vec<u8>);
@@ -79,7 +82,11 @@ impl GroupFactory for Registers {
 
 /// No call times out because the host is busy.
 fn group_options(group_id: u64) -> GroupOptions {
-    GroupOptions { proposal_timeout_ms: TIMEOUT.as_millis() as u64, ..GroupOptions::new(group_id) }
+    GroupOptions {
+        proposal_timeout_ms: TIMEOUT.as_millis() as u64,
+        pending_count_max: PENDING_COUNT_MAX as u64,
+        ..GroupOptions::new(group_id)
+    }
 }
 
 pub struct Cluster {

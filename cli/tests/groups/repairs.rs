@@ -4,9 +4,10 @@ use std::sync::{Arc, RwLock};
 use std::time::Duration;
 
 use libraft::{DirectoryStorage, Result, Storage};
+use libraft_rig::{poll, TIMEOUT};
 use serde_json::json;
 
-use crate::cluster::{eventually, Cluster, CATALOG};
+use crate::cluster::{eventually, Cluster, CATALOG, PENDING_COUNT_MAX};
 
 #[test]
 fn a_group_of_the_catalog_that_lost_its_majority_is_recovered_and_gets_its_members_back() {
@@ -531,6 +532,49 @@ fn a_group_whose_creation_was_lost_gets_a_member_that_has_held_an_earlier_genera
     cluster.until(4, "health", "use `raftctl add`");
     cluster.until(5, &format!("add 4 {} --group 7", cluster.address(4)), "node 4 is a voter");
     assert_eq!(cluster.read(4, 7), latest);
+}
+
+#[test]
+fn calls_that_wait_for_an_adoption_do_not_prevent_it() {
+    let mut cluster = Cluster::with_catalog("adopted-under-load", 4);
+    cluster.raftctl(1, "create 7 4");
+    cluster.close(4);
+    cluster.raftctl(4, "recover --group 7 --yes");
+    cluster.open_with_catalog_timeout(4, Duration::from_secs(2));
+    cluster.assert_awaits_adoption(4, 7);
+    let group = cluster.node(4).group(7).unwrap();
+    let entries = vec!["waits"; PENDING_COUNT_MAX];
+    let waiting = group.propose_batch(entries).submit().unwrap();
+    cluster.raftctl(4, "adopt 7 --yes");
+    assert!(waiting.wait().unwrap().iter().all(Result::is_ok));
+}
+
+#[test]
+fn a_node_that_has_joined_the_former_members_stops_its_replica_at_an_adoption() {
+    let mut cluster = Cluster::with_catalog("joined-former", 6);
+    cluster.raftctl(2, "create 7 4 5 6");
+    cluster.until(1, "groups", " settled");
+    [1, 4, 5, 6].into_iter().for_each(|node_id| cluster.close(node_id));
+    cluster.raftctl(4, "recover --group 7 --yes");
+    cluster.open_with_catalog_timeout(4, Duration::from_secs(2));
+    cluster.until(4, "adopt 7 --yes", "group 7 has the voters 4\n");
+    cluster.raftctl(2, "set-members 7 2 3 4");
+    recover_the_catalog_on_node_1(&mut cluster, &[2, 3, 4]);
+
+    // Node 3 is emptied, and joins the former members.
+    cluster.raftctl(3, "forget-group 7 --force");
+    add_to_the_recovered_catalog(&mut cluster, &[3, 5, 6]);
+    cluster.raftctl(1, "set-members 7 3 5 6");
+    [5, 6].into_iter().for_each(|node_id| cluster.close(node_id));
+    cluster.until(3, "health", "no leader");
+    add_to_the_recovered_catalog(&mut cluster, &[2, 4]);
+    cluster.until(2, "set-members 7 2 3 4", "has not settled yet");
+    // It is refused for twenty election timeouts after the former members have had a leader.
+    let adopt =
+        || Some(cluster.run(2, "adopt 7 --yes").1).filter(|it| it.contains("adopted already"));
+    poll(3 * TIMEOUT, Duration::ZERO, || adopt().ok_or("it is not adopted".to_string())).unwrap();
+    cluster.until(3, "health", "a recovered replica was adopted in the place of the one");
+    assert!(cluster.node(3).group(7).is_none());
 }
 
 #[test]

@@ -361,11 +361,17 @@ impl Group {
         self.handle.hears_leader()
     }
 
-    /// A linearizable read that a replica also answers before its adoption.
+    /// A linearizable read that a replica also answers before its adoption. The calls that wait for
+    /// that adoption may have reached the group's limits, so it is exempt from them.
     pub(crate) fn check_fitness(&self) -> Pending<'_, Completion> {
-        let timeout_ticks = self.handle.proposal_timeout_ticks;
-        let event = move |completion| Event::CheckFitness { completion, timeout_ticks };
-        Pending::new(move |callback| self.submit_event(callback, event))
+        Pending::new(move |callback| {
+            self.check_in_service()?;
+            self.handle.reserve_continuation();
+            let (key, timeout_ticks) = (self.handle.key, self.handle.proposal_timeout_ticks);
+            let completion = Call::One { callback, bytes: 0 };
+            let event = Event::CheckFitness { completion, timeout_ticks };
+            self.command(Command::Event { key, event })
+        })
     }
 
     pub(crate) fn formations(&self) -> Option<Formations> {

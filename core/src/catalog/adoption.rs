@@ -24,8 +24,10 @@ use crate::{
     Code, Error, Group, GroupId, Index, Member, MemberRole, NodeId, Outcome, Result, Uuid,
 };
 
-const NOT_RECOVERED: &str =
-    "this replica does not await an adoption. Run this after `raftctl recover`, on the same node";
+const NOT_RECOVERED: &str = "this replica does not await an adoption: run this on the node where \
+    the group was recovered. If that is this node, it has deleted that replica, which was outdated. \
+    Compare the logs again before another recovery: see \"A group of the catalog has lost its \
+    majority\" in docs/operations.md";
 const EVICTED: &str = "the catalog has evicted this replica";
 const NOT_LOST: &str = "its other replicas may be a majority, or have just had a leader, and \
     their writes would be lost. Compare both sides before you delete anything: see \"A group of \
@@ -155,11 +157,12 @@ impl Adoption<'_> {
     /// All other copies are about to go, so this one must have its state.
     async fn check_fitness(&self, group: &Group) -> Result<()> {
         group.check_fitness().await.map_err(|error| {
-            let why = format!(
-                "the recovered replica is not fit to serve: {}. If it has lost its majority again, \
-                 recover it again",
-                error.message
-            );
+            let advice = match error.code == Code::Timeout && !group.hears_leader() {
+                true => ". If it has lost its majority for good, recover it again",
+                false => "",
+            };
+            let why =
+                format!("the recovered replica is not fit to serve: {}{advice}", error.message);
             self.refusal(error.code, &why)
         })?;
         // A leader that cannot reach the catalog may still reach this replica.

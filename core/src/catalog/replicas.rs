@@ -237,10 +237,16 @@ impl Replicas {
         }
     }
 
-    /// Whether the node was opened with a replica in whose place another one has been adopted.
+    /// Whether the node has a replica in whose place another one has been adopted.
     fn holds_superseded(&self, state: &State, group_id: GroupId) -> bool {
-        let held = state.record(group_id).zip(self.agent.node.recovered_lineage(group_id));
-        held.is_some_and(|(record, held)| record.has_superseded(group_id, held.formation))
+        let record = state.record(group_id).filter(|record| !record.adopted.is_empty());
+        record.is_some_and(|record| {
+            let node = &self.agent.node;
+            let open = node.group(group_id).map(|replica| replica.status().formation);
+            let stopped = || node.stopped_lineage(group_id).map(|held| held.formation);
+            let held = open.filter(|formation| !formation.is_nil()).or_else(stopped);
+            held.is_some_and(|formation| record.has_superseded(group_id, formation))
+        })
     }
 
     /// Queues what [`Applied::take_due`](super::machine::Applied::take_due) returns. It holds the
