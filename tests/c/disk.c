@@ -56,9 +56,9 @@ int fallocate64(int fd, int mode, off_t offset, off_t length) {
   return (int)syscall(SYS_fallocate, fd, mode, offset, length);
 }
 
-int statvfs(const char *path, struct statvfs *answer) {
-  int (*next)(const char *, struct statvfs *) = NULL;
-  *(void **)&next = dlsym(RTLD_NEXT, "statvfs");
+int statvfs64(const char *path, struct statvfs64 *answer) {
+  int (*next)(const char *, struct statvfs64 *) = NULL;
+  *(void **)&next = dlsym(RTLD_NEXT, "statvfs64");
   int result = next(path, answer);
   if (result == 0 && IS(full_flag)) {
     answer->f_bavail = answer->f_bfree = 0;

@@ -118,11 +118,11 @@ int fallocate64(int fd, int mode, off_t offset, off_t length) {
   return (int)syscall(SYS_fallocate, fd, mode, offset, length);
 }
 
-int statvfs(const char *path, struct statvfs *answer) {
-  static int (*next)(const char *, struct statvfs *);
+int statvfs64(const char *path, struct statvfs64 *answer) {
+  static int (*next)(const char *, struct statvfs64 *);
   long ms = 0;
   if (!next)
-    *(void **)&next = dlsym(RTLD_NEXT, "statvfs");
+    *(void **)&next = dlsym(RTLD_NEXT, "statvfs64");
   int result = next(path, answer);
   if (result == 0 && read_fault(&ms) == FULL)
     answer->f_bavail = answer->f_bfree = 0;

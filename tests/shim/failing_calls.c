@@ -220,7 +220,7 @@ WRAP(int, statx, (int at, const char *path, int flags, unsigned mask, struct sta
 WRAP(DIR *, opendir, (const char *path), (path), fails("opendir", DESCRIPTORS, path), NULL)
 WRAP(struct dirent64 *, readdir64, (DIR *folder), (folder), fails("readdir", READS, ""), NULL)
 WRAP(char *, realpath, (const char *path, char *to), (path, to), fails("realpath", NAMES, path), NULL)
-ON_PATH(statvfs, (const char *path, struct statvfs *found), path, found)
+ON_PATH(statvfs64, (const char *path, struct statvfs64 *found), path, found)
 ON_PATH(mkdir, (const char *path, mode_t mode), path, mode)
 ON_PATH(chmod, (const char *path, mode_t mode), path, mode)
 ON_PATH(rename, (const char *path, const char *to), path, to)
