@@ -565,10 +565,13 @@ fn a_node_that_has_joined_the_former_members_stops_its_replica_at_an_adoption() 
     cluster.raftctl(3, "forget-group 7 --force");
     add_to_the_recovered_catalog(&mut cluster, &[3, 5, 6]);
     cluster.raftctl(1, "set-members 7 3 5 6");
-    [5, 6].into_iter().for_each(|node_id| cluster.close(node_id));
-    cluster.until(3, "health", "no leader");
     add_to_the_recovered_catalog(&mut cluster, &[2, 4]);
-    cluster.until(2, "set-members 7 2 3 4", "has not settled yet");
+    cluster.refused(2, "set-members 7 2 3 4 --timeout 2");
+    cluster.until(2, "health", "run `raftctl adopt 7` on this node");
+    let said = cluster.refused(2, "adopt 7 --yes");
+    assert!(said.contains("its other replicas may be a majority"), "{said}");
+
+    [5, 6].into_iter().for_each(|node_id| cluster.close(node_id));
     // It is refused for twenty election timeouts after the former members have had a leader.
     let adopt =
         || Some(cluster.run(2, "adopt 7 --yes").1).filter(|it| it.contains("adopted already"));

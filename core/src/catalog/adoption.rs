@@ -95,7 +95,12 @@ impl Adoption<'_> {
         let challenge = self.challenge(formation).await.map_err(|error| {
             self.refusal(error.code, &format!("the catalog does not serve: {}", error.message))
         })?;
-        self.check_fitness(&group).await?;
+        // Once the challenge has fallen, the voters ignore each other. The catalog then refuses.
+        let stands = || self.standing_challenge(formation) == Some(challenge);
+        let fitness = if stands() { self.check_fitness(&group).await } else { Ok(()) };
+        if stands() {
+            fitness?;
+        }
         let position =
             group.status().map(|it| Position { term: it.term, index: it.commit_index })?;
         let members = self.voters(&group)?;
@@ -142,16 +147,18 @@ impl Adoption<'_> {
         let Adoption { agent, group_id, record } = *self;
         let generation = record.charter.generation;
         agent.propose(Command::Challenge { group_id, generation, formation }).await?;
-        let standing = || {
-            let state = agent.applied.state();
-            let challenge = state.record_of(group_id, generation)?.challenge.as_ref()?;
-            (challenge.formation == formation).then_some(challenge.index)
-        };
+        let standing = || self.standing_challenge(formation);
         let Some(challenge) = standing() else { return Ok(0) };
         let has_ended = || (standing() != Some(challenge)).then_some(());
         agent.wait_for(group_id, agent.deadline(), has_ended).await?;
         agent.read().await?;
         Ok(challenge)
+    }
+
+    fn standing_challenge(&self, formation: [u8; 16]) -> Option<Index> {
+        let (state, generation) = (self.agent.applied.state(), self.record.charter.generation);
+        let challenge = state.record_of(self.group_id, generation)?.challenge.as_ref()?;
+        (challenge.formation == formation).then_some(challenge.index)
     }
 
     /// All other copies are about to go, so this one must have its state.
