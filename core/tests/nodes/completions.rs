@@ -202,7 +202,8 @@ fn calls_to_a_group_whose_machine_does_not_open_time_out_and_do_not_wait_for_eve
     let reply = eventually("open to be called", || opening.lock().unwrap().take());
     reply.send(Ok(Opened::default()));
     group.wait_ready(TIMEOUT).wait().unwrap();
-    propose(&group, "y").unwrap();
+    // One sync may take longer than the group's timeout.
+    eventually("a proposal to be applied", || propose(&group, "y").ok());
 }
 
 #[test]
