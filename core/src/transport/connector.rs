@@ -249,7 +249,7 @@ impl Transport {
 
     /// Begins to dial the connection that carries a peer's messages.
     pub(super) fn dial_peer(&mut self, node_id: NodeId) {
-        let Some(address) = self.peers.get(&node_id).map(|peer| peer.target().0.to_string()) else {
+        let Some(address) = self.peers.get(&node_id).and_then(Peer::next_address).cloned() else {
             return;
         };
         let id = self.add_dial(Dial::new(node_id, None, vec![address.clone()]));
@@ -528,7 +528,7 @@ impl Transport {
         match &dial.request {
             Some(request) => request.upgrade().map(|it| Purpose::Request(it.intent, it.expected)),
             None => {
-                let incarnation = self.peers.get(&dial.node_id)?.target().1;
+                let incarnation = self.peers.get(&dial.node_id)?.expected_incarnation();
                 Some(Purpose::Messages(PeerIdentity { node_id: dial.node_id, incarnation }))
             }
         }

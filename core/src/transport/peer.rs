@@ -16,8 +16,8 @@ use crate::wire::PeerInfo;
 pub struct Peer {
     /// The listed addresses, best first; empty if the node is not listed.
     pub addresses: Vec<String>,
-    /// Index of the address to dial, modulo the number of known addresses. Advances on failure.
-    pub candidate: usize,
+    /// Which of the known addresses to dial next; the first, if there are fewer by then.
+    candidate: usize,
     /// The listed incarnations; empty if the node is not listed. A nil one matches any incarnation.
     pub incarnations: Vec<Uuid>,
     /// The one of `incarnations` that is a member of no group: see [`Transport::set_emptied`].
@@ -135,25 +135,44 @@ impl Peer {
         }
     }
 
-    /// The address to dial next, and the incarnation to expect there (nil for any). A listed node
-    /// is tried in turn at its listed addresses and at the one it advertised itself.
-    pub fn target(&self) -> (&str, Uuid) {
-        if let Some(unlisted) = self.unlisted() {
-            return (&unlisted.address, unlisted.incarnation);
+    /// The addresses that are dialed in turn: the listed ones, and then the one that the node has
+    /// advertised. An unlisted peer has only the latter.
+    fn known_addresses(&self) -> impl Iterator<Item = &String> {
+        let listed = if self.unlisted().is_some() { &[] } else { &self.addresses[..] };
+        let advertised = self.advertised.as_ref().map(|advertised| &advertised.address);
+        listed.iter().chain(advertised.filter(|address| !listed.contains(address)))
+    }
+
+    pub fn next_address(&self) -> Option<&String> {
+        self.known_addresses().nth(self.candidate).or(self.known_addresses().next())
+    }
+
+    /// The incarnation that a dial must reach; nil for any.
+    pub fn expected_incarnation(&self) -> Uuid {
+        match (self.unlisted(), &self.incarnations[..]) {
+            (Some(unlisted), _) => unlisted.incarnation,
+            (None, [only]) => *only,
+            (None, _) => Uuid::NIL,
         }
-        let expected = match self.incarnations[..] {
-            [only] => only,
-            _ => Uuid::NIL,
-        };
-        let advertised = self
-            .advertised
-            .as_ref()
-            .filter(|advertised| !self.addresses.contains(&advertised.address));
-        let known = self.addresses.len() + usize::from(advertised.is_some());
-        match (self.addresses.get(self.candidate % known.max(1)), advertised) {
-            (Some(address), _) => (address, expected),
-            (None, Some(advertised)) => (&advertised.address, advertised.incarnation),
-            (None, None) => ("", Uuid::NIL),
+    }
+
+    /// Whether a change has invalidated the address of the last dial. `listed` and `was_unlisted`
+    /// are from before the change.
+    ///
+    /// That the node's own connection begins or ends is no reason by itself. If it were, each of
+    /// two nodes would answer the other's reconnection with one of its own, forever.
+    fn has_moved(&self, listed: &[String], was_unlisted: bool, authenticates: bool) -> bool {
+        let is_known = self.known_addresses().any(|address| *address == self.dialed_address);
+        if self.unlisted().is_some() {
+            !is_known
+        } else if was_unlisted {
+            // Without TLS, only a node that responds at a listed address is trusted: see
+            // `track_opening`.
+            !authenticates && !self.was_dialed_at_listed_address()
+        } else if listed.first() != self.addresses.first() {
+            self.addresses.first() != Some(&self.dialed_address)
+        } else {
+            !is_known && (listed != self.addresses || self.advertised.is_some())
         }
     }
 
@@ -167,7 +186,9 @@ impl Peer {
     pub fn dial_failed(&mut self, why: String) {
         (self.dial, self.dial_error) = (None, Some(why));
         self.failures = self.failures.saturating_add(1);
-        self.candidate = self.candidate.wrapping_add(1);
+        let dialed = self.known_addresses().position(|address| *address == self.dialed_address);
+        let next = dialed.map(|dialed| dialed + 1);
+        self.candidate = next.filter(|next| *next < self.known_addresses().count()).unwrap_or(0);
     }
 
     pub fn dial_at_once(&mut self) {
@@ -186,9 +207,9 @@ impl Transport {
     ///
     /// A node id may appear with several incarnations while a wiped node is being replaced, and
     /// with a nil one, which matches any. It may also appear with several addresses, which are
-    /// tried in the given order. If the address of a node changes, its connection is replaced.
-    /// Connections to nodes that are no longer listed are closed, unless those nodes are connected
-    /// to us. An entry for this node itself is skipped.
+    /// tried in the given order. If its first address changes, or the one that was dialed is no
+    /// longer known, its connection is replaced. Connections to nodes that are no longer listed are
+    /// closed, unless those nodes are connected to us. An entry for this node itself is skipped.
     pub fn set_peers(&mut self, peers: &[(PeerIdentity, String)]) {
         let mut listed: BTreeMap<NodeId, (Vec<Uuid>, Vec<String>)> = BTreeMap::new();
         for (identity, address) in peers {
@@ -212,11 +233,7 @@ impl Transport {
         }
         for (node_id, (incarnations, addresses)) in listed {
             self.change_peer(node_id, |peer| {
-                peer.incarnations = incarnations;
-                if peer.addresses != addresses {
-                    peer.addresses = addresses;
-                    peer.candidate = 0;
-                }
+                (peer.incarnations, peer.addresses) = (incarnations, addresses);
             });
             self.track_opening(node_id);
             self.send_missing_receipt(node_id);
@@ -303,22 +320,19 @@ impl Transport {
         self.next_timers_ms = 0;
         let authenticates = self.authenticates();
         let peer = self.peers.entry(node_id).or_insert_with(Peer::new);
-        let was_unlisted = peer.unlisted().is_some();
-        let (address, incarnation) = peer.target();
-        let before = (address.to_string(), incarnation);
+        let (listed, was_unlisted) = (peer.addresses.clone(), peer.unlisted().is_some());
+        let expected = peer.expected_incarnation();
         change(peer);
-        let (address, incarnation) = peer.target();
-        // Without TLS, only a node that responds at a listed address is trusted: see
-        // `track_opening`.
-        let must_prove = !authenticates && peer.is_listed() && peer.unlisted().is_none();
-        let moved = (!was_unlisted || must_prove) && address != before.0;
-        let same_target = !moved && incarnation == before.1;
+        let moved = peer.has_moved(&listed, was_unlisted, authenticates);
+        if moved {
+            peer.candidate = 0;
+        }
         let end = peer.connection.filter(|slot| {
             match self.slots[*slot].as_ref().map(|connection| connection.phase) {
                 Some(Phase::Sending { peer: actual } | Phase::Ending { peer: actual }) => {
                     moved || !peer.may_be(actual.incarnation)
                 }
-                _ => !same_target,
+                _ => moved || peer.expected_incarnation() != expected,
             }
         });
         let is_unwanted = !peer.is_listed() && peer.advertised.is_none();
@@ -386,13 +400,15 @@ mod tests {
         let mut peer = Peer::new();
         peer.incarnations = vec![Uuid([1; 16])];
         peer.addresses = vec!["name:1".to_string(), "127.0.0.1:2".to_string()];
-        peer.dial_failed("the first address".to_string());
-        assert_eq!(peer.target().0, "127.0.0.1:2");
+        let fail = |peer: &mut Peer| {
+            peer.dialed_address = peer.next_address().unwrap().clone();
+            peer.dial_failed("it is down".to_string());
+            peer.dialed_address.clone()
+        };
+        assert_eq!([(); 2].map(|()| fail(&mut peer)), ["name:1", "127.0.0.1:2"]);
         peer.advertised =
             Some(Advertised { incarnation: Uuid([1; 16]), address: "127.0.0.1:3".to_string() });
-        peer.dial_failed("the second address".to_string());
-        assert_eq!(peer.target(), ("127.0.0.1:3", Uuid([1; 16])));
-        peer.dial_failed("what it told".to_string());
-        assert_eq!(peer.target().0, "name:1", "and again from the beginning");
+        let dialed = [(); 4].map(|()| fail(&mut peer));
+        assert_eq!(dialed, ["name:1", "127.0.0.1:2", "127.0.0.1:3", "name:1"]);
     }
 }

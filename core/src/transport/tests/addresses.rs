@@ -99,6 +99,57 @@ fn a_peer_that_has_restarted_is_dialed_again_although_the_old_connection_stays_o
     });
 }
 
+/// Lists `other` by a name, although it advertises a socket address. The first lookup fails.
+fn list_by_name(node: &mut Node, other: &Node) {
+    let name = format!("localhost:{}", other.local_address.port());
+    node.transport.resolving.insert(name.clone());
+    node.transport.set_peers(&[(other.transport.options.identity, name.clone())]);
+    drive(&mut [node], "a lookup", |nodes| !nodes[0].transport.dials.is_empty());
+    node.transport.resolved(&name, &Ok(Vec::new()));
+}
+
+/// Drives two nodes until each has received a hundred messages in a row, one at a time.
+fn exchange(one: &mut Node, two: &mut Node) {
+    drive(&mut [one, two], "connect both ways", |nodes| {
+        nodes.iter().all(|node| node.connected_peers() == 1)
+    });
+    for index in 0..100 {
+        assert!(one.transport.send(2, &small(index)) && two.transport.send(1, &small(index)));
+        let mut arrived = 0;
+        drive(&mut [one, two], "a message each way", |nodes| {
+            assert!(!nodes[0].disconnected(2) && !nodes[1].disconnected(1), "a connection ended");
+            arrived += nodes.iter_mut().map(|node| node.messages().len()).sum::<usize>();
+            arrived == 2
+        });
+    }
+}
+
+#[test]
+fn nodes_that_are_listed_by_name_connect_after_each_has_failed_to_dial_the_other() {
+    let (mut one, mut two) = (Node::new(1), Node::new(2));
+    list_by_name(&mut one, &two);
+    list_by_name(&mut two, &one);
+    exchange(&mut one, &mut two);
+}
+
+#[test]
+fn the_connection_to_a_node_that_has_moved_outlasts_its_own_but_not_another_move() {
+    let (mut one, mut two, mut moved) = (Node::new(1), Node::new(2), Node::new(2));
+    one.transport.set_peers(&[(identity(2), "127.0.0.1:1".to_string())]);
+    two.knows(&[&one]);
+    exchange(&mut one, &mut two);
+    two.transport.mark_broken(two.transport.peers[&1].connection.unwrap());
+    drive(&mut [&mut one, &mut two], "the end", |nodes| nodes[0].transport.receiving.is_empty());
+    two.inbound.clear();
+    exchange(&mut one, &mut two);
+    // The connection to `two` stays open, as it would through a proxy.
+    moved.knows(&[&one]);
+    drive(&mut [&mut one, &mut moved], "a message", |nodes| {
+        nodes[0].transport.send(2, &small(1));
+        !nodes[1].messages().is_empty()
+    });
+}
+
 #[test]
 fn a_copy_does_not_displace_an_original_that_is_frozen() {
     let mut one = Node::with(1, |options| {
