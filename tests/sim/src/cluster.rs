@@ -75,7 +75,7 @@ impl World {
         let identity: Identity = claim(&data, None, &snapshots, &claimed)?;
         let spawned = Spawned::default();
         self.hub.core().net.hosts[run.node].node_id = node.options.node_id;
-        let address = self.address(run.node);
+        let address = self.advertise(run.node);
         let around = Environment {
             identity,
             log_disk: Arc::new(log),

@@ -21,6 +21,8 @@ pub enum Family {
     Aim,
     /// The operator moves nodes beside the other actions: see `operator/moves.rs`.
     Move,
+    /// Nodes advertise another address than the one that they are listed with.
+    Alias,
     /// Only on nodes with an application storage: see `storages.rs`.
     Storage,
     /// An operator action of catalog worlds: see `catalog/operator.rs`.
@@ -56,6 +58,7 @@ faults! {
         OldImage OldList LostState Forget Recover Backup Restore Upgrade Skip;
     Aim: Aim;
     Move: Move;
+    Alias: Alias;
     Storage: FailingStorage SlowStorage LostObject DamagedObject;
     Catalog: CreateGroup MoveReplica DeleteGroup Drain;
 }

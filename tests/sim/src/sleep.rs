@@ -25,14 +25,18 @@ struct Sleeper {
 impl World {
     /// Every group must fall asleep. One of them then meets a fault, and all must sleep again.
     pub fn disturb_sleepers(&mut self, judge: &mut dyn Judge) {
+        // An earlier stall would delay the votes.
+        let drained_at = self.hub.core().last_arrival();
+        self.run_for(drained_at.saturating_sub(self.now()), judge);
         self.wait_until_equal(judge);
         self.wait_for(&|world| world.not_asleep(), judge);
         let group = self.random.below(self.groups.len() as u64) as usize;
         let Some(sleeper) = self.sleeper(group).filter(|_| !self.is_broken()) else { return };
-        match self.random.below(4) {
+        match self.random.below(5) {
             0 => self.kill_sleeping_leader(&sleeper, judge),
             1 => self.pause_sleeping_leader(&sleeper, judge),
             2 => self.stop_sleeping_leader(&sleeper, judge),
+            3 => self.disconnect_sleeping_leader(&sleeper, judge),
             _ => self.wake_follower(&sleeper, judge),
         }
         self.wait_until_equal(judge);
@@ -117,6 +121,27 @@ impl World {
         self.stop_group(sleeper.leader, sleeper.group_id, within);
         self.require_within(within, &|world| world.lacks_successor(sleeper), judge);
         self.run_for(within + SECOND, judge);
+    }
+
+    /// Only the leader's connections break. If the followers closed theirs in return, two nodes
+    /// could keep disconnecting each other.
+    fn disconnect_sleeping_leader(&mut self, sleeper: &Sleeper, judge: &mut dyn Judge) {
+        self.hub.count("leaders disconnected in their sleep");
+        let mut kept = Vec::new();
+        for follower in sleeper.followers.iter().copied() {
+            let mut core = self.hub.core();
+            kept.extend(core.dialed_by(follower, sleeper.leader).last().map(|it| (follower, *it)));
+            for connection in core.dialed_by(sleeper.leader, follower) {
+                core.close(connection, MS);
+            }
+        }
+        self.run_for(SECOND, judge);
+        for (follower, connection) in kept {
+            if !self.hub.core().is_held_by_dialer(connection) {
+                let what = format!("node {} has closed a connection that worked", follower + 1);
+                self.hub.break_rule(Violation { rule: "sleep", what });
+            }
+        }
     }
 
     /// A follower that wakes by itself must not lose its leader.

@@ -48,8 +48,11 @@ impl Swarm {
             drawn.extend([Fault::Membership; 3]);
         }
         drawn.extend([Fault::Aim].iter().filter(|_| style > 0));
-        if Random::new(random.clone().next()).once_in(6) && style > 0 {
-            drawn.push(Fault::Move);
+        let mut aside = Random::new(random.clone().next());
+        for (fault, once_in) in [(Fault::Move, 6), (Fault::Alias, 3)] {
+            if aside.once_in(once_in) && style > 0 {
+                drawn.push(fault);
+            }
         }
         Swarm {
             drawn,

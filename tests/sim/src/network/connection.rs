@@ -280,6 +280,21 @@ impl Core {
         all.filter(|(_, known)| crosses(known)).map(|(number, _)| *number).collect()
     }
 
+    /// The connections that one node has dialed to another and still holds, oldest first.
+    pub fn dialed_by(&self, from: usize, to: usize) -> Vec<ConnectionId> {
+        let is_one = |[dialer, acceptor]: &[End; 2]| {
+            (dialer.node, acceptor.node) == (from, to) && dialer.holder != Holder::Closed
+        };
+        let all = self.net.connections.iter();
+        all.filter(|(_, known)| is_one(&known.ends)).map(|(id, _)| *id).collect()
+    }
+
+    /// When everything that has been sent in order will have arrived.
+    pub fn last_arrival(&self) -> Time {
+        let ends = self.net.connections.values().flat_map(|known| &known.ends);
+        ends.map(|end| end.last_at).max().unwrap_or(0)
+    }
+
     /// Closes the connections of a run that has ended.
     pub fn close_all_of(&mut self, node: usize, run: RunId) {
         let ends = self.net.connections.iter().flat_map(|(id, known)| {

@@ -110,7 +110,7 @@ impl Net {
         self.hosts.push(Host::default());
     }
 
-    /// The address that a node advertises. Its earlier ones no longer resolve.
+    /// The address that a node is to be listed with. Its earlier ones no longer resolve.
     pub fn address(&self, node: usize) -> String {
         match self.renamings.get(&node) {
             None => format!("node{}:1", node + 1),
@@ -118,8 +118,15 @@ impl Net {
         }
     }
 
+    /// Another name of the same node.
+    pub fn alias(&self, node: usize) -> String {
+        format!("alias-{}", self.address(node))
+    }
+
     fn node_at(&self, address: &str) -> Option<usize> {
-        (0..self.hosts.len()).find(|node| address == self.address(*node))
+        let is_named =
+            |node: &usize| address == self.address(*node) || address == self.alias(*node);
+        (0..self.hosts.len()).find(is_named)
     }
 
     /// Gives a node that is down another name and another socket address.

@@ -5,12 +5,22 @@ use libraft::ids::GroupId;
 use libraft::{Change, InitialMember, Member};
 
 use crate::node::Node;
+use crate::settings::Fault;
 use crate::world::World;
 
 impl World {
-    /// The address that a node advertises.
+    /// The address that the operator lists a node with.
     pub fn address(&self, node: usize) -> String {
         self.hub.core().net.address(node)
+    }
+
+    /// The address that a node advertises when it starts.
+    pub fn advertise(&self, node: usize) -> String {
+        if !self.has(Fault::Alias) {
+            return self.address(node);
+        }
+        self.hub.count("nodes that advertise an alias");
+        self.hub.core().net.alias(node)
     }
 
     /// The manual demands that a node's address is set before the next one moves.
