@@ -87,7 +87,7 @@ fn what_is_wrong_is_said_in_a_sentence_and_not_again_and_again() {
         close(&mut members);
     }
     let _moved = [1, 2].map(|node_id| reopen_elsewhere(&folder, node_id));
-    let lost = wait_for(&["WARN the group has no leader", "this node has moved from"], 2);
+    let lost = wait_for(&["WARN the group has no leader", "if it has moved, and the others"], 2);
     assert_eq!(lost.len(), 2, "{lost:#?}");
     assert!(lines().len() < 60, "too much to read: {:#?}", lines());
 }

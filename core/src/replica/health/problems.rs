@@ -614,8 +614,8 @@ impl<C> Diagnosis<'_, C> {
         };
         (is_alone && listed != actual && !actual.is_empty()).then(|| {
             format!(
-                "this node has moved from {listed} to {actual}: if the others have moved too, \
-                 {advice}"
+                "this node is listed at {listed}, but advertises {actual}: if it has moved, and \
+                 the others have too, {advice}"
             )
         })
     }
