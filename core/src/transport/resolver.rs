@@ -5,14 +5,15 @@
 //! stopped: when the transport is dropped, the thread ends once the resolver returns, and its
 //! result is discarded.
 
+use std::fmt::Display;
 use std::net::{SocketAddr, ToSocketAddrs};
 use std::sync::mpsc::{channel, Receiver, Sender};
 use std::thread;
 
 use super::sockets::Resolved;
-use crate::options::address::{invalid, parse};
+use crate::options::address::parse;
 use crate::os::process::with_signals_blocked;
-use crate::types::error::{Error, Result};
+use crate::types::error::{Code, Error, Result};
 
 /// Resolves an address. Blocks. The result is never empty.
 ///
@@ -25,13 +26,18 @@ pub fn resolve(address: &str) -> Result<Vec<SocketAddr>> {
         Ok(found) => {
             let found: Vec<SocketAddr> = found.collect();
             if found.is_empty() {
-                return Err(invalid(address, "its name resolves to no address"));
+                return Err(unresolved(address, &"the name has no address"));
             }
             Ok(found)
         }
         Err(error) => Err(Error::of_shortage(format!("cannot resolve {address}"), &error)
-            .unwrap_or_else(|| invalid(address, &error.to_string()))),
+            .unwrap_or_else(|| unresolved(address, &error))),
     }
+}
+
+fn unresolved(address: &str, why: &dyn Display) -> Error {
+    let message = format!("cannot resolve {address:?}: {why}; check the name and the name service");
+    Error::rejected(Code::AddressInvalid, message)
 }
 
 fn spawn_resolver(work: impl FnOnce() + Send + 'static) -> Result<()> {
