@@ -31,6 +31,11 @@ pub fn parse(address: &str) -> Result<Option<SocketAddr>> {
     Ok(None)
 }
 
+/// Whether the host of a well-formed address is a name.
+pub fn is_name(address: &str) -> bool {
+    parse(address).is_ok_and(|number| number.is_none())
+}
+
 /// Checks an address that peers are to dial; a name is not resolved.
 ///
 /// **Errors**: `AddressInvalid`.
@@ -65,7 +70,7 @@ pub fn check(address: &str) -> Result<()> {
     parse(address).map(drop)
 }
 
-pub fn invalid(address: &str, why: &str) -> Error {
+fn invalid(address: &str, why: &str) -> Error {
     let message =
         format!("the address {address:?} cannot be used: {why}; expected host:port or [ipv6]:port");
     Error::rejected(Code::AddressInvalid, message)

@@ -84,6 +84,8 @@ pub struct Connection {
     pub generation: u64,
     /// Whether the node that dialed was sent a receipt: see `rollback.rs`.
     pub has_receipt: bool,
+    /// What we have last told the node that we dialed: see `dial_back.rs`.
+    pub dials_back: bool,
     /// The last read emptied the socket.
     pub drained: bool,
     /// The longest frame body that the peer accepts.
@@ -136,6 +138,7 @@ impl Connection {
             session: None,
             generation: 0,
             has_receipt: false,
+            dials_back: false,
             drained: false,
             peer_frame_bytes_max: 0,
             write_blocked: false,

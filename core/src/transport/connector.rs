@@ -228,7 +228,7 @@ impl Transport {
         let DialRequest { expected, intent, .. } = **request;
         let known = self.peers.get(&expected.node_id).filter(|_| intent != Intent::Identity);
         // What the peer advertises is newer than its listed address, if it has moved.
-        let advertised = known.and_then(|peer| peer.advertised.as_ref());
+        let advertised = known.and_then(Peer::connected);
         let mut addresses = Vec::from_iter(advertised.map(|it| it.address.clone()));
         addresses.extend(request.addresses.iter().cloned());
         addresses.dedup();
@@ -553,11 +553,12 @@ impl Transport {
     fn send_hello(&mut self, slot: usize) -> std::result::Result<(), Failure> {
         let phase = self.slots[slot].as_ref().map(|connection| connection.phase);
         let Some(Phase::Connecting { node_id, dial }) = phase else { return Ok(()) };
-        let (intent, expected) = match self.purpose_of(dial).ok_or(ABANDONED)? {
-            Purpose::Messages(expected) => (Intent::Messages, expected),
-            Purpose::Request(intent, expected) => (intent, expected),
+        let (intent, expected, dials_back) = match self.purpose_of(dial).ok_or(ABANDONED)? {
+            Purpose::Messages(expected) => (Intent::Messages, expected, self.dials_back(node_id)),
+            Purpose::Request(intent, expected) => (intent, expected, false),
         };
-        let (own, dead_after) = (self.peer_info(), self.dead_after());
+        let hello = Hello { dials_back, ..Hello::new(self.peer_info(), intent, expected) };
+        let dead_after = self.dead_after();
         let Some(connection) = self.slots[slot].as_mut() else { return Ok(()) };
         let remote = connection.remote;
         let failed = |error| Failure::of_connect(remote, &error);
@@ -572,7 +573,8 @@ impl Transport {
             let session = security.dialed().map_err(|error| Failure::refusal(error.to_string()))?;
             connection.begin_session(session, generation);
         }
-        connection.outgoing.push_frame(Hello::new(own, intent, expected).encode());
+        connection.outgoing.push_frame(hello.encode());
+        connection.dials_back = dials_back;
         connection.socket.configure(dead_after).map_err(failed)?;
         self.status.bytes_out += connection.write().map_err(failed)? as u64;
         Ok(())

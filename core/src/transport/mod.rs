@@ -7,13 +7,15 @@
 //! An *unlisted peer* is a node that connects to us but was not passed to [`Transport::set_peers`].
 //! While it stays connected, we dial it back at the address advertised in its handshake, so that
 //! replicas can respond. Two kinds of nodes depend on this: one that waits to be added and does not
-//! know its leader yet, and one that lags and does not know the current leader.
+//! know its leader yet, and one that lags and does not know the current leader. A peer that itself
+//! only dials back is not dialed: see `dial_back.rs`.
 //!
 //! A peer may also connect with an unlisted incarnation, because its data directory was wiped and
 //! this node has not learned of the replacement yet. If that peer were the leader, refusing it
 //! would keep us from ever catching up. It is therefore refused only while the listed incarnation
-//! is connected; otherwise it is accepted and logged. Each message is delivered with its sender's
-//! identity, and the replicas decide which messages a peer may send.
+//! is connected; otherwise it is accepted and logged. It is dialed back only if no listed
+//! incarnation answers at a listed address. Each message is delivered with its sender's identity,
+//! and the replicas decide which messages a peer may send.
 //!
 //! Nothing here blocks, and a slow peer does not delay the others. Each peer's send queue is
 //! bounded in bytes; excess messages are dropped, and Raft retransmits them. Sockets are read in
@@ -47,6 +49,7 @@ use crate::wire::PeerInfo;
 mod accept;
 mod connection;
 mod connector;
+mod dial_back;
 mod keepalive;
 mod log_limit;
 mod options;

@@ -16,14 +16,16 @@ use crate::wire::PeerInfo;
 pub struct Peer {
     /// The listed addresses, best first; empty if the node is not listed.
     pub addresses: Vec<String>,
-    /// Which of the known addresses to dial next; the first, if there are fewer by then.
-    candidate: usize,
+    /// The address to dial next, if it is still known by then. Otherwise the first is dialed.
+    preferred: Option<String>,
     /// The listed incarnations; empty if the node is not listed. A nil one matches any incarnation.
     pub incarnations: Vec<Uuid>,
     /// The one of `incarnations` that is a member of no group: see [`Transport::set_emptied`].
     pub emptied: Option<Uuid>,
     /// What the node advertised in its handshake; kept while it is connected to us.
     pub advertised: Option<Advertised>,
+    /// The node does not list us, and is connected only because we are: see `dial_back.rs`.
+    pub dials_back: bool,
     /// The node's last seen incarnation and the address at which it was dialed. With TLS, the node
     /// was authenticated.
     pub met: Option<Advertised>,
@@ -68,14 +70,23 @@ pub struct Advertised {
     pub address: String,
 }
 
+/// How a node was listed before a change.
+struct Listing {
+    addresses: Vec<String>,
+    incarnations: Vec<Uuid>,
+    /// An unlisted peer with its node id was connected.
+    has_unlisted: bool,
+}
+
 impl Peer {
     pub fn new() -> Peer {
         Peer {
             addresses: Vec::new(),
-            candidate: 0,
+            preferred: None,
             incarnations: Vec::new(),
             emptied: None,
             advertised: None,
+            dials_back: false,
             met: None,
             welcome: None,
             feature_level: 0,
@@ -100,10 +111,15 @@ impl Peer {
         self.incarnations.iter().any(|known| known.is_nil() || *known == incarnation)
     }
 
+    /// The process that is connected to us, unless neither of us lists the other.
+    pub fn connected(&self) -> Option<&Advertised> {
+        self.advertised.as_ref().filter(|it| !self.dials_back || self.lists(it.incarnation))
+    }
+
     /// Returns the node's data if it is an *unlisted peer*: connected to us with an incarnation
     /// that is not listed.
     pub fn unlisted(&self) -> Option<&Advertised> {
-        self.advertised.as_ref().filter(|advertised| !self.lists(advertised.incarnation))
+        self.connected().filter(|connected| !self.lists(connected.incarnation))
     }
 
     /// A human-readable reason why no listed incarnation of the node is reachable.
@@ -127,52 +143,59 @@ impl Peer {
 
     /// Whether envelopes for this node may be sent to this incarnation of it.
     pub fn may_be(&self, incarnation: Uuid) -> bool {
-        // If several incarnations are listed, the one connected to us is the live one.
-        let running = self.advertised.as_ref().filter(|_| self.incarnations.len() > 1);
-        match self.unlisted().or(running) {
-            Some(connected) => connected.incarnation == incarnation,
-            None => self.lists(incarnation),
+        match self.connected().map(|connected| connected.incarnation) {
+            Some(connected) if connected == incarnation => true,
+            // If several incarnations are listed, the one connected to us is the live one.
+            Some(connected) if self.incarnations.len() > 1 && self.lists(connected) => false,
+            _ => self.lists(incarnation),
         }
     }
 
     /// The addresses that are dialed in turn: the listed ones, and then the one that the node has
-    /// advertised. An unlisted peer has only the latter.
+    /// advertised. So an unlisted peer cannot hide a member that has the same node id.
     fn known_addresses(&self) -> impl Iterator<Item = &String> {
-        let listed = if self.unlisted().is_some() { &[] } else { &self.addresses[..] };
-        let advertised = self.advertised.as_ref().map(|advertised| &advertised.address);
-        listed.iter().chain(advertised.filter(|address| !listed.contains(address)))
+        let advertised = self.connected().map(|connected| &connected.address);
+        self.addresses.iter().chain(advertised.filter(|it| !self.addresses.contains(it)))
     }
 
+    /// `None` if the node is not to be dialed.
     pub fn next_address(&self) -> Option<&String> {
-        self.known_addresses().nth(self.candidate).or(self.known_addresses().next())
+        let preferred = self.known_addresses().find(|it| self.preferred.as_ref() == Some(it));
+        preferred.or(self.known_addresses().next())
     }
 
-    /// The incarnation that a dial must reach; nil for any.
+    /// The only incarnation that a dial may reach, or nil if there are several.
     pub fn expected_incarnation(&self) -> Uuid {
         match (self.unlisted(), &self.incarnations[..]) {
-            (Some(unlisted), _) => unlisted.incarnation,
+            (Some(unlisted), []) => unlisted.incarnation,
             (None, [only]) => *only,
-            (None, _) => Uuid::NIL,
+            _ => Uuid::NIL,
         }
     }
 
-    /// Whether a change has invalidated the address of the last dial. `listed` and `was_unlisted`
-    /// are from before the change.
+    fn listing(&self) -> Listing {
+        Listing {
+            addresses: self.addresses.clone(),
+            incarnations: self.incarnations.clone(),
+            has_unlisted: self.unlisted().is_some(),
+        }
+    }
+
+    /// Whether a change has invalidated the address of the last dial.
     ///
     /// That the node's own connection begins or ends is no reason by itself. If it were, each of
     /// two nodes would answer the other's reconnection with one of its own, forever.
-    fn has_moved(&self, listed: &[String], was_unlisted: bool, authenticates: bool) -> bool {
-        let is_known = self.known_addresses().any(|address| *address == self.dialed_address);
-        if self.unlisted().is_some() {
-            !is_known
-        } else if was_unlisted {
-            // Without TLS, only a node that responds at a listed address is trusted: see
-            // `track_opening`.
-            !authenticates && !self.was_dialed_at_listed_address()
-        } else if listed.first() != self.addresses.first() {
-            self.addresses.first() != Some(&self.dialed_address)
+    fn has_moved(&self, before: &Listing, authenticates: bool) -> bool {
+        let Some(best) = self.addresses.first() else { return false };
+        if before.has_unlisted && before.incarnations != self.incarnations {
+            // The new member is at the first address, unless TLS proves that it is that peer.
+            let is_that_peer = authenticates && self.unlisted().is_none();
+            !is_that_peer && *best != self.dialed_address
+        } else if !before.addresses.contains(best) {
+            *best != self.dialed_address
         } else {
-            !is_known && (listed != self.addresses || self.advertised.is_some())
+            let has_news = before.addresses != self.addresses || self.connected().is_some();
+            has_news && !self.known_addresses().any(|address| *address == self.dialed_address)
         }
     }
 
@@ -186,9 +209,9 @@ impl Peer {
     pub fn dial_failed(&mut self, why: String) {
         (self.dial, self.dial_error) = (None, Some(why));
         self.failures = self.failures.saturating_add(1);
-        let dialed = self.known_addresses().position(|address| *address == self.dialed_address);
-        let next = dialed.map(|dialed| dialed + 1);
-        self.candidate = next.filter(|next| *next < self.known_addresses().count()).unwrap_or(0);
+        let next =
+            self.known_addresses().skip_while(|it| **it != self.dialed_address).nth(1).cloned();
+        self.preferred = next;
     }
 
     pub fn dial_at_once(&mut self) {
@@ -207,9 +230,9 @@ impl Transport {
     ///
     /// A node id may appear with several incarnations while a wiped node is being replaced, and
     /// with a nil one, which matches any. It may also appear with several addresses, which are
-    /// tried in the given order. If its first address changes, or the one that was dialed is no
+    /// tried in the given order. If its first address is new, or the one that was dialed is no
     /// longer known, its connection is replaced. Connections to nodes that are no longer listed are
-    /// closed, unless those nodes are connected to us. An entry for this node itself is skipped.
+    /// closed, unless those nodes list us. An entry for this node itself is skipped.
     pub fn set_peers(&mut self, peers: &[(PeerIdentity, String)]) {
         let mut listed: BTreeMap<NodeId, (Vec<Uuid>, Vec<String>)> = BTreeMap::new();
         for (identity, address) in peers {
@@ -252,15 +275,17 @@ impl Transport {
     /// Passes the opening from a peer's welcome to the rollback detector, once it can be trusted.
     ///
     /// Without TLS, any node can claim an identity and advertise its own address, and a forged
-    /// opening would make us refuse the real peer. With TLS, such a node is a member that has
-    /// moved: if its directory was copied to the new host, the original counts as rolled back from
-    /// now on.
+    /// opening would make us refuse the real peer. So at an advertised address it must know the
+    /// opening that we have recorded. If a member's directory was copied to a new host, the
+    /// original counts as rolled back from now on.
     pub(super) fn track_opening(&mut self, node_id: NodeId) {
         let authenticates = self.authenticates();
         let Some(peer) = self.peers.get_mut(&node_id) else { return };
-        let is_listed =
-            peer.welcome.as_ref().is_some_and(|info| peer.lists(info.identity.incarnation));
-        let is_believed = peer.was_dialed_at_listed_address() || authenticates && is_listed;
+        let is_member = |info: &PeerInfo| {
+            peer.lists(info.identity.incarnation) && (authenticates || self.rollback.knows(info))
+        };
+        let is_believed =
+            peer.was_dialed_at_listed_address() || peer.welcome.as_ref().is_some_and(is_member);
         if let Some(info) = peer.welcome.take_if(|_| is_believed && peer.connection.is_some()) {
             self.rollback.met(&info);
         }
@@ -320,12 +345,11 @@ impl Transport {
         self.next_timers_ms = 0;
         let authenticates = self.authenticates();
         let peer = self.peers.entry(node_id).or_insert_with(Peer::new);
-        let (listed, was_unlisted) = (peer.addresses.clone(), peer.unlisted().is_some());
-        let expected = peer.expected_incarnation();
+        let (before, expected) = (peer.listing(), peer.expected_incarnation());
         change(peer);
-        let moved = peer.has_moved(&listed, was_unlisted, authenticates);
+        let moved = peer.has_moved(&before, authenticates);
         if moved {
-            peer.candidate = 0;
+            peer.preferred = None;
         }
         let end = peer.connection.filter(|slot| {
             match self.slots[*slot].as_ref().map(|connection| connection.phase) {
@@ -335,7 +359,7 @@ impl Transport {
                 _ => moved || peer.expected_incarnation() != expected,
             }
         });
-        let is_unwanted = !peer.is_listed() && peer.advertised.is_none();
+        let is_unwanted = peer.next_address().is_none();
         if moved || end.is_some() || is_unwanted {
             // Detach the connection from the peer first, so that closing it does not count as a
             // failed dial.
@@ -345,7 +369,7 @@ impl Transport {
             }
             peer.dial_at_once();
         }
-        if is_unwanted {
+        if is_unwanted && peer.advertised.is_none() {
             self.peers.remove(&node_id);
         }
         if let Some(slot) = end {

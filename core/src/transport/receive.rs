@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 
 use super::connection::{Connection, Phase, Read};
 use super::connector::{Failure, Purpose, ABANDONED};
+use super::dial_back::DIAL_BACK_BYTES;
 use super::keepalive::KEEPALIVE_BYTES;
 use super::peer::{Advertised, Loss};
 use super::rival::{ConnectedOpening, QUESTION_BYTES};
@@ -32,7 +33,7 @@ const UNLISTED_FRAMES_MAX: usize = 2;
 
 /// The error text for dialing a plaintext node with TLS.
 const ENDS_HANDSHAKE: &str =
-    "it ended the TLS handshake without an answer, as a node without a cluster key does, or one that is stopping";
+    "it ended the TLS handshake without an answer, as a node without a cluster key does, one that is stopping, or a proxy whose node is down";
 
 /// What to do with a connection after a frame.
 enum Next {
@@ -196,6 +197,10 @@ impl Transport {
                     self.rollback.heard(peer, connection.opening.number(), frame.position);
                     let visit = |envelope| inbound.push(Inbound::Message { peer, envelope });
                     message::decode_frame(frame, visit)?;
+                    Ok(Next::GoOn)
+                }
+                FrameKind::Ping if frame.body.len() == DIAL_BACK_BYTES => {
+                    self.on_dial_back(slot, peer.node_id, &frame.body);
                     Ok(Next::GoOn)
                 }
                 FrameKind::Ping if frame.body.len() <= QUESTION_BYTES => {
@@ -385,8 +390,8 @@ impl Transport {
         let (peer, opening) = (hello.peer_info.identity, ConnectedOpening::of(&hello.peer_info));
         let is_stale = |slot: &usize| {
             self.slots[*slot].as_ref().is_some_and(|sending| {
-                sending.phase == Phase::Sending { peer }
-                    && sending.opening.number() != opening.number()
+                matches!(sending.phase, Phase::Sending { peer: reached }
+                    if reached != peer || sending.opening.number() != opening.number())
             })
         };
         if let Some(stale) = self.peers.get(&node_id).and_then(|it| it.connection).filter(is_stale)
@@ -403,6 +408,7 @@ impl Transport {
         let incarnation = hello.peer_info.identity.incarnation;
         self.change_peer(node_id, |peer| {
             peer.advertised = Some(Advertised { incarnation, address });
+            peer.dials_back = hello.dials_back;
             // A node that has just dialed us is running, so do not wait for the backoff.
             if peer.connection.is_none() {
                 peer.dial_at_once();

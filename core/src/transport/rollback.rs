@@ -115,7 +115,13 @@ impl RollbackDetector {
         }
     }
 
-    /// Remembers the newest opening of a peer that answered at its listed address.
+    /// Whether a peer has the opening that is recorded for it. Its number cannot be guessed.
+    pub fn knows(&self, peer: &PeerInfo) -> bool {
+        let seen = self.known.get(&(peer.identity.node_id, peer.identity.incarnation));
+        seen.is_some_and(|seen| peer.openings.iter().any(|it| it.number == seen.reached.number))
+    }
+
+    /// Remembers the newest opening of a peer whose identity is trusted.
     pub fn met(&mut self, peer: &PeerInfo) {
         let Some(newest) = peer.openings.last() else { return };
         let key = (peer.identity.node_id, peer.identity.incarnation);

@@ -28,7 +28,7 @@ impl Transport {
                 peer.loss = Loss::None;
                 inbound.push(Inbound::Refused { node_id: *node_id });
             }
-            if peer.connection.is_some() || peer.dial.is_some() {
+            if peer.connection.is_some() || peer.dial.is_some() || peer.next_address().is_none() {
                 continue;
             }
             let at_ms = *peer.dial_ms.get_or_insert(self.now_ms + peer.wait_ms);
@@ -88,6 +88,7 @@ impl Transport {
         if lost_ms <= now_ms {
             return Err("the peer sends no keepalives");
         }
+        self.announce_dial_back(slot);
         Ok(silent_ms.min(lost_ms).min(self.ping(slot)))
     }
 

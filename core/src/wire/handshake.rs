@@ -68,6 +68,8 @@ pub struct Hello {
     pub expected_node_id: NodeId,
     /// The incarnation that the dialing end expects; nil accepts any.
     pub expected_incarnation: Uuid,
+    /// The dialing end does not list the other, and only answers its connection.
+    pub dials_back: bool,
 }
 
 /// The answer of a node that accepts the connection.
@@ -100,6 +102,7 @@ impl Hello {
             intent,
             expected_node_id: expected.node_id,
             expected_incarnation: expected.incarnation,
+            dials_back: false,
         }
     }
 
@@ -111,6 +114,7 @@ impl Hello {
             intent: self.intent as u32,
             expected_node_id: self.expected_node_id,
             expected_incarnation: uuid_bytes(self.expected_incarnation),
+            dials_back: self.dials_back,
         };
         frame::encode(FrameKind::Hello, &body.encode_to_vec())
     }
@@ -131,6 +135,7 @@ impl Hello {
             intent,
             expected_node_id: hello.expected_node_id,
             expected_incarnation: optional_uuid(&hello.expected_incarnation)?,
+            dials_back: hello.dials_back,
         })
     }
 
@@ -399,6 +404,8 @@ struct WireHello {
     expected_node_id: u64,
     #[prost(bytes = "bytes", tag = "6")]
     expected_incarnation: Bytes,
+    #[prost(bool, tag = "7")]
+    dials_back: bool,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]

@@ -7,8 +7,9 @@ use std::time::{Duration, Instant};
 
 use crate::support::membership::{change_at_leader, same_everywhere, waiting};
 use crate::support::{
-    cluster_with, eventually, keeping_nothing, leader, node_options, propose, read, recorder,
-    reopen, take_snapshot, transfer, Behaviour, Folder, Member, TIMEOUT,
+    cluster, cluster_with, eventually, group_options, keeping_nothing, leader, node_options,
+    propose, read, recorder, reopen, start, take_snapshot, transfer, Behaviour, Folder, Member,
+    TIMEOUT,
 };
 use libraft::{Change, GroupOptions, InitialMember, Node, NodeOptions};
 
@@ -120,6 +121,64 @@ fn all_members_that_moved_at_once_find_each_other_by_a_new_list_of_the_same_init
         propose(&member.group, "found").unwrap();
     }
     same_everywhere(&members);
+}
+
+/// The options with which the group of three was formed.
+fn original_options(folder: &Folder) -> GroupOptions {
+    let member = |node_id| InitialMember { node_id, address: folder.address(node_id) };
+    group_options(&[1, 2, 3].map(member))
+}
+
+/// Opens a node with an empty directory, at another address.
+fn open_empty(folder: &Folder, node_id: u64, options: GroupOptions) -> Member {
+    let (directory, listen_address) = (folder.node(node_id + 100), folder.address(node_id + 100));
+    let node =
+        Node::open(NodeOptions { directory, listen_address, ..node_options(folder, node_id) });
+    start(node.unwrap(), options, Behaviour::default())
+}
+
+#[test]
+fn a_new_node_is_added_although_the_removed_one_with_its_id_still_runs() {
+    let folder = Folder::with_key();
+    folder.expect_elections();
+    let mut members = cluster(&folder, 3, |_| Behaviour::default());
+    change_at_leader(&members, &[Change::remove(3)]);
+    let removed = members.pop().unwrap();
+    eventually("the end of all connections to the removed node", || {
+        let connected = |member: &Member| member.node.status().unwrap().connected_peers;
+        (connected(&removed) == 0 && members.iter().all(|it| connected(it) == 1)).then_some(())
+    });
+    // With an empty directory and its old list, it keeps dialing the members.
+    removed.node.close().wait().unwrap();
+    std::fs::remove_dir_all(folder.node(3)).unwrap();
+    let node = Node::open(node_options(&folder, 3)).unwrap();
+    let emptied = start(node, original_options(&folder), Behaviour::default());
+    eventually("its connections", || {
+        members.iter().all(|it| it.node.status().unwrap().connected_peers == 2).then_some(())
+    });
+    let new = open_empty(&folder, 3, waiting());
+    change_at_leader(&members, &[Change::add_voter(3, folder.address(103))]);
+    let added = members[leader(&members)].group.members().unwrap().pop().unwrap();
+    assert_eq!(added.address, folder.address(103));
+    new.group.wait_ready(TIMEOUT).wait().unwrap();
+    propose(&new.group, "from the new node").unwrap();
+    assert!(emptied.probe.texts().is_empty());
+}
+
+#[test]
+fn an_emptied_member_keeps_its_name_although_it_was_found_at_its_advertised_address() {
+    let folder = Folder::with_key();
+    folder.expect_elections();
+    let mut members = cluster(&folder, 3, |_| Behaviour::default());
+    members.pop().unwrap().node.close().wait().unwrap();
+    change_at_leader(&members, &[Change::set_address(3, "localhost:1")]);
+    let emptied = open_empty(&folder, 3, original_options(&folder));
+    emptied.group.wait_ready(TIMEOUT).wait().unwrap();
+    let returned = eventually("its vote", || {
+        let listed = emptied.group.members().unwrap();
+        (listed.len() == 3).then(|| listed[2].clone())
+    });
+    assert_eq!(returned.address, "localhost:1");
 }
 
 #[test]

@@ -12,6 +12,7 @@
 use super::changes::ChangeHandler;
 use super::roster::Roster;
 use crate::deliberate::{is_on, Bug};
+use crate::options::address::is_name;
 use crate::options::GroupOptions;
 use crate::replica::context::Context;
 use crate::replica::data::clock::Tick;
@@ -51,7 +52,10 @@ impl<C> ChangeHandler<'_, C> {
         if !is_allowed || is_known || answers {
             return;
         }
-        let add = Change::add_learner(node_id, address).of(incarnation);
+        // A name may only have lagged behind the node. A number would break at its next move.
+        let name =
+            members.last().map(|it| &it.address).filter(|it| is_name(it) && !is_name(&address));
+        let add = Change::add_learner(node_id, name.cloned().unwrap_or(address)).of(incarnation);
         let steps = match &members[..] {
             [] => return,
             [_] => vec![add],

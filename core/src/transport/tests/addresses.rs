@@ -151,6 +151,89 @@ fn the_connection_to_a_node_that_has_moved_outlasts_its_own_but_not_another_move
 }
 
 #[test]
+fn a_node_that_has_moved_is_redialed_at_its_new_address_once_that_is_listed() {
+    let old = TcpListener::bind("127.0.0.1:0").unwrap();
+    let old_listing = (identity(2), old.local_addr().unwrap().to_string());
+    let (mut one, mut two) = (Node::with(1, |it| it.handshake_timeout_ms = 200), Node::new(2));
+    one.transport.set_peers(std::slice::from_ref(&old_listing));
+    two.knows(&[&one]);
+    exchange(&mut one, &mut two);
+    one.transport.set_peers(&[(identity(2), two.address()), old_listing]);
+    old.set_nonblocking(true).unwrap();
+    old.incoming().map_while(Result::ok).for_each(drop);
+    one.transport.mark_broken(one.transport.peers[&2].connection.unwrap());
+    drive(&mut [&mut one, &mut two], "reconnect", |nodes| {
+        nodes[0].disconnected(2) && nodes[0].connected_peers() == 1
+    });
+    assert!(old.accept().is_err(), "the old address was dialed");
+}
+
+#[test]
+fn an_emptied_node_is_reached_at_its_listed_address() {
+    let (mut one, mut two) = (Node::new(1), Node::new(2));
+    let name = format!("localhost:{}", two.local_address.port());
+    two.knows(&[&one]);
+    one.transport
+        .set_peers(&[(PeerIdentity { node_id: 2, incarnation: Uuid([9; 16]) }, name.clone())]);
+    drive(&mut [&mut one, &mut two], "connect", |nodes| nodes[0].connected_peers() == 1);
+    assert_eq!(one.transport.last_seen(2), Some((identity(2).incarnation, name.as_str())));
+}
+
+#[test]
+fn two_nodes_stay_connected_exactly_while_one_lists_the_other() {
+    let (mut one, mut two) = two_connected();
+    one.knows(&[]);
+    exchange(&mut one, &mut two);
+    one.knows(&[&two]);
+    exchange(&mut one, &mut two);
+    two.knows(&[]);
+    exchange(&mut one, &mut two);
+    one.knows(&[]);
+    drive(&mut [&mut one, &mut two], "the end", |nodes| {
+        nodes.iter().all(|node| node.transport.peers.is_empty() && node.connected_peers() == 0)
+    });
+}
+
+#[test]
+fn a_node_that_only_dials_back_is_not_dialed() {
+    let (mut one, mut two) = (Node::new(1), Node::new(2));
+    two.transport.change_peer(1, |peer| {
+        let incarnation = identity(1).incarnation;
+        peer.advertised = Some(peer::Advertised { incarnation, address: one.address() });
+    });
+    drive(&mut [&mut one, &mut two], "connect", |nodes| nodes[1].connected_peers() == 1);
+    let until_ms = one.now_ms() + 10 * one.transport.options.backoff_min_ms;
+    drive(&mut [&mut one, &mut two], "a while", |nodes| nodes[0].now_ms() > until_ms);
+    assert_eq!(one.connected_peers(), 0);
+    two.knows(&[&one]);
+    exchange(&mut one, &mut two);
+}
+
+#[test]
+fn without_tls_a_run_that_was_reached_at_its_advertised_address_is_remembered() {
+    let start = |numbers: &'static [u64]| {
+        Node::with(2, |options| options.openings = super::refusals::opened(numbers))
+    };
+    let (mut one, first) = (Node::new(1), start(&[5]));
+    one.knows(&[&first]);
+    for mut two in [first, start(&[5, 6])] {
+        two.knows(&[&one]);
+        exchange(&mut one, &mut two);
+        drop(two);
+        drive(&mut [&mut one], "the end", |nodes| {
+            nodes[0].disconnected(2) && nodes[0].transport.receiving.is_empty()
+        });
+        one.inbound.clear();
+    }
+    let mut copy = start(&[5, 7]);
+    copy.knows(&[&one]);
+    drive(&mut [&mut one, &mut copy], "an answer", |nodes| {
+        super::refusals::mark_of(nodes[1]).is_some() || nodes[1].connected_peers() == 1
+    });
+    assert_eq!(copy.connected_peers(), 0);
+}
+
+#[test]
 fn a_copy_does_not_displace_an_original_that_is_frozen() {
     let mut one = Node::with(1, |options| {
         (options.idle_timeout_ms, options.handshake_timeout_ms) = (1_000, 60_000);
