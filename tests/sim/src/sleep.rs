@@ -29,7 +29,7 @@ impl World {
         let drained_at = self.hub.core().last_arrival();
         self.run_for(drained_at.saturating_sub(self.now()), judge);
         self.wait_until_equal(judge);
-        self.wait_for(&|world| world.not_asleep(), judge);
+        self.wait_for(&|world| world.not_asleep().or(world.needless_connection()), judge);
         let group = self.random.below(self.groups.len() as u64) as usize;
         let Some(sleeper) = self.sleeper(group).filter(|_| !self.is_broken()) else { return };
         match self.random.below(5) {
@@ -49,6 +49,17 @@ impl World {
         followers.retain(|node| *node != leader);
         let group_id = self.groups[group].options.group_id;
         (followers.len() >= 2).then_some(Sleeper { group, group_id, leader, followers })
+    }
+
+    /// Reports a connection between two nodes of which neither lists the other.
+    fn needless_connection(&self) -> Option<String> {
+        let (core, nodes) = (self.hub.core(), self.nodes.len());
+        let lists = |from: usize, to: usize| core.net.hosts[from].lists(core.net.hosts[to].node_id);
+        let mut pairs = (0..nodes * nodes).map(|at| (at / nodes, at % nodes));
+        let (from, to) = pairs.find(|&(from, to)| {
+            !lists(from, to) && !lists(to, from) && !core.dialed_by(from, to).is_empty()
+        })?;
+        Some(format!("node {} stays connected to node {} without need", from + 1, to + 1))
     }
 
     /// Whether an emptied founder, which is no member any more, keeps asking to form the group.

@@ -66,6 +66,12 @@ pub struct Host {
     listed: Vec<NodeId>,
 }
 
+impl Host {
+    pub fn lists(&self, node_id: NodeId) -> bool {
+        self.listed.contains(&node_id)
+    }
+}
+
 pub struct Net {
     pub fault_rates: FaultRates,
     links: Vec<Vec<Link>>,
