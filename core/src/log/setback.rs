@@ -52,6 +52,13 @@ impl Log {
         error.or(self.refusal_despite_space()).filter(|_| self.failed.is_none())
     }
 
+    /// Whether writes are refused for lack of space although the disk reports some, even if
+    /// another error has occurred since.
+    pub fn is_over_quota(&self) -> bool {
+        let error = self.refusal_despite_space().or(self.temporary_failure());
+        error.is_some_and(|error| error.code == Code::NoSpace)
+    }
+
     /// If work has failed temporarily, how long to wait before calling [`Log::retry`].
     pub fn retry_delay(&self) -> Option<Duration> {
         let setback = self.setback.as_ref().filter(|setback| setback.is_waiting)?;

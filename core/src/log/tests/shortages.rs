@@ -122,6 +122,16 @@ fn a_power_cut_after_half_a_checkpoint_and_a_reclaim_leaves_a_log_that_opens() {
 }
 
 #[test]
+fn a_shortage_of_memory_does_not_make_an_exceeded_quota_look_like_a_full_disk() {
+    let mut log = Short::new(&MemoryDisk::new()).log();
+    for errno in [libc::EDQUOT, libc::ENOMEM] {
+        log.set_back(Error::from_io("write", "a file", &io::Error::from_raw_os_error(errno)));
+        assert!(!log.admits(1 << 30) && log.is_over_quota());
+    }
+    assert_eq!(log.temporary_failure().unwrap().code, Code::ResourceExhausted);
+}
+
+#[test]
 fn a_generation_that_a_failed_renewal_left_behind_is_not_preferred() {
     let disk = MemoryDisk::new();
     let short = Short::new(&disk);
