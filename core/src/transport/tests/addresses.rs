@@ -172,9 +172,11 @@ fn a_node_that_has_moved_is_redialed_at_its_new_address_once_that_is_listed() {
 fn an_emptied_node_is_reached_at_its_listed_address() {
     let (mut one, mut two) = (Node::new(1), Node::new(2));
     let name = format!("localhost:{}", two.local_address.port());
+    let old = PeerIdentity { node_id: 2, incarnation: Uuid([9; 16]) };
+    one.transport.set_peers(&[(old, name.clone())]);
+    // It starts after a dial has failed, and connects before the next one.
+    one.transport.peers.get_mut(&2).unwrap().dial_after(TIMEOUT.as_millis() as u64);
     two.knows(&[&one]);
-    one.transport
-        .set_peers(&[(PeerIdentity { node_id: 2, incarnation: Uuid([9; 16]) }, name.clone())]);
     drive(&mut [&mut one, &mut two], "connect", |nodes| nodes[0].connected_peers() == 1);
     assert_eq!(one.transport.last_seen(2), Some((identity(2).incarnation, name.as_str())));
 }
