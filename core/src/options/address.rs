@@ -31,11 +31,6 @@ pub fn parse(address: &str) -> Result<Option<SocketAddr>> {
     Ok(None)
 }
 
-/// Whether the host of a well-formed address is a name.
-pub fn is_name(address: &str) -> bool {
-    parse(address).is_ok_and(|number| number.is_none())
-}
-
 /// Checks an address that peers are to dial; a name is not resolved.
 ///
 /// **Errors**: `AddressInvalid`.

@@ -350,6 +350,8 @@ impl Transport {
         let moved = peer.has_moved(&before, authenticates);
         if moved {
             peer.preferred = None;
+            // Otherwise the member would count as emptied until it has been dialed.
+            peer.met = peer.met.take().filter(|met| peer.lists(met.incarnation));
         }
         let end = peer.connection.filter(|slot| {
             match self.slots[*slot].as_ref().map(|connection| connection.phase) {

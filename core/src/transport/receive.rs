@@ -7,7 +7,7 @@ use super::connection::{Connection, Phase, Read};
 use super::connector::{Failure, Purpose, ABANDONED};
 use super::dial_back::DIAL_BACK_BYTES;
 use super::keepalive::KEEPALIVE_BYTES;
-use super::peer::{Advertised, Loss};
+use super::peer::{Advertised, Loss, Peer};
 use super::rival::{ConnectedOpening, QUESTION_BYTES};
 use super::rollback::proves_rollback;
 use super::{Inbound, Intent, Refuser, Transport};
@@ -398,7 +398,10 @@ impl Transport {
         {
             self.mark_broken(stale);
         }
-        let unlisted = self.peers.values().filter(|peer| peer.unlisted().is_some()).count();
+        // Those that only dial back count too: they may ask to be dialed at any time.
+        let is_unlisted =
+            |peer: &&Peer| peer.advertised.as_ref().is_some_and(|it| !peer.lists(it.incarnation));
+        let unlisted = self.peers.values().filter(is_unlisted).count();
         let address = hello.peer_info.advertised_address.clone();
         if address.is_empty()
             || (unlisted >= UNLISTED_DIALED_MAX && !self.peers.contains_key(&node_id))

@@ -115,7 +115,8 @@ impl RollbackDetector {
         }
     }
 
-    /// Whether a peer has the opening that is recorded for it. Its number cannot be guessed.
+    /// Whether a peer has the opening that is recorded for it. Without TLS, that excludes only
+    /// an impostor that cannot connect to the peer, as in [`RollbackDetector::heard`].
     pub fn knows(&self, peer: &PeerInfo) -> bool {
         let seen = self.known.get(&(peer.identity.node_id, peer.identity.incarnation));
         seen.is_some_and(|seen| peer.openings.iter().any(|it| it.number == seen.reached.number))

@@ -302,7 +302,7 @@ pub fn second_process(actual: PeerIdentity, connected: Uuid) -> Refuse {
          was emptied: {}",
         Error::TAKEN_BACK,
     );
-    Refuse { sentence, ..wrong_incarnation(actual, connected) }
+    Refuse::new(Code::HandshakeRefused, sentence)
 }
 
 fn decode_body<M: prost::Message + Default>(

@@ -166,22 +166,6 @@ fn a_new_node_is_added_although_the_removed_one_with_its_id_still_runs() {
 }
 
 #[test]
-fn an_emptied_member_keeps_its_name_although_it_was_found_at_its_advertised_address() {
-    let folder = Folder::with_key();
-    folder.expect_elections();
-    let mut members = cluster(&folder, 3, |_| Behaviour::default());
-    members.pop().unwrap().node.close().wait().unwrap();
-    change_at_leader(&members, &[Change::set_address(3, "localhost:1")]);
-    let emptied = open_empty(&folder, 3, original_options(&folder));
-    emptied.group.wait_ready(TIMEOUT).wait().unwrap();
-    let returned = eventually("its vote", || {
-        let listed = emptied.group.members().unwrap();
-        (listed.len() == 3).then(|| listed[2].clone())
-    });
-    assert_eq!(returned.address, "localhost:1");
-}
-
-#[test]
 fn a_handshake_may_take_as_long_as_the_election_timeout() {
     let folder = Folder::new();
     let options = NodeOptions { tick_ms: 100, election_ticks: 40, ..node_options(&folder, 1) };

@@ -12,7 +12,6 @@
 use super::changes::ChangeHandler;
 use super::roster::Roster;
 use crate::deliberate::{is_on, Bug};
-use crate::options::address::is_name;
 use crate::options::GroupOptions;
 use crate::replica::context::Context;
 use crate::replica::data::clock::Tick;
@@ -52,10 +51,7 @@ impl<C> ChangeHandler<'_, C> {
         if !is_allowed || is_known || answers {
             return;
         }
-        // A name may only have lagged behind the node. A number would break at its next move.
-        let name =
-            members.last().map(|it| &it.address).filter(|it| is_name(it) && !is_name(&address));
-        let add = Change::add_learner(node_id, name.cloned().unwrap_or(address)).of(incarnation);
+        let add = Change::add_learner(node_id, &address).of(incarnation);
         let steps = match &members[..] {
             [] => return,
             [_] => vec![add],
@@ -77,6 +73,14 @@ impl<C> ChangeHandler<'_, C> {
         if steps.iter().any(|step| step.kind.adds()) && self.changes.is_empty() {
             let group = self.cx.group_id();
             tracing::info!(group, peer = node_id, "a node with an emptied directory is taken back");
+            if let Some(listed) = members.iter().map(|it| &it.address).find(|it| **it != address) {
+                tracing::warn!(
+                    group,
+                    peer = node_id,
+                    "its address becomes {address}, where it was found: if {listed} is still \
+                     right, restore that with `raftctl set-address`"
+                );
+            }
         }
         self.decide(steps);
     }

@@ -182,6 +182,16 @@ fn an_emptied_node_is_reached_at_its_listed_address() {
 }
 
 #[test]
+fn a_member_that_was_just_added_is_not_taken_for_the_unlisted_peer_with_its_id() {
+    let (mut one, mut unlisted, new) = (Node::new(1), Node::new(2), Node::new(2));
+    unlisted.knows(&[&one]);
+    exchange(&mut one, &mut unlisted);
+    let added = PeerIdentity { node_id: 2, incarnation: Uuid([9; 16]) };
+    one.transport.set_peers(&[(added, new.address())]);
+    assert_eq!(one.transport.last_seen(2), None);
+}
+
+#[test]
 fn two_nodes_stay_connected_exactly_while_one_lists_the_other() {
     let (mut one, mut two) = two_connected();
     one.knows(&[]);

@@ -100,6 +100,17 @@ fn a_second_node_with_the_id_of_a_connected_one_is_refused_with_a_reason() {
 }
 
 #[test]
+fn a_node_that_is_refused_as_a_second_process_does_not_take_the_refuser_for_emptied() {
+    let (mut one, mut two) = two_connected();
+    let mut second = Node::with(1, |options| options.identity.incarnation = Uuid([99; 16]));
+    second.knows(&[&two]);
+    drive(&mut [&mut one, &mut two, &mut second], "the refusal", |nodes| {
+        nodes[2].transport.status().dial_errors.iter().any(|(_, why)| why.contains("two processes"))
+    });
+    assert_eq!(second.transport.last_seen(2), None);
+}
+
+#[test]
 fn a_node_that_was_replaced_without_our_knowledge_can_talk_to_us_and_be_answered() {
     let (mut leader, mut lagging) = (Node::new(1), Node::new(2));
     let old = PeerIdentity { node_id: 1, incarnation: Uuid([99; 16]) };
