@@ -66,7 +66,7 @@ demo-rocksdb: lib ## 64 regions on RocksDB: add a node, move regions under load,
 # an intermediate shell, so that the command exits when make is killed.
 RUN = @tests/run --with-parent
 
-test: runner ## the tests to run after every change: about ten minutes the first time
+test: runner ## the tests to run after every change: up to twenty minutes the first time
 	$(RUN) --at-once test
 
 test-all: runner ## the tests that CI runs: also killed processes, power cuts, network faults
