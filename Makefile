@@ -130,7 +130,7 @@ demo-sql: sql ## load this checkout into replicated SQLite, kill the leader and 
 
 # With CONTROL=1, etcd takes the place of libraft.
 demo-kubernetes: ## kube-apiserver on three libraft nodes, whose leader is killed (needs go, micromamba)
-	@tests/etcd/run kubernetes $(if $(CONTROL),-control)
+	@tests/examples/etcd/run kubernetes $(if $(CONTROL),-control)
 
 # The simulator is optimised, with debug assertions.
 SIM = $(CARGO) run --locked --quiet --profile sim -p libraft-sim --
@@ -180,7 +180,7 @@ bench-compare: ## compare the working tree with a commit, in alternating turns: 
 # For example BENCH_STORE="-rows puts,lock -seconds 5 -rounds 5".
 BENCH_STORE ?=
 bench-store: ## measure the store beside etcd, in three minutes (needs go): BENCH_STORE="-rows puts,lock"
-	@tests/etcd/run bench $(BENCH_STORE)
+	@tests/examples/etcd/run bench $(BENCH_STORE)
 
 # For example BENCH_SNAPSHOTS="--state-mib 256".
 BENCH_SNAPSHOTS ?=
@@ -210,7 +210,7 @@ bench-languages: ## throughput of every language, compared with Rust
 # How long `make fuzz` runs each target.
 SECONDS ?= 60
 fuzz: ## fuzz each parser of network input for SECONDS=60
-	@tests/fuzz/run $(SECONDS)
+	@tests/protocol/fuzz/run $(SECONDS)
 
 # How many times `make soak` kills a member.
 ROUNDS ?= 200
@@ -232,7 +232,7 @@ soak-bindings: ## memory use with LIBRAFT_MEMORY_PROPOSALS=10000000 proposals in
 	bindings/node/run-tests tests/memory.test.js
 	bindings/python/run-tests tests/test_memory.py
 	bindings/cpp/run-tests memory
-	tests/c/run --memory
+	ffi/tests/run --memory
 
 # How many power cuts, and how many damaged directories, `make power-cuts` checks.
 STATES ?= 50000
@@ -244,11 +244,11 @@ power-cuts: build ## STATES=50000 power cuts under load, and as many damaged log
 MINUTES = $(if $(filter release,$(PROFILE)),three to five minutes,a minute)
 TAKES   = "building with the $(PROFILE) profile: $(MINUTES) on two cores"
 
-# One line of dist/targets; by default all.
+# One line of .ci/dist/targets; by default all.
 TARGET ?=
 dist: ## build the packages of all platforms into target/dist, or of one: TARGET=aarch64-apple-darwin
 	@.ci/setup cross
-	dist/make $(PROFILE) $(TARGET)
+	.ci/dist/make $(PROFILE) $(TARGET)
 
 package-python: ## build the wheel and the sdist of the Python package, in target/wheels
 	@.ci/setup package-python

@@ -59,13 +59,13 @@ jobs:
         with: {distribution: temurin, java-version: "17"}
       - if: runner.os == 'Windows'
         run: choco install --no-progress --yes pkgconfiglite
-      - run: tests/install/first-programs target/dist ${{ matrix.target }}
+      - run: tests/packages/install/first-programs target/dist ${{ matrix.target }}
         env: {CC: gcc, PYTHON: python}
       - if: matrix.target == 'x86_64-unknown-linux-gnu'
         uses: actions/setup-python@v5
         with: {python-version: "3.14t"}
       - if: matrix.target == 'x86_64-unknown-linux-gnu'
-        run: tests/install/first-programs target/dist ${{ matrix.target }} python
+        run: tests/packages/install/first-programs target/dist ${{ matrix.target }} python
         env: {PYTHON: python}
 
   # The actions themselves need a newer glibc, so only the last step runs in the container.
@@ -98,13 +98,13 @@ jobs:
           case $TARGET in
             *-musl)
               apk add bash build-base cmake pkgconf python3 nodejs npm openjdk17-jdk </dev/null
-              tests/install/first-programs target/dist "$TARGET" </dev/null
+              tests/packages/install/first-programs target/dist "$TARGET" </dev/null
               ;;
             *)
               test "$(getconf GNU_LIBC_VERSION)" = "glibc 2.17"
               conda create --yes --name first python=3.12 nodejs=20 openjdk=17 \
                   c-compiler sysroot_linux-64=2.17 cmake make pkg-config </dev/null
-              conda run --name first tests/install/first-programs target/dist "$TARGET" </dev/null
+              conda run --name first tests/packages/install/first-programs target/dist "$TARGET" </dev/null
               ;;
           esac
           END

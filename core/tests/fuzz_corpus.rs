@@ -3,12 +3,12 @@
 
 use std::path::Path;
 
-#[path = "../../tests/fuzz/targets.rs"]
+#[path = "../../tests/protocol/fuzz/targets.rs"]
 mod targets;
 
 #[test]
 fn no_bytes_from_the_network_do_harm() {
-    let corpus = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/fuzz/corpus");
+    let corpus = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/protocol/fuzz/corpus");
     for target in targets::TARGETS {
         let found = std::fs::read_dir(corpus.join(target.name)).unwrap();
         let found: Vec<Vec<u8>> =

@@ -1,7 +1,7 @@
 //! Tests that a large state is saved, sent and restored with a constant amount of memory. This is a
 //! separate program because it measures the whole process.
 
-#[path = "../../tests/src/allocated.rs"]
+#[path = "../../tests/faults/processes/src/allocated.rs"]
 mod allocated;
 mod support;
 

@@ -1,5 +1,5 @@
 //! Functions that cause defects, so that a test can see how the library reports them. They are in
-//! no header and no released build: `tests/c/injected/defects.c` declares them.
+//! no header and no released build: `ffi/tests/injected/defects.c` declares them.
 
 use crate::error::libraft_error;
 use crate::group::libraft_group;

@@ -15,7 +15,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import TypeVar
 
-sys.path.append(str(Path(__file__).resolve().parents[1]))
+sys.path.append(str(Path(__file__).resolve().parents[1] / "rig"))
 import libraft  # noqa: E402
 from databases import KINDS, Database, RocksCheckpoint, RocksSortedKeys, SqliteFile, entry  # noqa: E402
 from rig import TIMEOUT_S, Cluster, Member, Relay, wait_for, work_folder  # noqa: E402

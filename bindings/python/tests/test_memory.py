@@ -10,7 +10,7 @@ PROGRAM = Path(__file__).with_name("memory.py")
 
 
 def test_memory_does_not_grow_with_proposals_callbacks_and_errors(tmp_path: Path) -> None:
-    """tests/shim/allocated.h explains why the run is divided into tenths."""
+    """tests/rig/allocated.h explains why the run is divided into tenths."""
     command = [sys.executable, str(PROGRAM), str(tmp_path / "node"), PROPOSALS]
     environment = {**os.environ, "PYTHONMALLOC": "malloc"}
     ended = subprocess.run(command, env=environment, stdout=subprocess.PIPE, text=True, check=True)

@@ -31,7 +31,7 @@ def wait_for_child():
 
 
 def run(program: str, directory: Path) -> str:
-    path = [str(Path(__file__).resolve().parents[3] / "tests"), str(Path(__file__).parent)]
+    path = [str(Path(__file__).resolve().parents[3] / "tests/rig"), str(Path(__file__).parent)]
     done = subprocess.run(
         [sys.executable, "-u", "-W", "ignore", "-c", PREAMBLE + program, str(directory)],
         env={**os.environ, "PYTHONPATH": ":".join([*path, *sys.path]), **ALLOCATOR},

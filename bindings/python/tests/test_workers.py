@@ -77,7 +77,7 @@ class Load:
 def cluster(tmp_path: Path) -> Iterator[Cluster]:
     with Cluster(tmp_path) as cluster:
         cluster.environment["STORE_DIRECTORY"] = str(tmp_path / "store")
-        path = [str(WORKER.parent), str(ROOT / "tests"), os.environ.get("PYTHONPATH", "")]
+        path = [str(WORKER.parent), str(ROOT / "tests/rig"), os.environ.get("PYTHONPATH", "")]
         cluster.environment["PYTHONPATH"] = ":".join(path)
         yield cluster
 

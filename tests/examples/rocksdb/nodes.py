@@ -6,7 +6,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[2]))
+sys.path.append(str(Path(__file__).resolve().parents[2] / "rig"))
 from rig import ROOT, TIMEOUT_S, Cluster, Member, Relay  # noqa: E402
 
 WORK = ROOT / "target/rocksdb"

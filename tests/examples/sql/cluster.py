@@ -8,7 +8,7 @@ import sqlite3
 import sys
 from pathlib import Path
 
-sys.path.append(str(Path(__file__).resolve().parents[2]))
+sys.path.append(str(Path(__file__).resolve().parents[2] / "rig"))
 import rig  # noqa: E402
 from rig import TIMEOUT_S, wait_for  # noqa: E402
 

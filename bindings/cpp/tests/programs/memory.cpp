@@ -8,7 +8,7 @@
 #include <memory>
 #include <vector>
 
-#include "../../../../tests/shim/allocated.h"
+#include "../../../../tests/rig/allocated.h"
 
 namespace {
 

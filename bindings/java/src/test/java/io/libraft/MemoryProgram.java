@@ -87,7 +87,7 @@ final class MemoryProgram implements StateMachine {
     }
 }
 
-/** The functions of {@code tests/shim/allocated.c}. */
+/** The functions of {@code tests/rig/allocated.c}. */
 final class Allocated {
     private Allocated() {}
 

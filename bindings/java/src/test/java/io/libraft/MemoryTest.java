@@ -20,12 +20,12 @@ class MemoryTest {
     void memoryDoesNotGrowWithProposals() throws Exception {
         Path folder = OneNode.folder();
         String allocated = folder.resolve("allocated.so").toString();
-        String source = Programs.ROOT.resolve("tests/shim/allocated.c").toString();
+        String source = Programs.ROOT.resolve("tests/rig/allocated.c").toString();
         Process compiler =
                 new ProcessBuilder("cc", "-shared", "-fPIC", source, "-o", allocated)
                         .inheritIO()
                         .start();
-        assertEquals(0, compiler.waitFor(), "tests/shim/allocated.c does not compile");
+        assertEquals(0, compiler.waitFor(), "tests/rig/allocated.c does not compile");
         // Compile quickly, and keep the heap small.
         List<String> arguments =
                 new ArrayList<>(
@@ -49,7 +49,7 @@ class MemoryTest {
         Programs.Ended ended = Programs.end(folder, process);
         assertEquals(0, ended.code(), ended.err());
         long[] least = ended.lines().stream().mapToLong(Long::parseLong).toArray();
-        // tests/shim/allocated.h explains why the run is divided into tenths.
+        // tests/rig/allocated.h explains why the run is divided into tenths.
         long growth = Long.MAX_VALUE;
         for (int i = 3; i < least.length; i++) {
             growth = Math.min(growth, least[i] - least[i - 2]);

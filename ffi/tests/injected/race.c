@@ -1,0 +1,34 @@
+/* An injected defect: two threads of the host access a variable without synchronisation.
+ * ThreadSanitizer must report this race, although one of the threads belongs to the library, and
+ * must report nothing else. See ffi/tests/run --tsan. */
+#include "harness.h"
+
+static uint64_t unguarded;
+static gate called = GATE;
+
+/* This call waits for nothing, so it does not synchronise the threads. */
+static void look(libraft_node *node) {
+  libraft_node_status status;
+  OK(libraft_node_status_init(&status));
+  OK(libraft_node_get_status(node, &status, &failure));
+}
+
+static void count(void *user_data, const libraft_completion *completions, size_t completions_count) {
+  (void)completions;
+  look(user_data);
+  unguarded += completions_count;
+  gate_pass(&called);
+}
+
+int main(void) {
+  world w = open_world();
+  libraft_completer completer;
+  OK(libraft_completer_init(&completer));
+  completer.callback = count;
+  OK(libraft_group_propose(w.group, "x", 1, &completer, w.node, &failure));
+  unguarded++;
+  look(w.node);
+  gate_wait(&called, 1);
+  close_world(&w);
+  return 0;
+}
