@@ -26,7 +26,10 @@ static int32_t restore(void *user_data, libraft_request *request, libraft_snapsh
 {
     (void)user_data, (void)request;
     size_t length = 0;
-    return libraft_snapshot_reader_read(reader, &counter, sizeof counter, &length, NULL);
+    int32_t code = libraft_snapshot_reader_read(reader, &counter, sizeof counter, &length, NULL);
+    if (code == LIBRAFT_OK && length != sizeof counter)
+        return LIBRAFT_ERR_RESTORE_FAILED; /* the snapshot is too short */
+    return code;
 }
 
 int main(void)

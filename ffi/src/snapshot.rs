@@ -2,6 +2,7 @@
 
 use std::ffi::{c_char, c_void};
 use std::io::{self, Read, Write};
+use std::mem::MaybeUninit;
 use std::path::PathBuf;
 
 use libraft::folder;
@@ -146,8 +147,9 @@ pub unsafe extern "C" fn libraft_snapshot_writer_write_folder(
     }
 }
 
-/// Reads up to `capacity` bytes of the state into `buffer`. `*length` is the number of bytes that
-/// were read, which may be less than `capacity`. It is 0 at the end of the state.
+/// Fills `buffer` with the next `capacity` bytes of the state. `*length` is the number of bytes
+/// that were read, which is less than `capacity` only if the state has ended. Check it: the end of
+/// the state is not an error.
 ///
 /// **Threads**: any thread, until the request is answered. Blocks on the disk.
 /// **Ownership**: the caller owns the buffer.
@@ -169,13 +171,8 @@ pub unsafe extern "C" fn libraft_snapshot_reader_read(
             if buffer.is_null() || capacity == 0 || capacity > isize::MAX as usize {
                 return Err(boundary::invalid("buffer is NULL or has no capacity"));
             }
-            let reader = handle::get(reader)?;
-            // The program's buffer may be uninitialized. It must have values before it can become a
-            // slice of bytes.
-            buffer.cast::<u8>().write_bytes(0, capacity.min(READ_MAX));
-            let buffer =
-                std::slice::from_raw_parts_mut(buffer.cast::<u8>(), capacity.min(READ_MAX));
-            length.set(reader.read(buffer)?);
+            let buffer = std::slice::from_raw_parts_mut(buffer.cast(), capacity);
+            length.set(handle::get(reader)?.read(buffer)?);
             Ok(())
         })
     }
@@ -272,9 +269,9 @@ pub unsafe extern "C" fn libraft_snapshot_reader_info(
     }
 }
 
-/// One call reads no more than this, so that clearing a large buffer never costs more than filling
-/// it.
-const READ_MAX: usize = 1 << 20;
+/// The program's buffer is initialised in pieces of this size, so that a short state does not pay
+/// for a large buffer.
+const PIECE_BYTES: usize = 1 << 20;
 
 /// A writer that the program may use from any thread.
 pub struct WriterObject(Mutex<Box<dyn SnapshotWriter>>);
@@ -301,14 +298,23 @@ impl ReaderObject {
         ReaderObject { info: reader.info(), stream: Mutex::new(reader) }
     }
 
-    fn read(&self, buffer: &mut [u8]) -> Result<usize> {
-        let mut reader = self.stream.lock();
-        loop {
-            match reader.read(buffer) {
-                Err(error) if error.kind() == io::ErrorKind::Interrupted => continue,
-                read => return read.map_err(|error| stream_error(error, "read the snapshot")),
+    fn read(&self, buffer: &mut [MaybeUninit<u8>]) -> Result<usize> {
+        let (mut reader, mut filled) = (self.stream.lock(), 0);
+        for piece in buffer.chunks_mut(PIECE_BYTES) {
+            let (start, length) = (piece.as_mut_ptr().cast::<u8>(), piece.len());
+            // SAFETY: these are the bytes of `piece`, and they are initialised first.
+            let piece = unsafe {
+                start.write_bytes(0, length);
+                std::slice::from_raw_parts_mut(start, length)
+            };
+            let count =
+                reader.read(piece).map_err(|error| stream_error(error, "read the snapshot"))?;
+            filled += count;
+            if count < length {
+                break;
             }
         }
+        Ok(filled)
     }
 }
 

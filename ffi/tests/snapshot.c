@@ -85,6 +85,50 @@ static void a_folder_is_saved_and_restored_and_the_reader_says_what_it_yields(vo
   CHECK(f.info.bytes > strlen("head" "alpha" "beta"));
 }
 
+enum { LARGE_BYTES = (3 << 20) + 5 };
+static unsigned char large[LARGE_BYTES], large_restored[2 * LARGE_BYTES];
+
+static int32_t save_large(void *user_data, libraft_request *request, void *snapshot,
+                          libraft_snapshot_writer *writer) {
+  (void)user_data, (void)request, (void)snapshot;
+  return libraft_snapshot_writer_write(writer, large, LARGE_BYTES, NULL);
+}
+
+static int32_t restore_large(void *user_data, libraft_request *request,
+                             libraft_snapshot_reader *reader) {
+  size_t half = LARGE_BYTES / 2, length = 0;
+  (void)user_data, (void)request;
+  OK(libraft_snapshot_reader_read(reader, large_restored, half, &length, &failure));
+  CHECK_EQ(length, half);
+  OK(libraft_snapshot_reader_read(reader, large_restored + half, LARGE_BYTES, &length, &failure));
+  CHECK_EQ(length, LARGE_BYTES - half);
+  return LIBRAFT_OK;
+}
+
+static void a_read_fills_its_buffer_unless_the_snapshot_ends(void) {
+  const char *directory = fresh_directory();
+  libraft_state_machine machine;
+  OK(libraft_state_machine_init(&machine));
+  machine.apply = ignore_entries;
+  machine.save_snapshot = save_large;
+  machine.restore_snapshot = restore_large;
+  for (size_t i = 0; i < LARGE_BYTES; i++) {
+    large[i] = (unsigned char)(i % 251);
+  }
+  for (int run = 0; run < 2; run++) {
+    libraft_node *node = open_node(1, directory);
+    libraft_group *group = start_alone(node, 1, &machine);
+    if (run == 0) {
+      OK(libraft_group_propose_wait(group, "x", 1, NULL, NULL, NULL, &failure));
+      OK(libraft_group_take_snapshot_wait(group, NULL, &failure));
+    }
+    OK(libraft_node_close(node, &failure));
+    libraft_group_free(group);
+    libraft_node_free(node);
+  }
+  CHECK(memcmp(large, large_restored, LARGE_BYTES) == 0);
+}
+
 static double seconds(void) {
   struct timespec now;
   clock_gettime(CLOCK_MONOTONIC, &now);
@@ -188,6 +232,7 @@ static void a_machine_learns_that_its_state_is_only_compared(void) {
 
 int main(void) {
   RUN(a_folder_is_saved_and_restored_and_the_reader_says_what_it_yields);
+  RUN(a_read_fills_its_buffer_unless_the_snapshot_ends);
   RUN(a_machine_learns_that_its_state_is_only_compared);
   RUN(snapshots_travel_no_faster_than_the_node_allows);
   return 0;

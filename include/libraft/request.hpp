@@ -342,7 +342,7 @@ struct SnapshotInfo {
 /// The stream from which restore_snapshot reads the state.
 class SnapshotReader : public Request {
  public:
-  /// Reads up to `capacity` bytes, and returns how many; 0 is the end. Blocks on the disk.
+  /// Fills the buffer unless the state ends, and returns the number of bytes. Blocks on the disk.
   ///
   /// Errors: Code::io, Code::corrupted; Code::invalid_argument for no capacity;
   /// Code::invalid_handle once the request is answered.
@@ -362,18 +362,16 @@ class SnapshotReader : public Request {
   ///
   /// Errors: as `read`; Code::corrupted if the state ends early.
   Result<void> read_exactly(void *buffer, std::size_t length) {
-    auto *at = static_cast<std::uint8_t *>(buffer);
-    while (length > 0) {
-      Result<std::size_t> got = read(at, length);
-      if (!got) {
-        return got.error();
-      }
-      if (*got == 0) {
-        return Error(Code::corrupted,
-                     "the snapshot ends " + std::to_string(length) + " bytes too early");
-      }
-      at += *got;
-      length -= *got;
+    if (length == 0) {
+      return {};
+    }
+    Result<std::size_t> got = read(buffer, length);
+    if (!got) {
+      return got.error();
+    }
+    if (*got < length) {
+      return Error(Code::corrupted,
+                   "the snapshot ends " + std::to_string(length - *got) + " bytes too early");
     }
     return {};
   }

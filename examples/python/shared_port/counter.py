@@ -15,6 +15,7 @@ hand their sockets to libraft, which encrypts the connection and authenticates t
 import contextlib
 import os
 import socket
+import struct
 import sys
 from http import HTTPStatus
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -54,10 +55,10 @@ class Counter(libraft.StateMachine):
         return [b"%d" % count for count in range(before + 1, self.count + 1)]
 
     def save_snapshot(self, writer: libraft.SnapshotWriter) -> None:
-        writer.write(self.count.to_bytes(8, "little"))
+        writer.write(struct.pack("<Q", self.count))
 
     def restore_snapshot(self, reader: libraft.SnapshotReader) -> None:
-        self.count = int.from_bytes(reader.read(8), "little")
+        (self.count,) = struct.unpack("<Q", reader.read(8))
 
 
 def serve(address: str, node: libraft.Node, group: libraft.Group, counter: Counter) -> None:
