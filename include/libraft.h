@@ -57,7 +57,8 @@
  *                          libraft_snapshot_reader *reader) {
  *     size_t length = 0;
  *     (void)user_data, (void)request;
- *     return libraft_snapshot_reader_read(reader, &sum, sizeof(sum), &length, NULL);
+ *     int32_t code = libraft_snapshot_reader_read(reader, &sum, sizeof(sum), &length, NULL);
+ *     return code == LIBRAFT_OK && length != sizeof(sum) ? LIBRAFT_ERR_RESTORE_FAILED : code;
  *   }
  *
  *   int main(void) {
@@ -152,10 +153,16 @@
  * object. The comment of each function says whether it blocks. Functions that never block may also
  * be called in callbacks. A function that blocks returns LIBRAFT_ERR_WOULD_DEADLOCK there.
  *
- * Callbacks run on the library's threads, which block all signals. Only the log callback,
- * `destroy`, `release_snapshot` and the callbacks of a storage may also run inside a call that the
- * program makes to the library, and so may a completion of a store, a catalog or a drain after
- * the close. A callback must not unwind: no C++ exception and no longjmp may leave it.
+ * Callbacks run on the library's threads. Only the log callback, `destroy`, `release_snapshot` and
+ * the callbacks of a storage may also run inside a call that the program makes to the library, and
+ * so may a completion of a store, a catalog or a drain after the close. A callback must not unwind:
+ * no C++ exception and no longjmp may leave it.
+ *
+ * Threads that run callbacks take the signal mask of the thread that opened the node, except that
+ * they always block SIGPIPE and SIGXFSZ, and never a fault signal such as SIGSEGV. So a crash in a
+ * callback reaches the program's crash handler. To keep a signal away from these threads, as
+ * sigwait requires, block it before you open the node. The library installs no handler, and its own
+ * I/O raises no SIGPIPE in the program, nor on Linux SIGXFSZ.
  *
  * Under ThreadSanitizer, use the suppressions that are installed with the library:
  *
@@ -4459,8 +4466,9 @@ int32_t libraft_snapshot_writer_write_folder(libraft_snapshot_writer *writer,
                                              libraft_error **error);
 
 /**
- * Reads up to `capacity` bytes of the state into `buffer`. `*length` is the number of bytes that
- * were read, which may be less than `capacity`. It is 0 at the end of the state.
+ * Fills `buffer` with the next `capacity` bytes of the state. `*length` is the number of bytes
+ * that were read, which is less than `capacity` only if the state has ended. Check it: the end of
+ * the state is not an error.
  *
  * **Threads**: any thread, until the request is answered. Blocks on the disk.
  * **Ownership**: the caller owns the buffer.

@@ -1,4 +1,4 @@
-/* Forks, signals, and other process-wide behaviour. */
+/* Forks, and other process-wide behaviour. */
 #include "harness.h"
 
 #include <dirent.h>
@@ -156,35 +156,6 @@ static void a_node_closes_and_opens_again_while_a_forked_child_lives(void) {
   }
 }
 
-static volatile sig_atomic_t signals_elsewhere;
-static pthread_t main_thread;
-
-static void on_signal(int number) {
-  (void)number;
-  signals_elsewhere += !pthread_equal(pthread_self(), main_thread);
-}
-
-/* Signals belong to the host: the library's threads block all of them. */
-static void signals_never_arrive_on_the_librarys_threads(void) {
-  struct sigaction action;
-  sigset_t set, old;
-  world w = open_world();
-  memset(&action, 0, sizeof(action));
-  action.sa_handler = on_signal;
-  main_thread = pthread_self();
-  CHECK(sigaction(SIGUSR1, &action, NULL) == 0);
-  sigemptyset(&set);
-  sigaddset(&set, SIGUSR1);
-  /* The signal is blocked here, so only another thread could receive it. It must stay pending. */
-  CHECK(pthread_sigmask(SIG_BLOCK, &set, &old) == 0);
-  CHECK(kill(getpid(), SIGUSR1) == 0);
-  OK(libraft_group_propose_wait(w.group, "x", 1, NULL, NULL, NULL, &failure));
-  CHECK(sigpending(&set) == 0 && sigismember(&set, SIGUSR1));
-  CHECK(pthread_sigmask(SIG_SETMASK, &old, NULL) == 0);
-  CHECK_EQ(signals_elsewhere, 0);
-  close_world(&w);
-}
-
 /* Counts only the library's own threads, because sled keeps a few idle ones for a while. */
 static size_t threads_of_the_library(void) {
   size_t count = 0;
@@ -244,7 +215,6 @@ int main(void) {
   RUN(a_node_closes_and_opens_again_while_a_forked_child_lives);
   RUN(a_forked_child_cannot_use_its_parents_handles);
   RUN(a_forked_child_cannot_open_a_node_if_its_parent_did);
-  RUN(signals_never_arrive_on_the_librarys_threads);
   RUN(closing_gives_back_threads_and_descriptors);
   return 0;
 }

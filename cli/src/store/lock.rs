@@ -17,8 +17,9 @@ const TRY_AGAIN: u8 = 75;
 const CHECK_INTERVAL: Duration = Duration::from_millis(10);
 
 pub fn run(arguments: &LockArguments, timeout: Option<Duration>) -> Outcome<ExitCode> {
-    let store = attach(&arguments.group)?;
+    // First, so that the store's threads block them too.
     let signals = Signals::block();
+    let store = attach(&arguments.group)?;
     let code = acquire(&store, arguments, timeout, &signals).and_then(|acquired| match acquired {
         Ok(lock) => {
             let code = hold(&lock, arguments, &signals);

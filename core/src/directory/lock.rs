@@ -14,6 +14,7 @@ use crate::disk::open_regular;
 use crate::os;
 use crate::os::fork::CloseOnFork;
 use crate::os::lock::Mutex;
+use crate::os::process::with_signals_blocked;
 use crate::os::process_local::ProcessLocal;
 use crate::types::error::{Code, Error, Result};
 
@@ -59,7 +60,8 @@ impl DirectoryLock {
         // The process id is only used in the error message of a second node. It need not be
         // durable, and writing it may fail on a full disk.
         let process_id = std::process::id();
-        let _ = file.set_len(0).and_then(|()| writeln!(file, "{process_id}"));
+        let _ =
+            file.set_len(0).and_then(|()| with_signals_blocked(|| writeln!(file, "{process_id}")));
         Ok(DirectoryLock(Arc::new(LockedFile { file, path, is_shared: false })))
     }
 

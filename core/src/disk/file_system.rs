@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use super::{Disk, File, OpenMode};
 use crate::os::file::{self, Folder};
+use crate::os::process::with_signals_blocked;
 
 /// The size of each part that `write_steadily` submits, and how many parts may be in flight. A
 /// concurrent sync has to wait for them.
@@ -220,7 +221,7 @@ impl File for SystemFile {
     }
 
     fn set_len(&self, length: u64) -> io::Result<()> {
-        self.0.set_len(length)
+        with_signals_blocked(|| self.0.set_len(length))
     }
 
     fn len(&self) -> io::Result<u64> {

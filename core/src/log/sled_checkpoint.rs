@@ -21,6 +21,7 @@ use crate::disk::{is_missing, sync_folder, Disk, FileSystem, OpenMode};
 use crate::os;
 use crate::os::fork::CloseOnFork;
 use crate::os::lock::{Mutex, RwLock};
+use crate::os::process::with_signals_blocked;
 use crate::types::error::{Code, Error, Result};
 
 /// sled puts tree nodes that are larger than a quarter of this into separate files, and
@@ -367,9 +368,10 @@ fn database(folder: &Path) -> String {
     folder.join(DATABASE).display().to_string()
 }
 
-/// Calls into sled, and converts a panic into an error.
+/// Calls into sled, and converts a panic into an error. Any call may write, or start a thread that
+/// outlives the node and must not receive the program's signals.
 fn guarded<T>(folder: &Path, call: impl FnOnce() -> sled::Result<T>) -> Result<T> {
-    match catch_unwind(AssertUnwindSafe(call)) {
+    match with_signals_blocked(|| catch_unwind(AssertUnwindSafe(call))) {
         Ok(Ok(value)) => Ok(value),
         Ok(Err(sled::Error::Io(error))) => {
             Err(Error::from_io("read or write", folder.display(), &error))
@@ -499,7 +501,7 @@ fn with_watchdog(database: &sled::Db, work: impl FnOnce() -> Result<()>) -> Resu
     std::thread::scope(move |scope| {
         let _running = running;
         let thread = std::thread::Builder::new().name("libraft-sled".to_string());
-        let spawned = thread.spawn_scoped(scope, watch);
+        let spawned = with_signals_blocked(|| thread.spawn_scoped(scope, watch));
         spawned.map_err(|error| Error::of_system("cannot start a thread for sled", &error))?;
         work()
     })

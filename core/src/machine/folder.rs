@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 use crate::diagnostics::printable::printable;
 use crate::disk::sync_folder;
 use crate::os::file::{private_folders, private_options, RESERVED_CHARACTERS};
+use crate::os::process::with_signals_blocked;
 use crate::types::order::Order;
 
 /// The first bytes, with the version of the format.
@@ -187,7 +188,7 @@ fn read_content(
     while left > 0 {
         let wanted = buffer.len().min(usize::try_from(left).unwrap_or(usize::MAX));
         reader.read_exact(&mut buffer[..wanted])?;
-        at(path, "write", file.write_all(&buffer[..wanted]))?;
+        at(path, "write", with_signals_blocked(|| file.write_all(&buffer[..wanted])))?;
         left -= wanted as u64;
     }
     at(path, "sync", file.sync_all())

@@ -19,7 +19,7 @@ use crate::directory::{check_user, Directory, Secret};
 use crate::disk::FileSystem;
 use crate::log::{check_sled_usable, CheckpointPlace, SLED_FOLDER};
 use crate::options::NodeOptions;
-use crate::os::process::with_signals_blocked;
+use crate::os::process::SignalMask;
 use crate::os::stream::Stream;
 use crate::security::Security;
 use crate::snapshot::BlockSizes;
@@ -58,12 +58,10 @@ pub(crate) fn open(
         snapshots: Arc::new(FileSystem::new(directory.snapshot_directory())),
         checkpoint: CheckpointPlace::Sled(directory.log_directory().join(SLED_FOLDER)),
     };
-    // sled starts threads of its own, which inherit the blocked signals.
-    let storage = with_signals_blocked(|| {
-        let (block_sizes, seed) = (BlockSizes::default(), random.next());
-        let storages = ProgramStorages::new(Box::new(|| Arc::new(OperatingSystem::default())));
-        Storage::open(&options, directory.identity(), disks, block_sizes, seed, storages)
-    })?;
+    let (block_sizes, seed, mask) = (BlockSizes::default(), random.next(), SignalMask::current());
+    let storages = ProgramStorages::new(Box::new(move || Arc::new(OperatingSystem::new(mask))));
+    let storage =
+        Storage::open(&options, directory.identity(), disks, block_sizes, seed, storages)?;
 
     directory.begin_opening(storage.opening(&mut random))?;
     let secret = Secret::load_or_store(&*directory.disk(directory.path()), new_secret()?)?;
@@ -119,7 +117,7 @@ fn start_threads(
 ) -> Result<()> {
     let (report, reported) = mpsc::sync_channel(1);
     let worker_node = node.clone();
-    let worker = spawn("libraft-worker", move || {
+    let worker = spawn("libraft-worker", SignalMask::current(), move || {
         run_worker(&worker_node, event_loop, directory, &report);
     })?;
     let ended = || Err(Error::rejected(Code::Internal, "the worker thread ended at once"));
@@ -175,7 +173,8 @@ fn start_auxiliary_threads(
     loop_lock: &Arc<LoopLock>,
 ) -> Result<AuxiliaryThreads> {
     let for_thread = node.clone();
-    let completion = spawn("libraft-notify", move || for_thread.completions.run())?;
+    let completion =
+        spawn("libraft-notify", SignalMask::current(), move || for_thread.completions.run())?;
     match start_machines_and_standby(node, loop_lock) {
         Ok(standby) => Ok(AuxiliaryThreads { completion, standby }),
         Err(error) => {
@@ -195,5 +194,5 @@ fn start_machines_and_standby(
         node.machine_threads.add_thread()?;
     }
     let (loop_lock, node) = (loop_lock.clone(), node.clone());
-    spawn("libraft-standby", move || loop_lock.stand_by(&node))
+    spawn("libraft-standby", SignalMask::current(), move || loop_lock.stand_by(&node))
 }

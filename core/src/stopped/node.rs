@@ -9,7 +9,6 @@ use crate::log::{
     ProgramStore, Record, RecoveredGroup, SLED_FOLDER,
 };
 use crate::options::NodeOptions;
-use crate::os::process::with_signals_blocked;
 use crate::replica::{
     is_tombstone, may_keep_skipped, recover_alone, tombstone, undeleted_state,
     with_undeleted_state, HeldGroup,
@@ -96,8 +95,7 @@ impl StoppedNode {
             check_journal_exists(disk.clone())?;
         }
         let options = LogOptions { checkpoint, ..LogOptions::default() };
-        // sled starts threads of its own, which must not receive the program's signals.
-        let (mut log, mut groups) = with_signals_blocked(|| Log::open(disk, options))?;
+        let (mut log, mut groups) = Log::open(disk, options)?;
         log.keep_oldest(&mut groups);
         let disk = directory.disk(&directory.snapshot_directory());
         let storage = Arc::new(DirectoryStorage::open_exclusively(disk, 0)?);

@@ -11,6 +11,7 @@ use crate::disk::open_regular;
 use crate::log::{CheckpointPlace, SLED_FOLDER};
 use crate::options::NodeOptions;
 use crate::os::file::private_folders;
+use crate::os::process::with_signals_blocked;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::GroupId;
 
@@ -121,7 +122,7 @@ fn copy_folder(from: &Path, to: &Path) -> io::Result<()> {
             copy_folder(&entry.path(), &target)?;
         } else {
             let mut source = open_regular(OpenOptions::new().read(true), &entry.path())?;
-            io::copy(&mut source, &mut File::create_new(target)?)?;
+            with_signals_blocked(|| io::copy(&mut source, &mut File::create_new(target)?))?;
         }
     }
     Ok(())

@@ -1,26 +1,108 @@
 //! The process: its signals, user, clock and symbols.
 
-use std::ffi::{c_void, CStr};
+use std::ffi::{c_int, c_void, CStr};
 use std::mem::MaybeUninit;
 use std::time::Duration;
 
 use rustix::time::{clock_gettime, ClockId};
 
-/// Runs `body` with all signals blocked. Threads that start meanwhile inherit that, including those
-/// of other libraries.
-pub fn with_signals_blocked<R>(body: impl FnOnce() -> R) -> R {
-    let mut all = MaybeUninit::<libc::sigset_t>::uninit();
-    let mut previous = MaybeUninit::<libc::sigset_t>::uninit();
-    // SAFETY: both sets are valid for writing; `sigfillset` initialises the first, and
-    // `pthread_sigmask`, which cannot fail with SIG_SETMASK, the second.
-    unsafe {
-        libc::sigfillset(all.as_mut_ptr());
-        libc::pthread_sigmask(libc::SIG_SETMASK, all.as_ptr(), previous.as_mut_ptr());
+/// If one of these is blocked, a fault ends the process without running its crash handler.
+const FAULT_SIGNALS: [c_int; 7] = [
+    libc::SIGABRT,
+    libc::SIGBUS,
+    libc::SIGFPE,
+    libc::SIGILL,
+    libc::SIGSEGV,
+    libc::SIGSYS,
+    libc::SIGTRAP,
+];
+
+/// A failed write raises these, and by default they end the process.
+const WRITE_SIGNALS: [c_int; 2] = [libc::SIGPIPE, libc::SIGXFSZ];
+
+/// The signals that a thread blocks.
+#[derive(Clone, Copy)]
+pub struct SignalMask(libc::sigset_t);
+
+impl SignalMask {
+    /// The mask of the calling thread.
+    pub fn current() -> SignalMask {
+        SignalMask::empty().apply(libc::SIG_BLOCK)
     }
-    let result = body();
-    // SAFETY: `previous` was filled in above.
-    unsafe { libc::pthread_sigmask(libc::SIG_SETMASK, previous.as_ptr(), std::ptr::null_mut()) };
-    result
+
+    /// Gives the calling thread this mask, except that it blocks SIGPIPE and SIGXFSZ, and no fault
+    /// signal. Returns the previous mask.
+    pub fn adopt(self) -> SignalMask {
+        self.with(&WRITE_SIGNALS).without(&FAULT_SIGNALS).apply(libc::SIG_SETMASK)
+    }
+
+    fn empty() -> SignalMask {
+        let mut set = MaybeUninit::zeroed();
+        // SAFETY: the set is valid for writing, and consists of integers.
+        unsafe {
+            libc::sigemptyset(set.as_mut_ptr());
+            SignalMask(set.assume_init())
+        }
+    }
+
+    fn full() -> SignalMask {
+        let mut mask = SignalMask::empty();
+        // SAFETY: the set is valid for writing.
+        unsafe { libc::sigfillset(&mut mask.0) };
+        mask
+    }
+
+    fn with(mut self, signals: &[c_int]) -> SignalMask {
+        for signal in signals {
+            // SAFETY: the set is initialised.
+            unsafe { libc::sigaddset(&mut self.0, *signal) };
+        }
+        self
+    }
+
+    fn without(mut self, signals: &[c_int]) -> SignalMask {
+        for signal in signals {
+            // SAFETY: the set is initialised.
+            unsafe { libc::sigdelset(&mut self.0, *signal) };
+        }
+        self
+    }
+
+    /// Changes the mask of the calling thread, and returns the previous one.
+    fn apply(self, how: c_int) -> SignalMask {
+        let mut previous = SignalMask::empty();
+        // SAFETY: both sets are initialised. The call fails only for an unknown `how`.
+        unsafe { libc::pthread_sigmask(how, &self.0, &mut previous.0) };
+        previous
+    }
+}
+
+/// Runs `body` with all signals but faults blocked, and discards a SIGXFSZ that it raises. Threads
+/// that start meanwhile inherit the mask, including those of other libraries.
+///
+/// Every write to a file runs inside it, because the calling thread may be the program's.
+pub fn with_signals_blocked<R>(body: impl FnOnce() -> R) -> R {
+    let _restore = RestoreMask(SignalMask::full().adopt());
+    body()
+}
+
+struct RestoreMask(SignalMask);
+
+impl Drop for RestoreMask {
+    fn drop(&mut self) {
+        let RestoreMask(previous) = self;
+        // macOS has no `sigtimedwait`, and sends the signal to the process instead of the thread.
+        #[cfg(target_os = "linux")]
+        // SAFETY: the sets are initialised, a `timespec` of zeros is valid, and the pointer for the
+        // signal's details may be null.
+        unsafe {
+            if libc::sigismember(&previous.0, libc::SIGXFSZ) == 0 {
+                let raised = SignalMask::empty().with(&[libc::SIGXFSZ]);
+                libc::sigtimedwait(&raised.0, std::ptr::null_mut(), &std::mem::zeroed());
+            }
+        }
+        previous.apply(libc::SIG_SETMASK);
+    }
 }
 
 /// A monotonic time that also advances while the host is suspended.

@@ -126,6 +126,25 @@ fn unless_closed(set: io::Result<()>) -> io::Result<()> {
     }
 }
 
+/// Repeats an interrupted `call` with the time that is left. With the whole timeout each time, it
+/// would never time out in a program that receives periodic signals.
+#[allow(clippy::disallowed_methods)] // A socket uses the real clock.
+fn resume_after_signals(
+    timeout: Duration,
+    mut call: impl FnMut(Duration) -> io::Result<usize>,
+) -> io::Result<usize> {
+    // A timeout of zero would mean none.
+    let (start, mut left) = (Instant::now(), timeout.max(Duration::from_micros(1)));
+    while left >= Duration::from_micros(1) {
+        match call(left) {
+            Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+            result => return result,
+        }
+        left = timeout.saturating_sub(start.elapsed());
+    }
+    Err(io::ErrorKind::WouldBlock.into())
+}
+
 #[allow(clippy::disallowed_methods)] // A socket uses the real clock.
 impl Stream for Blocking {
     fn prepare(&self) -> io::Result<()> {
@@ -137,14 +156,17 @@ impl Stream for Blocking {
     }
 
     fn read(&mut self, buffer: &mut [u8], timeout: Duration) -> io::Result<usize> {
-        // A timeout of zero would mean none.
-        unless_closed(self.0.set_read_timeout(Some(timeout.max(Duration::from_micros(1)))))?;
-        self.0.read(buffer)
+        resume_after_signals(timeout, |left| {
+            unless_closed(self.0.set_read_timeout(Some(left)))?;
+            self.0.read(buffer)
+        })
     }
 
     fn write(&mut self, bytes: &[u8], timeout: Duration) -> io::Result<usize> {
-        unless_closed(self.0.set_write_timeout(Some(timeout.max(Duration::from_micros(1)))))?;
-        self.0.send_with_flags(bytes, SEND_FLAGS)
+        resume_after_signals(timeout, |left| {
+            unless_closed(self.0.set_write_timeout(Some(left)))?;
+            self.0.send_with_flags(bytes, SEND_FLAGS)
+        })
     }
 
     fn has_input(&self) -> bool {
@@ -159,5 +181,17 @@ impl Stream for Blocking {
 
     fn try_clone(&self) -> io::Result<Box<dyn Stream>> {
         Ok(Box::new(Blocking(CloseOnFork::create(|| self.0.try_clone())?)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_call_that_is_interrupted_again_and_again_still_times_out() {
+        let interrupted = |_| Err(io::ErrorKind::Interrupted.into());
+        let error = resume_after_signals(Duration::from_millis(1), interrupted).unwrap_err();
+        assert_eq!(error.kind(), io::ErrorKind::WouldBlock);
     }
 }

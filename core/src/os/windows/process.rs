@@ -6,6 +6,19 @@ use std::time::Duration;
 use windows_sys::Win32::System::LibraryLoader::*;
 use windows_sys::Win32::System::SystemInformation::GetTickCount64;
 
+#[derive(Clone, Copy)]
+pub struct SignalMask;
+
+impl SignalMask {
+    pub fn current() -> SignalMask {
+        SignalMask
+    }
+
+    pub fn adopt(self) -> SignalMask {
+        self
+    }
+}
+
 pub fn with_signals_blocked<R>(body: impl FnOnce() -> R) -> R {
     body()
 }

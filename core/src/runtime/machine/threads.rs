@@ -15,6 +15,7 @@ use super::queue::MachineQueue;
 use crate::deliberate::{is_on, Bug};
 use crate::machine::ThreadPool;
 use crate::os::lock::{Condvar, Mutex};
+use crate::os::process::SignalMask;
 use crate::types::error::Result;
 
 /// Limit on the threads of a pool. If this many callbacks block at the same time, other groups are
@@ -119,7 +120,8 @@ impl Pool {
 
     fn add_thread(self: &Arc<Pool>) -> Result<()> {
         let threads = self.clone();
-        let thread = spawn("libraft-apply", move || threads.run())?;
+        // The caller runs the event loop, so it has the node's mask.
+        let thread = spawn("libraft-apply", SignalMask::current(), move || threads.run())?;
         self.state.lock().threads.push(thread);
         Ok(())
     }

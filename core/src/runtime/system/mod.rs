@@ -11,6 +11,7 @@ use std::time::{Duration, Instant, SystemTime};
 
 use crate::os::lock::Mutex;
 pub use crate::os::lock::Signal;
+use crate::os::process::SignalMask;
 use crate::types::error::Result;
 
 /// Time and threads.
@@ -68,10 +69,24 @@ impl Wake for mio::Waker {
 }
 
 /// The real operating system.
-#[derive(Default)]
 pub(crate) struct OperatingSystem {
     /// Threads that are not joined yet.
     threads: Mutex<Vec<JoinHandle<()>>>,
+    signal_mask: SignalMask,
+}
+
+impl OperatingSystem {
+    /// Its threads take `signal_mask`, whichever thread starts them.
+    pub(crate) fn new(signal_mask: SignalMask) -> OperatingSystem {
+        OperatingSystem { threads: Mutex::default(), signal_mask }
+    }
+}
+
+impl Default for OperatingSystem {
+    /// With the signal mask of the calling thread.
+    fn default() -> OperatingSystem {
+        OperatingSystem::new(SignalMask::current())
+    }
 }
 
 #[allow(clippy::disallowed_methods)] // Here, and only here, the runtime reads the clock.
@@ -93,7 +108,7 @@ impl System for OperatingSystem {
     }
 
     fn spawn(&self, name: &'static str, body: Box<dyn FnOnce() + Send>) -> Result<()> {
-        let thread = spawn::spawn(name, body)?;
+        let thread = spawn::spawn(name, self.signal_mask, body)?;
         let mut threads = self.threads.lock();
         threads.retain(|thread| !thread.is_finished());
         threads.push(thread);

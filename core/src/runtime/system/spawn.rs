@@ -1,11 +1,10 @@
-//! How the library starts its threads: with a name, with all signals blocked, and marked as the
-//! library's own.
+//! How the library starts its threads: with a name and a signal mask, and marked as its own.
 
 use std::cell::Cell;
 use std::thread::{Builder, JoinHandle};
 
 use crate::diagnostics::logging::{log_origin, with_log_origin};
-use crate::os::process::{keep_loaded, with_signals_blocked};
+use crate::os::process::{keep_loaded, with_signals_blocked, SignalMask};
 use crate::types::error::{Error, Result};
 
 thread_local! {
@@ -17,18 +16,21 @@ pub fn is_library_thread() -> bool {
     OURS.with(Cell::get)
 }
 
-/// Starts a thread that receives no signals, so that the program's signal handlers run on the
-/// program's threads.
+/// Starts a thread that may run callbacks. `mask` is that of the thread that opened the node, which
+/// need not be the caller.
 pub(in crate::runtime) fn spawn(
     name: &str,
+    mask: SignalMask,
     body: impl FnOnce() + Send + 'static,
 ) -> Result<JoinHandle<()>> {
     keep_loaded();
     let origin = log_origin();
     let with_mark = move || {
+        mask.adopt();
         OURS.with(|ours| ours.set(true));
         with_log_origin(origin, body);
     };
+    // The thread must receive no signal before it has its mask.
     let spawned = with_signals_blocked(|| Builder::new().name(name.to_string()).spawn(with_mark));
     spawned.map_err(|error| Error::of_system(format!("cannot start the thread {name}"), &error))
 }
