@@ -68,7 +68,7 @@ static void a_directory_that_this_user_cannot_write_is_refused(void) {
     libraft_node_options options = node_options(1, directory);
     libraft_node *node = NULL;
     const char *codes = getenv("LIBRAFT_TEST_CODES");
-    int record = codes == NULL ? -1 : open(codes, O_WRONLY | O_APPEND);
+    int record = codes == NULL ? -1 : open(codes, O_WRONLY | O_APPEND | O_CREAT, 0600);
     alarm(30);
     CHECK(geteuid() != 0 || (setgid(65534) == 0 && setuid(65534) == 0));
     CHECK_EQ(libraft_node_open(&options, &node, NULL), LIBRAFT_ERR_PERMISSION_DENIED);

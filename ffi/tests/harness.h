@@ -55,7 +55,7 @@
 
 #define OK(call) EXPECT(LIBRAFT_OK, call)
 
-/* Writes the code to a file, from which ffi/tests/run finds the codes that no test observes. */
+/* Writes the code to a file, from which ctest finds the codes that no test observes. */
 static inline void record_code(int32_t code) {
   const char *path = getenv("LIBRAFT_TEST_CODES");
   if (code != LIBRAFT_OK && path != NULL) {
@@ -234,8 +234,8 @@ static inline libraft_state_machine memory_machine(memory *m) {
   return machine;
 }
 
-/* Nodes and groups. Data directories are created under the working directory, which
- * ffi/tests/run removes. */
+/* Nodes and groups. Data directories are created under the working directory, which ctest
+ * empties. */
 
 static inline const char *fresh_directory(void) {
   static int count;

@@ -25,7 +25,7 @@ using namespace std::chrono_literals;
 inline constexpr std::chrono::seconds timeout = 60s;
 
 /// Returns the name of a folder that does not exist yet. It is relative to the working directory,
-/// which run-tests removes.
+/// which ctest empties.
 inline std::string fresh_directory() {
   static int count = 0;
   const std::string name = "data-" + std::to_string(count++);

@@ -1,5 +1,5 @@
 /* Library defects, injected by the feature `injected-faults`. The library reports each to the host
- * with its error code, and the host keeps running. See ffi/tests/run --asan. */
+ * with its error code, and the host keeps running. See the CMake preset asan. */
 #include "harness.h"
 
 /* See ffi/src/injected_faults.rs. */

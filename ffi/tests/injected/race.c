@@ -1,6 +1,6 @@
 /* An injected defect: two threads of the host access a variable without synchronisation.
  * ThreadSanitizer must report this race, although one of the threads belongs to the library, and
- * must report nothing else. See ffi/tests/run --tsan. */
+ * must report nothing else. See the CMake preset tsan. */
 #include "harness.h"
 
 static uint64_t unguarded;

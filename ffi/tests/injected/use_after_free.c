@@ -1,6 +1,6 @@
 /* An injected defect: the host frees the data of a proposal before the library has copied it.
  * Rust code reads the data, so a report proves that the Rust code is instrumented. See
- * ffi/tests/run --asan. */
+ * the CMake preset asan. */
 #include "harness.h"
 
 int main(void) {

@@ -1,6 +1,6 @@
 /* Memory use does not grow, however many proposals, batches, completions, errors and snapshots
  * there are. LIBRAFT_MEMORY_PROPOSALS sets the number of proposals; the default is a million.
- * ffi/tests/run --memory runs this program. */
+ * The CMake preset long runs this program. */
 #include "../../../tests/rig/allocated.h"
 #include "../harness.h"
 
