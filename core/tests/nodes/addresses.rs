@@ -141,7 +141,9 @@ fn open_empty(folder: &Folder, node_id: u64, options: GroupOptions) -> Member {
 fn a_new_node_is_added_although_the_removed_one_with_its_id_still_runs() {
     let folder = Folder::with_key();
     folder.expect_elections();
-    let mut members = cluster(&folder, 3, |_| Behaviour::default());
+    // Otherwise the old process would be readmitted whenever the new one is slow to answer.
+    let options = |options| GroupOptions { refuse_emptied_nodes: true, ..options };
+    let mut members = crate::support::cluster_with(&folder, 3, |_| Behaviour::default(), options);
     change_at_leader(&members, &[Change::remove(3)]);
     let removed = members.pop().unwrap();
     eventually("the end of all connections to the removed node", || {

@@ -122,15 +122,13 @@ fn uncollected_completions_count_against_the_limit_on_what_is_pending() {
         .unwrap();
     eventually("the first entry to be applied", || (probe.texts().len() == 1).then_some(()));
     let mut accepted = Vec::new();
-    let started = Instant::now();
-    // Entries are applied at once, but the completion thread is blocked, so no
-    // completion is delivered.
-    while started.elapsed() < Duration::from_millis(500) {
+    // Each entry is applied, but the completion thread is blocked, so no completion is delivered.
+    for _ in 0..20 {
         let (callback, receiver) = callback();
         if group.propose(b"x").on_complete(callback).is_ok() {
             accepted.push(receiver);
         }
-        std::thread::yield_now();
+        eventually("the entry", || (probe.texts().len() > accepted.len()).then_some(()));
     }
     assert!((9..=10).contains(&accepted.len()), "{} were accepted", accepted.len());
     release.send(()).unwrap();

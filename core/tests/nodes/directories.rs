@@ -367,6 +367,8 @@ fn a_member_that_has_lost_its_snapshot_directory_keeps_its_vote_by_the_advice_of
     assert!(!refused.message.contains("lost its votes and entries"), "{refused}");
 
     fs::copy(folder.node(3).join("identity"), snapshots.join("identity")).unwrap();
+    // It asks for the state once in each election timeout.
+    folder.expect_elections();
     let back = reopen(&folder, 3, group_options(&[]), Behaviour::default());
     propose(&members[0].group, "later").unwrap();
     eventually("the state", || (back.probe.texts().len() == 6).then_some(()));

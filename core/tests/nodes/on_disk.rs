@@ -306,6 +306,8 @@ fn fetches_the_state_after(lose: impl FnOnce(&Path, &[u8])) {
 #[test]
 fn a_member_that_was_away_reuses_its_old_state_and_is_sent_what_differs() {
     let folder = Folder::new();
+    // Two transfers to one member are an election timeout apart.
+    folder.expect_elections();
     let leader = to_grow(&folder);
     for seed in 0..20 {
         propose(&leader.group, &large(seed)).unwrap();
@@ -390,6 +392,8 @@ fn the_old_state_is_saved_once_although_the_leader_changes_meanwhile() {
 fn the_save_of_the_old_state_ends_with_the_removal_of_its_member() {
     let folder = Folder::new();
     let members = with_one_left_behind(&folder);
+    // A member that gets no entries learns of its removal when it campaigns.
+    folder.expect_elections();
     let (machine, seen) = FileMachine::open(&state_file(&folder, 3));
     let gate = seen.lock().unwrap().save_gate.clone();
     let held = gate.lock().unwrap();
@@ -493,12 +497,17 @@ fn a_transfer_is_not_restarted_for_the_one_that_its_sender_began_in_an_earlier_t
 #[test]
 fn a_leader_that_cannot_save_its_state_for_a_member_says_so_and_lets_another_one_lead() {
     let folder = Folder::new();
+    folder.expect_elections();
     let members = with_one_left_behind(&folder);
-    let leader = members.iter().find(|member| status(&member.group).role == Role::Leader).unwrap();
-    leader.seen.lock().unwrap().fails_to_save = true;
+    members.iter().for_each(|member| member.seen.lock().unwrap().fails_to_save = true);
     let behind = OnDisk::reopen(&folder, 3);
-    let warning = eventually("a warning", || status(&leader.group).warning);
+    let warning_of = |at: usize| {
+        let warning = status(&members[at].group).warning?;
+        (warning.code == Code::SaveFailed).then_some((at, warning))
+    };
+    let (leader, warning) = eventually("a warning", || (0..2).find_map(warning_of));
     assert!(warning.message.contains("a page is unreadable"), "{warning}");
-    eventually("bad health", || (!leader.node.health().unwrap().healthy).then_some(()));
+    eventually("bad health", || (!members[leader].node.health().unwrap().healthy).then_some(()));
+    members[1 - leader].seen.lock().unwrap().fails_to_save = false;
     eventually("the state", || (behind.texts().len() == 6).then_some(()));
 }

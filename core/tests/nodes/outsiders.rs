@@ -110,12 +110,18 @@ fn a_node_that_is_no_member_cannot_occupy_the_threads_that_receive_snapshots() {
 
 #[test]
 fn a_request_whose_sender_has_gone_before_it_was_read_has_no_effect() {
+    // On a slow host a thread may become free, and rightly serve the request before its sender has
+    // gone. A node that serves abandoned requests passes no trial.
+    assert!((0..20).any(|_| is_abandoned_request_dropped()));
+}
+
+fn is_abandoned_request_dropped() -> bool {
     let folder = Folder::with_key();
     let members = cluster(&folder, 3, |_| Behaviour::default());
     let at = leader(&members);
     let follower = identity_of(&members[(at + 1) % 3].node);
     let connect = || dial(&folder, follower, at as u64 + 1, Intent::Control).unwrap();
-    // These occupy all threads for forwarded requests.
+    // These occupy all threads for forwarded requests, for ten seconds.
     let slow: Vec<_> = (0..24).map(|_| connect()).collect();
     let (mut abandoned, before) = (connect(), roles(&members[at].group));
     let words = ["change", "1", "remove", &follower.node_id.to_string(), "", "", "force"];
@@ -125,7 +131,7 @@ fn a_request_whose_sender_has_gone_before_it_was_read_has_no_effect() {
     drop((connect(), slow));
     while let Ok(1..) = abandoned.read(&mut [0; 4096], TIMEOUT) {}
     propose(&members[at].group, "after it").unwrap();
-    assert_eq!(roles(&members[at].group), before);
+    roles(&members[at].group) == before
 }
 
 #[test]

@@ -92,15 +92,15 @@ fn a_batch_completes_once_with_the_results_in_its_order() {
 
 #[test]
 fn a_proposal_from_its_own_completion_repeats_for_ever_without_a_thread_of_the_program() {
-    fn next(group: libraft::Group, left: u32, done: mpsc::Sender<()>) {
+    fn next(group: libraft::Group, left: u32, done: mpsc::Sender<u32>) {
         let again = group.clone();
         group
             .propose(b"again")
             .on_complete_quick(move |result| {
                 result.unwrap();
-                match left {
-                    0 => done.send(()).unwrap(),
-                    _ => next(again, left - 1, done),
+                done.send(left).unwrap();
+                if left > 0 {
+                    next(again, left - 1, done);
                 }
             })
             .unwrap();
@@ -109,7 +109,7 @@ fn a_proposal_from_its_own_completion_repeats_for_ever_without_a_thread_of_the_p
     let members = cluster(&folder, 3, |_| Behaviour { quick: true, ..Behaviour::default() });
     let (sender, receiver) = mpsc::channel();
     next(members[leader(&members)].group.clone(), 500, sender);
-    receiver.recv_timeout(TIMEOUT).unwrap();
+    while receiver.recv_timeout(TIMEOUT).unwrap() > 0 {}
 }
 
 #[test]

@@ -236,6 +236,8 @@ fn without_node_3(folder: &Folder, storages: &[Arc<Gate>; 3]) -> Vec<Member> {
 /// Node 3 catches up, although the leader's storage has a fault.
 fn catches_up_despite(fault: fn(&Gate)) {
     let folder = Folder::new();
+    // The leader gives way after its transfers have failed for an election timeout.
+    folder.expect_elections();
     let storages = [Gate::new(&folder), Gate::new(&folder), Gate::new(&folder)];
     let members = without_node_3(&folder, &storages);
     fault(&storages[leader(&members)]);
