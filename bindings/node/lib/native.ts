@@ -5,7 +5,6 @@
  */
 
 import type { Backup, BackupList } from './backup';
-import { loadBinary } from './binary';
 import type { CatalogGroup } from './catalog';
 import type { Health } from './health';
 import type { Code, Leader, Outcome } from './interface/error';
@@ -255,4 +254,5 @@ interface Native {
   generateClusterKey(): string | NativeError;
 }
 
-export const native = loadBinary() as Native;
+// @napi-rs/cli generates this loader: see build.mjs.
+export const native = require('./binding.js') as Native;

@@ -1,6 +1,6 @@
 'use strict';
 
-// Run by memory.test.js with `--expose-gc`: node memory.js DIRECTORY PROPOSALS ALLOCATED. The last
+// Run by memory.slow.js with `--expose-gc`: node memory.js DIRECTORY PROPOSALS ALLOCATED. The last
 // argument is tests/rig/allocated.c, compiled as a module. Prints the least memory, in bytes, that
 // was in use in each tenth of the run.
 

@@ -1,6 +1,6 @@
 'use strict';
 
-// A worker of `node:cluster` for store-workers.test.js: node store-worker.js OPTIONS_AS_JSON. It
+// A worker of `node:cluster` for store-workers.slow.js: node store-worker.js OPTIONS_AS_JSON. It
 // answers each message `{ id, command, argument }` with `{ id, result }`. Any error ends it.
 
 const { Operation, Store } = require('libraft');

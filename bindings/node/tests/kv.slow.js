@@ -5,6 +5,7 @@
 const assert = require('node:assert/strict');
 const { spawn } = require('node:child_process');
 const { once } = require('node:events');
+const { symlinkSync } = require('node:fs');
 const { connect, createServer } = require('node:net');
 const { join } = require('node:path');
 const { createInterface } = require('node:readline');
@@ -39,10 +40,12 @@ class Kv {
     const args = Object.entries({ clients: kv.port, ...options }).flatMap(([name, values]) =>
       [values].flat().flatMap((value) => [`--${name}`, String(value)]),
     );
+    const modules = folder(t);
+    symlinkSync(join(__dirname, '..'), join(modules, 'libraft'));
     kv.process = spawn(process.execPath, [PROGRAM, ...args], {
       stdio: ['ignore', 'pipe', 'inherit'],
       // Programs that import `libraft` get the package under test.
-      env: { ...process.env, NODE_PATH: join(ROOT, 'target/node/modules') },
+      env: { ...process.env, NODE_PATH: modules },
     });
     const exited = once(kv.process, 'exit');
     cleanup(t, async () => {

@@ -8,7 +8,6 @@ const { promisify } = require('node:util');
 const { folder } = require('./support.js');
 
 const MEBIBYTE = 1 << 20;
-/** `make soak-bindings` makes ten million. */
 const PROPOSALS = process.env.LIBRAFT_MEMORY_PROPOSALS ?? '1000000';
 
 test('no memory stays behind with proposals, callbacks, errors and snapshots', async (t) => {
