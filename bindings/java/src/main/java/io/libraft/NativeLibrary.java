@@ -32,7 +32,7 @@ final class NativeLibrary {
     /** Names the folder for copies of the library files, which cannot be loaded from a jar. */
     private static final String FOLDER = "io.libraft.tmpdir";
 
-    // The resources, as `stage-native` makes them.
+    // The resources, as pom.xml makes them.
     private static final String LINK = "liblibraft_java_link.so";
 
     /** The name under which the link looks for the library. */

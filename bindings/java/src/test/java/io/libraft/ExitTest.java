@@ -3,6 +3,7 @@ package io.libraft;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -18,8 +19,10 @@ import java.nio.file.Path;
 import java.util.List;
 
 /** How a JVM ends while a node is open: the exit cases of the conformance driver. */
+@Tag("slow")
 class ExitTest {
-    private static final String DRIVER = Programs.ROOT.resolve("target/java-driver").toString();
+    private static final String DRIVER =
+            Programs.binding() + ":" + Programs.ROOT.resolve("target/java/test-classes");
 
     private static List<String> driver(String name) {
         return List.of(

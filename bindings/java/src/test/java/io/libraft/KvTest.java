@@ -3,6 +3,7 @@ package io.libraft;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 import java.io.IOException;
@@ -15,6 +16,7 @@ import java.nio.file.Path;
 import java.util.List;
 
 /** Runs one process of the example, and talks to it over its protocol. The demo runs several. */
+@Tag("slow")
 class KvTest {
     @Test
     void itKeepsValuesAndExitsCleanlyOnRequest() throws Exception {
@@ -56,7 +58,7 @@ class KvTest {
     }
 
     private static String classes() {
-        return Programs.binding() + ":" + Programs.ROOT.resolve("target/java-kv");
+        return Programs.binding() + ":" + Programs.ROOT.resolve("target/java/test-classes");
     }
 
     private static Process start(Path folder, int port) throws Exception {

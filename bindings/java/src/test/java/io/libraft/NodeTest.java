@@ -7,6 +7,7 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertSame;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 import java.nio.file.Path;
@@ -17,6 +18,7 @@ import java.util.concurrent.TimeUnit;
 
 class NodeTest {
     @Test
+    @Tag("smoke")
     void proposalsAreAppliedAndSurviveAReopen() throws Exception {
         Ledger first = new Ledger();
         OneNode one = new OneNode(first).ready();

@@ -3,6 +3,7 @@ package io.libraft;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 import java.nio.file.Path;
@@ -12,6 +13,7 @@ import java.util.List;
 import java.util.concurrent.TimeUnit;
 
 /** Applications in a container, which stops them and starts them again. */
+@Tag("slow")
 class ReloadTest {
     private static final String TESTS =
             Programs.ROOT.resolve("target/java/test-classes").toString();

@@ -2,6 +2,7 @@ package io.libraft;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -19,6 +20,7 @@ import java.util.logging.Logger;
 
 /** Stores in processes of their own: how these end, and what a small heap can take. */
 @Timeout(120)
+@Tag("slow")
 class StoreExitTest {
     @ParameterizedTest
     @CsvSource({"return, 0", "exit, 3"})

@@ -15,7 +15,7 @@ import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicBoolean;
 
 /**
- * Checks that blocking calls release the carrier of a virtual thread. {@code test-virtual-threads}
+ * Checks that blocking calls release the carrier of a virtual thread. {@code VirtualThreadTest}
  * runs it on a newer Java, with a single carrier.
  */
 final class VirtualThreadProgram {
