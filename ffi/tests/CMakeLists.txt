@@ -14,7 +14,7 @@ set(LIBRAFT_TEST_SANITIZER "" CACHE STRING "address or thread")
 set(CMAKE_C_EXTENSIONS OFF)
 # Otherwise compilers hide the warnings in our headers.
 set(CMAKE_NO_SYSTEM_FROM_IMPORTED ON)
-add_compile_options(-Wall -Wextra -pedantic -Werror)
+add_compile_options(-Wall -Wextra -pedantic -Werror -pthread)
 link_libraries(-pthread ${CMAKE_DL_LIBS})
 
 # Each test has a folder of its own in `data`. To keep it for debugging, pass ctest `-FC data`.
