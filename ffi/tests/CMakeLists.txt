@@ -80,12 +80,14 @@ if(LIBRAFT_TEST_SANITIZER STREQUAL address)
     COMMAND "${CMAKE_COMMAND}" -E copy_if_different "${instrumented}" "${loaded}"
     BYPRODUCTS "${loaded}" WORKING_DIRECTORY "${PROJECT_SOURCE_DIR}" USES_TERMINAL VERBATIM)
   set(library asan_library)
-  add_library(asan_library INTERFACE)
+  add_library(asan_library SHARED IMPORTED)
+  set_target_properties(asan_library PROPERTIES
+    IMPORTED_LOCATION "${loaded}" IMPORTED_SONAME libraft.so.1)
   add_dependencies(asan_library asan_cargo)
   target_include_directories(asan_library INTERFACE "${PROJECT_SOURCE_DIR}/include")
   target_compile_options(asan_library INTERFACE -fsanitize=address)
   target_link_libraries(asan_library INTERFACE
-    -rdynamic -Wl,--whole-archive "${runtime}" -Wl,--no-whole-archive "${loaded}" m rt)
+    -rdynamic -Wl,--whole-archive "${runtime}" -Wl,--no-whole-archive m rt)
   # sled's threads outlive main, and still hold memory.
   set(sanitizer_options ASAN_OPTIONS=detect_leaks=0)
   add_test_program(c-defects c injected/defects.c)
