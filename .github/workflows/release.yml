@@ -1,7 +1,7 @@
 # Builds the packages of a release on Linux, and runs the first programs on each real system.
 # It publishes nothing.
 #
-# This workflow has not run yet. It has only been checked with actionlint (`make test-workflows`).
+# This workflow has not run yet. It has only been checked with actionlint.
 name: release
 
 on:
@@ -19,18 +19,18 @@ defaults:
 jobs:
   dist:
     runs-on: ubuntu-24.04
-    timeout-minutes: 240
+    timeout-minutes: 360
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-java@v4
         with: {distribution: temurin, java-version: "17"}
       - uses: actions/setup-node@v4
         with: {node-version: "20"}
-      - run: make dist LTO=yes
+      - run: make dist
       - uses: actions/upload-artifact@v4
         with:
           name: dist
-          path: target/dist
+          path: target/packages
           if-no-files-found: error
 
   host:
@@ -50,7 +50,7 @@ jobs:
       - run: git config --global core.autocrlf false
       - uses: actions/checkout@v4
       - uses: actions/download-artifact@v4
-        with: {name: dist, path: target/dist}
+        with: {name: dist, path: target/packages}
       - uses: actions/setup-python@v5
         with: {python-version: "3.12"}
       - uses: actions/setup-node@v4
@@ -59,13 +59,13 @@ jobs:
         with: {distribution: temurin, java-version: "17"}
       - if: runner.os == 'Windows'
         run: choco install --no-progress --yes pkgconfiglite
-      - run: tests/packages/install/first-programs target/dist ${{ matrix.target }}
+      - run: tests/packages/install/first-programs target/packages ${{ matrix.target }}
         env: {CC: gcc, PYTHON: python}
       - if: matrix.target == 'x86_64-unknown-linux-gnu'
         uses: actions/setup-python@v5
         with: {python-version: "3.14t"}
       - if: matrix.target == 'x86_64-unknown-linux-gnu'
-        run: tests/packages/install/first-programs target/dist ${{ matrix.target }} python
+        run: tests/packages/install/first-programs target/packages ${{ matrix.target }} python
         env: {PYTHON: python}
 
   # The actions themselves need a newer glibc, so only the last step runs in the container.
@@ -90,7 +90,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - uses: actions/download-artifact@v4
-        with: {name: dist, path: target/dist}
+        with: {name: dist, path: target/packages}
       - name: Run the first programs in ${{ matrix.image }}
         run: |
           docker run --rm --interactive --volume "$PWD:/src:ro" --workdir /src \
@@ -98,13 +98,13 @@ jobs:
           case $TARGET in
             *-musl)
               apk add bash build-base cmake pkgconf python3 nodejs npm openjdk17-jdk </dev/null
-              tests/packages/install/first-programs target/dist "$TARGET" </dev/null
+              tests/packages/install/first-programs target/packages "$TARGET" </dev/null
               ;;
             *)
               test "$(getconf GNU_LIBC_VERSION)" = "glibc 2.17"
               conda create --yes --name first python=3.12 nodejs=20 openjdk=17 \
                   c-compiler sysroot_linux-64=2.17 cmake make pkg-config </dev/null
-              conda run --name first tests/packages/install/first-programs target/dist "$TARGET" </dev/null
+              conda run --name first tests/packages/install/first-programs target/packages "$TARGET" </dev/null
               ;;
           esac
           END
