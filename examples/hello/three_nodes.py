@@ -1,5 +1,6 @@
 import sys
 import time
+from contextlib import suppress
 
 import libraft
 
@@ -20,10 +21,12 @@ class Counter(libraft.StateMachine):
 
 
 me, counter = int(sys.argv[1]), Counter()
-with libraft.Node.open(
+node = libraft.Node.open(
     cluster="hello", node_id=me, directory=f"data-{me}", listen_address=MEMBERS[me]
-) as node:
+)
+with suppress(KeyboardInterrupt), node:
     group = node.start_group(1, counter, initial_members=MEMBERS)
+    print("waiting for nodes", [other for other in MEMBERS if other != me], flush=True)
     while True:
         try:
             group.propose(b"+1").result()  # durable on a majority, and applied here

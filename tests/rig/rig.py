@@ -212,6 +212,10 @@ class Process:
         """Sends SIGTERM, waits until the process has exited, and returns its exit status."""
         return self._stop(signal.SIGTERM)
 
+    def interrupt(self) -> int:
+        """Like `terminate`, with the signal of Ctrl-C."""
+        return self._stop(signal.SIGINT)
+
     def wait_for(self, what: str, condition: Callable[[], _Result | None]) -> _Result:
         """Like the function `wait_for`, but fails as soon as the process exits. The error quotes
         the end of the process's output."""
