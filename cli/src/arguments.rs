@@ -312,34 +312,6 @@ pub enum Command {
   raftctl bench --rows sustained --rounds 1                  the sustained rows, once
   raftctl bench --base old/raftctl --json > results.json     all rows, beside another build")]
     Bench(BenchOptions),
-    /// Measure how quickly a state reaches a new member, and what a backup costs
-    BenchSnapshots {
-        /// Where to put the data
-        #[arg(long, default_value = "target/bench", value_name = "DIR")]
-        directory: PathBuf,
-        /// The size of the state
-        #[arg(long, default_value_t = 1024, value_parser = clap::value_parser!(u64).range(1..=1 << 20))]
-        state_mib: u64,
-    },
-    /// Measure what many idle groups cost, and how soon they serve after a failure
-    BenchGroups {
-        /// Where to put the data
-        #[arg(long, default_value = "target/bench", value_name = "DIR")]
-        directory: PathBuf,
-        /// How many groups each of the three nodes has
-        #[arg(long, default_value_t = 10_000, value_parser = clap::value_parser!(u64).range(1..=1 << 20))]
-        groups: u64,
-        /// Which kinds of rows to measure
-        #[arg(
-            long,
-            value_delimiter = ',',
-            default_value = "idle,busy,deleted",
-            value_name = "KINDS"
-        )]
-        rows: Vec<GroupRows>,
-    },
-    #[command(hide = true)]
-    BenchGroupsNode { node_id: u64, listen_address: String, directory: PathBuf },
     #[command(hide = true)]
     BenchMember {
         #[arg(allow_hyphen_values = true)]
@@ -449,16 +421,6 @@ pub struct BenchOptions {
     /// Print machine-readable JSON at the end. The tables then go to standard error
     #[arg(long)]
     pub json: bool,
-}
-
-#[derive(Clone, Copy, ValueEnum)]
-pub enum GroupRows {
-    /// Groups form and sleep; then a node is killed, and all restart
-    Idle,
-    /// 48 groups with 64 proposals in flight each, beside one with as many as all of them
-    Busy,
-    /// A catalog creates and deletes the groups
-    Deleted,
 }
 
 #[derive(Clone, Copy, ValueEnum)]

@@ -67,14 +67,3 @@ fn a_base_that_fails_does_not_hide_the_results_of_this_build() {
     assert!(row["base"]["failure"].is_string() && row["base"]["p50_us"].is_null());
     assert!(row["this"]["failure"].is_null() && row["this"]["p50_us"].is_object());
 }
-
-#[test]
-fn many_groups_form_sleep_outlive_a_node_and_restart() {
-    let folder = folder("groups");
-    let mut command = Command::new(RAFTCTL);
-    command.args(["bench-groups", "--groups", "30", "--directory"]).arg(&folder);
-    let output = command.output().unwrap();
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    assert!(String::from_utf8_lossy(&output.stdout).contains("all nodes restart"));
-    fs::remove_dir(&folder).expect("the data is deleted");
-}

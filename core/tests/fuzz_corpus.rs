@@ -1,5 +1,5 @@
 //! Runs the network parsers on valid input from production code, on corrupted copies of it, and on
-//! the inputs that the fuzzer has found (`make fuzz`).
+//! the inputs that the fuzzer has found (`tests/protocol/fuzz/run`).
 
 use std::path::Path;
 

@@ -4,6 +4,9 @@
 //! easier to write in Python: base classes, errors and statuses. `_libraft.pyi` describes this
 //! module for editors and type checkers.
 
+use std::ffi::OsString;
+use std::path::PathBuf;
+
 use pyo3::prelude::*;
 
 use crate::error::OrRaise;
@@ -53,10 +56,17 @@ fn generate_cluster_key(py: Python<'_>) -> PyResult<String> {
     libraft::generate_cluster_key().or_raise(py)
 }
 
+/// Runs the command `raftctl`, and returns its exit code.
+#[pyfunction]
+fn run_raftctl(script: PathBuf, arguments: Vec<OsString>) -> u8 {
+    raftctl::main_in_script(script, arguments)
+}
+
 #[pymodule(gil_used = false)]
 fn _libraft(module: &Bound<'_, PyModule>) -> PyResult<()> {
     module.add_function(wrap_pyfunction!(version, module)?)?;
     module.add_function(wrap_pyfunction!(generate_cluster_key, module)?)?;
+    module.add_function(wrap_pyfunction!(run_raftctl, module)?)?;
     module.add_function(wrap_pyfunction!(lifecycle::close_all_at_exit, module)?)?;
     module.add_function(wrap_pyfunction!(backup::find_backup, module)?)?;
     module.add_function(wrap_pyfunction!(backup::remove_backup, module)?)?;

@@ -9,6 +9,8 @@ import libraft
 import pytest
 from conftest import ALONE, TIMEOUT_S, Counter
 
+pytestmark = pytest.mark.slow
+
 PROGRAM = """
 import atexit, concurrent.futures, os, sys, threading, time
 import libraft

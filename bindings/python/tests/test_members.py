@@ -146,7 +146,7 @@ def test_a_certificate_is_given_as_paths_or_as_contents(
 ) -> None:
     (tmp_path / "names").write_text("subjectAltName=URI:spiffe://tests/1")
     for command in (
-        "req -x509 -newkey ed25519 -nodes -keyout ca.key -out ca.pem -subj /CN=ca",
+        "req -x509 -newkey rsa:2048 -nodes -keyout ca.key -out ca.pem -subj /CN=ca",
         "req -new -newkey ed25519 -nodes -keyout 1.key -out 1.csr -subj /CN=1",
         "x509 -req -in 1.csr -CA ca.pem -CAkey ca.key -set_serial 1 -extfile names -out 1.pem",
     ):

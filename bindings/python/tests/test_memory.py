@@ -5,6 +5,10 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
+
+pytestmark = pytest.mark.slow
+
 PROPOSALS = os.environ.get("LIBRAFT_MEMORY_PROPOSALS", "1000000")
 PROGRAM = Path(__file__).with_name("memory.py")
 

@@ -11,6 +11,8 @@ import pytest
 from conftest import TIMEOUT_S
 from rig import Cluster, Member, wait_for
 
+pytestmark = pytest.mark.slow
+
 README = Path(__file__).resolve().parents[1] / "README.md"
 PROGRAMS = re.findall(r"^```python\n(.*?)^```", README.read_text(), re.S | re.M)
 MIGRATION = Path(__file__).resolve().parents[3] / "docs/coming-from.md"
@@ -40,6 +42,11 @@ def test_the_program_counts_on_when_it_is_run_again(tmp_path: Path, program: str
             check=False,
         )
         assert (done.stdout, done.returncode) == (f"the counter is {count}\n", 0), done.stderr
+
+
+def interrupt_all(members: list[Member]) -> None:
+    """Ctrl-C gives no traceback, also on the last node, which has no quorum."""
+    assert [member.interrupt() for member in members] == [0, 0, 0]
 
 
 def wait_until_all_count_on(members: list[Member]) -> None:
@@ -72,6 +79,7 @@ def test_of_three_nodes_any_one_may_be_killed_and_comes_back(tmp_path: Path, pro
 
         def start(member: Member) -> None:
             member.start(sys.executable, "three.py", member.number, cwd=tmp_path)
+            assert member.read_line() == f"waiting for nodes {sorted({1, 2, 3} - {member.number})}"
 
         for member in members:
             start(member)
@@ -82,6 +90,7 @@ def test_of_three_nodes_any_one_may_be_killed_and_comes_back(tmp_path: Path, pro
             wait_until_all_count_on(members)
             start(member)
             wait_until_all_count_on(members)
+        interrupt_all(members)
 
 
 def test_the_job_of_three_stores_moves_on_when_its_node_is_killed(tmp_path: Path) -> None:
@@ -96,6 +105,7 @@ def test_the_job_of_three_stores_moves_on_when_its_node_is_killed(tmp_path: Path
 
         def start(member: Member) -> None:
             member.start(sys.executable, "three.py", member.number, cwd=tmp_path)
+            assert member.read_line() == f"waiting for nodes {sorted({1, 2, 3} - {member.number})}"
 
         def counts(member: Member) -> list[int]:
             return [int(count) for count in re.findall(r"the counter is (\d+)\n", member.output())]
@@ -118,6 +128,7 @@ def test_the_job_of_three_stores_moves_on_when_its_node_is_killed(tmp_path: Path
             assert holder.read_line() == flag
         printed = [count for member in members for count in counts(member)]
         assert len(printed) == len(set(printed))
+        interrupt_all(members)
 
 
 @pytest.mark.parametrize("opening", ["with libraft.Store.open(", "libraft.AsyncStore.open("])

@@ -9,6 +9,8 @@ from pathlib import Path
 import pytest
 from conftest import TIMEOUT_S
 
+pytestmark = pytest.mark.slow
+
 TOP = Path(__file__).resolve().parents[3]
 EXAMPLE = TOP / "examples/python/s3"
 SERVER = TOP / "target/tools/bin/s3s-fs"

@@ -9,6 +9,8 @@ from pathlib import Path
 import pytest
 from conftest import TIMEOUT_S, open_store
 
+pytestmark = pytest.mark.slow
+
 # A free-threaded build works only with its own allocator.
 ALLOCATOR = {} if sysconfig.get_config_var("Py_GIL_DISABLED") else {"PYTHONMALLOC": "malloc"}
 PREAMBLE = """

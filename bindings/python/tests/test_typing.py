@@ -8,6 +8,8 @@ from pathlib import Path
 import libraft
 import pytest
 
+pytestmark = pytest.mark.slow
+
 TOP = Path(__file__).resolve().parents[3]
 PACKAGE = Path(libraft.__file__).parent
 

@@ -17,6 +17,8 @@ import libraft
 import pytest
 from rig import ROOT, TIMEOUT_S, Cluster, Process, split_address, wait_for
 
+pytestmark = pytest.mark.slow
+
 WORKER = Path(__file__).with_name("worker.py")
 WORKERS = 4
 CLIENTS = 8

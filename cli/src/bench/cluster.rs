@@ -4,12 +4,10 @@
 use std::process::Command;
 use std::time::Duration;
 
-use libraft_rig::bench::{Answer, Members, Row};
+use libraft_rig::bench::{Answer, Folder, Members, Row, Usage};
 use libraft_rig::{poll, Process, TIMEOUT};
 
 use super::driver::Load;
-use super::folder::Folder;
-use super::usage::Usage;
 use super::{Bench, Outcome};
 
 pub const MEMBERS: usize = 3;

@@ -7,9 +7,8 @@ use std::sync::{Arc, Condvar, Mutex};
 use std::time::{Duration, Instant};
 
 use libraft::{Code, Group};
-use libraft_rig::bench::Answer;
+use libraft_rig::bench::{Answer, Histogram};
 
-use super::histogram::Histogram;
 use super::Outcome;
 
 #[derive(Clone, Copy, PartialEq)]
@@ -86,7 +85,7 @@ impl Run {
             Mode::Batch(count) => count,
             _ => 1,
         };
-        let state = State { window, histogram: Histogram::new(), refused: 0, failure: None };
+        let state = State { window, histogram: Histogram::default(), refused: 0, failure: None };
         Arc::new(Run {
             group,
             payload: vec![0x5a; load.bytes * count],
@@ -342,8 +341,8 @@ mod tests {
     use libraft::{GroupOptions, InitialMember, Node, NodeOptions};
 
     use super::*;
-    use crate::bench::folder::Folder;
     use crate::bench::member::Counter;
+    use libraft_rig::bench::Folder;
 
     #[test]
     fn a_refusal_is_counted_although_the_call_is_repeated() {

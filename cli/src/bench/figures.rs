@@ -1,5 +1,7 @@
 //! The figures that the benchmark reports, and how their turns are summarised and compared.
 
+use libraft_rig::bench::median;
+
 /// The smallest relative difference that is marked. Latencies are precise to 1/64, so their turns
 /// may have no spread at all.
 const DIFFERENCE_MIN: f64 = 0.02;
@@ -110,12 +112,6 @@ impl Figure {
     pub fn is_median(&self) -> bool {
         self.meaning != Incidents
     }
-}
-
-/// The median of at least one value.
-pub fn median(mut values: Vec<f64>) -> f64 {
-    values.sort_by(f64::total_cmp);
-    (values[(values.len() - 1) / 2] + values[values.len() / 2]) / 2.0
 }
 
 #[cfg(test)]

@@ -12,9 +12,9 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use libraft::disk::{DirectWriter, Disk, File, FileSystem, OpenMode, BLOCK_BYTES};
+use libraft_rig::bench::Histogram;
 use libraft_rig::Process;
 
-use super::histogram::Histogram;
 use super::Outcome;
 
 const SPIN: Duration = Duration::from_micros(200);
@@ -29,7 +29,7 @@ pub fn measure_p50_us(directory: &Path, bytes: usize, seconds: f64) -> Outcome<f
     for number in ["1", "2"] {
         let path = directory.join(format!("floor-{number}"));
         let path = path.to_str().ok_or("the directory's name is not UTF-8")?;
-        let mut command = std::process::Command::new(std::env::current_exe()?);
+        let mut command = std::process::Command::new(crate::own_program()?);
         command.args(["bench-floor-peer", path, &bytes]);
         let mut process = Process::piped(command)?;
         let stream = TcpStream::connect(process.read_line(Duration::MAX)?)?;
@@ -38,7 +38,7 @@ pub fn measure_p50_us(directory: &Path, bytes: usize, seconds: f64) -> Outcome<f
         peers.push(Peer { stream, answered: 0 });
         processes.push(process);
     }
-    let mut histogram = Histogram::new();
+    let mut histogram = Histogram::default();
     let started = Instant::now();
     let warm_up = Duration::from_secs_f64(seconds / 4.0);
     let end = Duration::from_secs_f64(seconds) + warm_up;

@@ -133,7 +133,7 @@ fn next_line() -> std::io::Result<Option<String>> {
 }
 
 /// Parses words of the form `<id>=<address>`.
-pub fn initial_members(members: &[&str]) -> Outcome<Vec<InitialMember>> {
+fn initial_members(members: &[&str]) -> Outcome<Vec<InitialMember>> {
     let mut initial_members = Vec::new();
     for member in members {
         let (node_id, address) = member.split_once('=').ok_or("a member is <id>=<address>")?;

@@ -3,27 +3,22 @@
 
 use std::path::{Path, PathBuf};
 
+use libraft_rig::bench::{refuse_memory, Folder};
+
 pub mod checksum;
 pub mod cluster;
 pub mod driver;
 pub mod figures;
 pub mod floor;
-pub mod folder;
-pub mod groups;
-pub mod histogram;
 pub mod loads;
 pub mod member;
 pub mod report;
-pub mod snapshots;
 pub mod steady;
 pub mod sustained;
 pub mod turns;
-pub mod usage;
 
 use crate::arguments::{BenchOptions, BenchRows, Command};
-use crate::os::file_system;
 use crate::Outcome;
-use folder::Folder;
 use report::Report;
 
 /// What all rows of a run share.
@@ -38,11 +33,6 @@ pub struct Bench<'a> {
 pub fn run_command(command: Command) -> Outcome<()> {
     match command {
         Command::Bench(options) => run(&options),
-        Command::BenchSnapshots { directory, state_mib } => snapshots::run(&directory, state_mib),
-        Command::BenchGroups { directory, groups, rows } => groups::run(&directory, groups, &rows),
-        Command::BenchGroupsNode { node_id, listen_address, directory } => {
-            groups::node::run_node(node_id, listen_address, &directory)
-        }
         Command::BenchMember { arguments } => member::run(&arguments),
         Command::BenchFloorPeer { arguments } => floor::run_peer(&arguments),
         _ => Err("this command is no benchmark".into()),
@@ -50,7 +40,7 @@ pub fn run_command(command: Command) -> Outcome<()> {
 }
 
 fn run(options: &BenchOptions) -> Outcome<()> {
-    let mut programs = vec![std::env::current_exe()?];
+    let mut programs = vec![crate::own_program()?];
     if let Some(base) = &options.base {
         let missing = |error| format!("--base {}: {error}", base.display());
         programs.push(base.canonicalize().map_err(missing)?);
@@ -73,17 +63,4 @@ fn run(options: &BenchOptions) -> Outcome<()> {
         }
     }
     report.finish()
-}
-
-/// Refuses an in-memory file system (tmpfs), where a sync costs nothing and the results
-/// would be meaningless.
-fn refuse_memory(directory: &Path) -> Outcome<()> {
-    if file_system(directory)? == "tmpfs" {
-        return Err(format!(
-            "{} lies in memory (tmpfs): name a folder on a disk with --directory",
-            directory.display()
-        )
-        .into());
-    }
-    Ok(())
 }

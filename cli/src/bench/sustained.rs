@@ -4,11 +4,9 @@
 //! Progress is read from the followers while the leader runs the load. That also works with builds
 //! whose leader reports only a steady window, so all builds are measured in the same way.
 
-use std::fs::{self, File};
-use std::io::Write;
-use std::path::Path;
 use std::time::{Duration, Instant};
 
+use libraft_rig::bench::disk_mib_per_second;
 use libraft_rig::TIMEOUT;
 
 use super::cluster::{Cluster, Transport, MEMBERS};
@@ -22,8 +20,6 @@ use super::{turns, Bench, Outcome};
 
 const MIB: usize = 1 << 20;
 const SAMPLE_INTERVAL: Duration = Duration::from_millis(100);
-/// How much is written between two syncs when the disk is measured.
-const DISK_STEP_BYTES: usize = 16 * MIB;
 
 const SUSTAINED: Table = Table {
     kind: "sustained",
@@ -111,24 +107,6 @@ fn rates_of_seconds(samples: &[Sample]) -> Vec<f64> {
         Some((to.mib - from.mib) / (to.seconds - from.seconds))
     });
     rates.collect()
-}
-
-/// The disk's sequential rate: writes about `bytes` to a new file, and syncs after each step.
-pub fn disk_mib_per_second(directory: &Path, bytes: usize) -> Outcome<f64> {
-    let path = directory.join("sequential");
-    let buffer = vec![0x5a; DISK_STEP_BYTES];
-    let steps = bytes.div_ceil(DISK_STEP_BYTES);
-    let mut file = File::create(&path)?;
-    // This also commits the deletion of earlier data, which is not to be measured.
-    file.sync_all()?;
-    let begun = Instant::now();
-    for _ in 0..steps {
-        file.write_all(&buffer)?;
-        file.sync_data()?;
-    }
-    let seconds = begun.elapsed().as_secs_f64();
-    fs::remove_file(path)?;
-    Ok((steps * DISK_STEP_BYTES / MIB) as f64 / seconds)
 }
 
 #[cfg(test)]

@@ -115,9 +115,9 @@ struct Watchdog(Child);
 impl Watchdog {
     fn start(signals: &Signals) -> io::Result<Watchdog> {
         // The link also works after the file was replaced.
-        let program = match cfg!(target_os = "linux") {
+        let program = match cfg!(target_os = "linux") && crate::SCRIPT.get().is_none() {
             true => PathBuf::from("/proc/self/exe"),
-            false => std::env::current_exe()?,
+            false => crate::own_program()?,
         };
         let (mut command, blocked) = (Command::new(program), signals.0);
         command.arg0("raftctl").arg("lock-watchdog").env_remove("LIBRAFT_TIMEOUT").process_group(0);
@@ -207,7 +207,7 @@ pub struct Signals(libc::sigset_t);
 impl Signals {
     const ALL: [i32; 4] = [libc::SIGINT, libc::SIGQUIT, libc::SIGTERM, libc::SIGHUP];
 
-    /// The library's threads have blocked them already.
+    /// Must precede the start of any thread, which would otherwise receive them.
     pub fn block() -> Signals {
         let mut set = MaybeUninit::uninit();
         // SAFETY: `sigemptyset` initialises the set before the other calls read it.

@@ -25,8 +25,6 @@ const URI: u8 = 0x86;
 const ED25519: &[u8] = &[SEQUENCE, 5, OBJECT_ID, 3, 0x2b, 0x65, 0x70];
 const COMMON_NAME: &[u8] = &[OBJECT_ID, 3, 0x55, 0x04, 0x03];
 const SUBJECT_ALTERNATIVE_NAME: &[u8] = &[OBJECT_ID, 3, 0x55, 0x1d, 0x11];
-#[cfg(test)]
-const BASIC_CONSTRAINTS: &[u8] = &[OBJECT_ID, 3, 0x55, 0x1d, 0x13];
 
 /// Issues a certificate for a public key, with `uri` as its only name.
 pub fn issue(authority: &Ed25519KeyPair, public_key: &[u8], uri: &str) -> CertificateDer<'static> {
@@ -36,7 +34,7 @@ pub fn issue(authority: &Ed25519KeyPair, public_key: &[u8], uri: &str) -> Certif
         SEQUENCE,
         &[SUBJECT_ALTERNATIVE_NAME, &[BOOLEAN, 1, 0xff], &value(OCTET_STRING, &[&names])],
     );
-    sign(authority, public_key, &value(SEQUENCE, &[]), &extension)
+    sign(authority, public_key, &extension)
 }
 
 /// The trust anchor for verifying certificates issued by `authority`.
@@ -49,22 +47,9 @@ pub fn trust_anchor(authority: &Ed25519KeyPair) -> TrustAnchor<'static> {
     }
 }
 
-/// The certificate of the authority itself. Nodes do not need it, but openssl does.
-#[cfg(test)]
-pub fn of_authority(authority: &Ed25519KeyPair) -> CertificateDer<'static> {
-    let is_authority = value(SEQUENCE, &[&[BOOLEAN, 1, 0xff]]);
-    let extension = value(
-        SEQUENCE,
-        &[BASIC_CONSTRAINTS, &[BOOLEAN, 1, 0xff], &value(OCTET_STRING, &[&is_authority])],
-    );
-    let subject = value(SEQUENCE, &[&common_name()]);
-    sign(authority, authority.public_key().as_ref(), &subject, &extension)
-}
-
 fn sign(
     authority: &Ed25519KeyPair,
     public_key: &[u8],
-    subject: &[u8],
     extension: &[u8],
 ) -> CertificateDer<'static> {
     let validity = value(
@@ -79,7 +64,7 @@ fn sign(
             ED25519,
             &value(SEQUENCE, &[&common_name()]), // the issuer
             &validity,
-            subject,
+            &value(SEQUENCE, &[]), // the subject
             &value(SEQUENCE, &[&public_key_info(public_key)]),
             &value(EXTENSIONS, &[&value(SEQUENCE, &[extension])]),
         ],
@@ -112,51 +97,4 @@ fn value(tag: u8, parts: &[&[u8]]) -> Vec<u8> {
     }
     parts.iter().for_each(|part| value.extend_from_slice(part));
     value
-}
-
-#[cfg(test)]
-mod tests {
-    use std::io::Write as _;
-    use std::process::Command;
-
-    use ring::signature::Ed25519KeyPair;
-
-    use super::*;
-
-    fn key(seed: u8) -> Ed25519KeyPair {
-        Ed25519KeyPair::from_seed_unchecked(&[seed; 32]).unwrap()
-    }
-
-    /// Uses openssl as the reference implementation.
-    #[test]
-    fn openssl_verifies_the_certificate_and_reads_its_name() {
-        let directory = std::env::temp_dir().join(format!("libraft-der-{}", std::process::id()));
-        std::fs::create_dir_all(&directory).unwrap();
-        let (authority, node) = (key(1), key(2));
-        // A name of more than 127 bytes needs DER's long-form length.
-        for uri in [
-            "libraft://orchard/node/7".to_string(),
-            format!("libraft://{}/node/7", "%20".repeat(128)),
-        ] {
-            let certificate = issue(&authority, node.public_key().as_ref(), &uri);
-            assert!(uri.len() > 100 || certificate.len() < 250, "{} bytes", certificate.len());
-            for (name, der) in [("ca.der", &of_authority(&authority)), ("node.der", &certificate)] {
-                std::fs::File::create(directory.join(name)).unwrap().write_all(der).unwrap();
-            }
-            let run = |arguments: &str| {
-                let mut command = Command::new("openssl");
-                let output =
-                    command.args(arguments.split(' ')).current_dir(&directory).output().unwrap();
-                let text = [output.stdout, output.stderr].concat();
-                let text = String::from_utf8_lossy(&text).into_owned();
-                assert!(output.status.success(), "openssl {arguments}: {text}");
-                text
-            };
-            run("x509 -inform DER -in ca.der -out ca.pem");
-            run("x509 -inform DER -in node.der -out node.pem");
-            run("verify -CAfile ca.pem node.pem");
-            assert!(run("x509 -in node.pem -noout -text").contains(&format!("URI:{uri}")));
-        }
-        std::fs::remove_dir_all(&directory).unwrap();
-    }
 }

@@ -35,6 +35,7 @@ _Relation: TypeAlias = Literal["==", "!=", "<", ">"]
 __all__ = [
     "AwaitedCalls",
     "version",
+    "run_raftctl",
     "close_all_at_exit",
     "find_backup",
     "generate_cluster_key",
@@ -71,6 +72,9 @@ def generate_cluster_key() -> str:
 
     Give the same key to all nodes of a cluster, in the option `cluster_key`, and keep it secret.
     """
+
+def run_raftctl(script: str, arguments: list[str]) -> int:
+    """Runs the command `raftctl`, and returns its exit code."""
 
 def close_all_at_exit() -> None:
     """Closes all open nodes and stores. Called by `atexit`."""

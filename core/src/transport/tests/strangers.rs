@@ -1,16 +1,22 @@
 //! Tests of which peers a node with CA-issued certificates refuses. Each table row is a real
-//! connection, most of them made by openssl.
+//! connection.
 
-use std::fs;
-use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::path::PathBuf;
+use std::time::SystemTime;
+use std::{fs, io};
+
+use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair, SanType};
+use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use rustls::{ClientConfig, ClientConnection, RootCertStore, StreamOwned};
 
 use super::*;
 use crate::security::{Credentials, Security};
 
-/// A user-provided certificate authority, created with openssl.
+/// A user-provided certificate authority, with the files `ca.pem` and `ca.key`.
 struct Authority {
     folder: PathBuf,
+    issuer: Issuer<'static, KeyPair>,
 }
 
 impl Authority {
@@ -18,34 +24,39 @@ impl Authority {
         let folder = std::env::temp_dir().join(format!("libraft-{name}-{}", std::process::id()));
         let _ = fs::remove_dir_all(&folder);
         fs::create_dir_all(&folder).unwrap();
-        fs::write(folder.join("index"), "").unwrap();
-        let configuration = "[ca]\ndefault_ca=a\n[a]\ndatabase=index\nnew_certs_dir=.\nrand_serial=yes\n\
-            certificate=ca.pem\nprivate_key=ca.key\ndefault_md=sha256\npolicy=p\nunique_subject=no\n\
-            [p]\ncommonName=supplied\n";
-        fs::write(folder.join("ca.conf"), configuration).unwrap();
-        let authority = Authority { folder };
-        authority
-            .openssl("req -x509 -newkey rsa:2048 -nodes -keyout ca.key -out ca.pem -subj /CN=ca");
-        authority
+        let (mut params, key) = (certificate_params(NODE_1, LATER), KeyPair::generate().unwrap());
+        params.distinguished_name.push(DnType::CommonName, "ca");
+        params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        fs::write(folder.join("ca.pem"), params.self_signed(&key).unwrap().pem()).unwrap();
+        fs::write(folder.join("ca.key"), key.serialize_pem()).unwrap();
+        Authority { folder, issuer: Issuer::new(params, key) }
     }
 
-    fn openssl(&self, arguments: &str) {
-        let mut command = Command::new("openssl");
-        command.args(arguments.split(' ')).current_dir(&self.folder).stdin(Stdio::null());
-        let output = command.output().unwrap();
-        let text = String::from_utf8_lossy(&output.stderr).into_owned();
-        assert!(output.status.success(), "openssl {arguments}: {text}");
+    /// Issues `<name>.pem` and `<name>.key`.
+    fn issue(&self, name: &str, names: &str, expires_seconds: u64) {
+        let key = KeyPair::generate().unwrap();
+        let certificate = certificate_params(names, expires_seconds).signed_by(&key, &self.issuer);
+        fs::write(self.path(&format!("{name}.pem")), certificate.unwrap().pem()).unwrap();
+        fs::write(self.path(&format!("{name}.key")), key.serialize_pem()).unwrap();
     }
 
-    /// Issues `<name>.pem` and `<name>.key`. `names` is the value of `subjectAltName`.
-    fn issue(&self, name: &str, names: &str, end: &str) {
-        let curve = "-newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes";
-        self.openssl(&format!("req -new {curve} -keyout {name}.key -out {name}.csr -subj /CN=n"));
-        fs::write(self.folder.join("ext"), format!("subjectAltName={names}\n")).unwrap();
-        self.openssl(&format!(
-            "ca -batch -notext -config ca.conf -extfile ext -startdate 20200101000000Z -enddate {end} -in {name}.csr \
-             -out {name}.pem"
-        ));
+    /// A TLS client that trusts this authority. It presents `<stem>.pem`, if there is a stem.
+    fn client(&self, stem: Option<String>) -> ClientConnection {
+        let mut roots = RootCertStore::empty();
+        roots.add(CertificateDer::from_pem_file(self.path("ca.pem")).unwrap()).unwrap();
+        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let builder = ClientConfig::builder_with_provider(provider);
+        let builder = builder.with_safe_default_protocol_versions().unwrap();
+        let builder = builder.with_root_certificates(roots);
+        let config = match stem {
+            None => builder.with_no_client_auth(),
+            Some(stem) => {
+                let chain = CertificateDer::pem_file_iter(format!("{stem}.pem")).unwrap();
+                let key = PrivateKeyDer::from_pem_file(format!("{stem}.key")).unwrap();
+                builder.with_client_auth_cert(chain.map(|der| der.unwrap()).collect(), key).unwrap()
+            }
+        };
+        ClientConnection::new(Arc::new(config), "localhost".try_into().unwrap()).unwrap()
     }
 
     fn path(&self, name: &str) -> String {
@@ -72,36 +83,46 @@ impl Drop for Authority {
     }
 }
 
-const LATER: &str = "20990101000000Z";
-const PAST: &str = "20200201000000Z";
+/// The beginnings of 2099 and of 2020, in Unix time.
+const LATER: u64 = 4_070_908_800;
+const PAST: u64 = 1_577_836_800;
 const NODE_1: &str = "URI:libraft://orchard/node/1";
 
-/// Connects with openssl, and waits until the node has ended the connection.
-fn s_client(folder: &Path, address: &str, arguments: &str) {
-    let mut command = Command::new("openssl");
-    command.args(["s_client", "-quiet", "-connect", address]).args(arguments.split_whitespace());
-    let quiet = command.current_dir(folder).stdout(Stdio::null()).stderr(Stdio::null());
-    let mut child = quiet.stdin(Stdio::piped()).spawn().unwrap();
-    let input = child.stdin.take();
-    child.wait().unwrap();
-    drop(input);
+/// `names` is a `subjectAltName`, in the notation of openssl.
+fn certificate_params(names: &str, expires_seconds: u64) -> CertificateParams {
+    let parse = |name: &str| match name.split_once(':').unwrap() {
+        ("URI", uri) => SanType::URI(uri.try_into().unwrap()),
+        (_, host) => SanType::DnsName(host.try_into().unwrap()),
+    };
+    let mut params = CertificateParams::default();
+    params.subject_alt_names = names.split(',').map(parse).collect();
+    params.not_after = (SystemTime::UNIX_EPOCH + Duration::from_secs(expires_seconds)).into();
+    params
+}
+
+/// The first message of a client, changed to offer only TLS 1.2.
+fn hello_of_tls_1_2(mut client: ClientConnection) -> Vec<u8> {
+    const SUPPORTED_VERSIONS: [u8; 7] = [0, 43, 0, 3, 2, 3, 4];
+    let mut hello = Vec::new();
+    client.write_tls(&mut hello).unwrap();
+    let at = hello.windows(7).position(|bytes| bytes == SUPPORTED_VERSIONS).unwrap();
+    hello[at + 6] = 3;
+    hello
 }
 
 #[test]
 fn strangers_are_refused_with_the_reason_and_cost_nothing_that_stays() {
     let (authority, other) = (Authority::new("authority"), Authority::new("other"));
-    authority.issue("two", "URI:libraft://orchard/node/2", LATER);
+    authority.issue("two", "URI:libraft://orchard/node/2,DNS:localhost", LATER);
     authority.issue("one", NODE_1, LATER);
     authority.issue("expired", NODE_1, PAST);
     authority.issue("garden", "URI:libraft://garden/node/1", LATER);
     authority.issue("both", &format!("{NODE_1},URI:libraft://orchard/node/3"), LATER);
     authority.issue("nameless", "DNS:node1.example.org", LATER);
     other.issue("foreign", NODE_1, LATER);
-    let own =
-        "req -x509 -newkey rsa:2048 -nodes -keyout self.key -out self.pem -subj /CN=n -addext";
-    authority.openssl(&format!("{own} subjectAltName={NODE_1}"));
-    let chain = fs::read_to_string(authority.path("ca.pem")).unwrap().repeat(1000);
-    fs::write(authority.path("chain.pem"), chain).unwrap();
+    authority.issue("chain", NODE_1, LATER);
+    let pem = |name| fs::read_to_string(authority.path(name)).unwrap();
+    fs::write(authority.path("chain.pem"), pem("chain.pem") + &pem("ca.pem").repeat(1000)).unwrap();
 
     let secure = |name, node_id| {
         let security = Arc::new(authority.security(name, node_id).unwrap());
@@ -114,30 +135,33 @@ fn strangers_are_refused_with_the_reason_and_cost_nothing_that_stays() {
         nodes.iter().all(|node| node.connected_peers() == 1)
     });
 
-    let foreign = format!("-cert {0}.pem -key {0}.key", other.path("foreign"));
-    let table: [(&str, &str); 10] = [
-        ("", "it has no certificate"),
-        ("-cert expired.pem -key expired.key", "has expired"),
-        (&foreign, "another authority"),
-        ("-cert self.pem -key self.key", "that of an authority"),
-        ("-cert garden.pem -key garden.key", "libraft://garden/node/1"),
-        ("-cert both.pem -key both.key", "2 URI names"),
-        ("-cert nameless.pem -key nameless.key", "0 URI names"),
-        ("-tls1_2 -cert one.pem -key one.key", "TLS"),
-        ("-cert one.pem -key one.key -cert_chain chain.pem", "too long"),
-        ("-cert one.pem -key one.key -no_ticket", "not send a handshake in time"),
-    ];
-    for (arguments, reason) in table {
-        let (folder, address) = (authority.folder.clone(), two.address());
-        let given = arguments.to_string();
-        let stranger = std::thread::spawn(move || s_client(&folder, &address, &given));
+    let address = two.address();
+    let mut assert_refused = |mut stranger: Box<dyn io::Read + Send>, reason: &str| {
+        let stranger = std::thread::spawn(move || io::copy(&mut stranger, &mut io::sink()));
         let before = two.transport.status().refused_connections;
-        drive(&mut [&mut one, &mut two], arguments, |nodes| {
+        drive(&mut [&mut one, &mut two], reason, |nodes| {
             stranger.is_finished() && nodes[1].transport.status().refused_connections > before
         });
         let why = two.transport.refusals.last().unwrap();
-        assert!(why.contains(reason), "`{arguments}` was refused because {why}");
+        assert!(why.contains(reason), "`{reason}` is not the reason, but: {why}");
+    };
+    for (certificate, reason) in [
+        (None, "it has no certificate"),
+        (Some(authority.path("expired")), "has expired"),
+        (Some(other.path("foreign")), "another authority"),
+        (Some(other.path("ca")), "that of an authority"),
+        (Some(authority.path("garden")), "libraft://garden/node/1"),
+        (Some(authority.path("both")), "2 URI names"),
+        (Some(authority.path("nameless")), "0 URI names"),
+        (Some(authority.path("chain")), "too long"),
+        (Some(authority.path("one")), "not send a handshake in time"),
+    ] {
+        let socket = TcpStream::connect(&address).unwrap();
+        assert_refused(Box::new(StreamOwned::new(authority.client(certificate), socket)), reason);
     }
+    let mut socket = TcpStream::connect(&address).unwrap();
+    socket.write_all(&hello_of_tls_1_2(authority.client(Some(authority.path("one"))))).unwrap();
+    assert_refused(Box::new(socket), "TLS");
 
     still_serves(&mut one, &mut two);
 }
@@ -254,7 +278,7 @@ fn a_certificate_that_the_others_would_refuse_is_refused_at_the_start() {
     authority.issue("expired", NODE_1, PAST);
     let good = authority.security("one", 1).unwrap();
     let expires = good.expires_seconds();
-    assert_eq!(expires, 4_070_908_800, "the beginning of 2099");
+    assert_eq!(expires, LATER);
     let day = 86_400;
     let warnings = [15 * day, 13 * day, 13 * day - 1, 12 * day]
         .map(|left| good.warn_of_expiry(expires - left));
@@ -306,10 +330,8 @@ fn a_connection_ends_when_the_certificate_of_its_other_end_expires() {
     // On a busy host the certificate may expire before the node connects. Retry with a longer
     // lifetime.
     for seconds in [3, 12, 48] {
-        let date = Command::new("date")
-            .args(["-ud", &format!("+{seconds} sec"), "+%Y%m%d%H%M%SZ"])
-            .output();
-        authority.issue("one", NODE_1, String::from_utf8(date.unwrap().stdout).unwrap().trim());
+        let now = SystemTime::UNIX_EPOCH.elapsed().unwrap();
+        authority.issue("one", NODE_1, now.as_secs() + seconds);
         let Ok(security) = authority.security("one", 1) else { continue };
         let mut one = Node::with(1, |options| options.security = Some(Arc::new(security)));
         one.knows(&[&two]);

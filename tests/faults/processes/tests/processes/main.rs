@@ -7,6 +7,7 @@ mod full_disk;
 mod hostile;
 mod kv;
 mod memory;
+mod openssl;
 mod readme;
 mod shortages;
 mod sigpipe;

@@ -1,4 +1,4 @@
-//! System calls fail temporarily. `tests/faults/processes/tests/failing_calls.rs` has the longer trials.
+//! System calls fail temporarily. `tests/failing_calls.rs` has the longer trials.
 
 use libraft_tests::failing_calls::{kinds, Failures};
 use libraft_tests::shortages::{fail_at_every_site, outages, Build, FIRST};

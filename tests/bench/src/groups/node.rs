@@ -1,30 +1,31 @@
-//! A node of `raftctl bench-groups`. It is a process that prints its address, and then answers
+//! A node of `make bench-groups`. It is a process that prints its address, and then answers
 //! commands:
 //!
-//! - `start <groups> <id>=<address> ...` starts the groups, and waits until each is ready.
+//! - `start <groups> <address> ...` starts the groups, and waits until each is ready.
 //! - `first` prints the milliseconds from the start of the process until the last group was ready.
 //!   It is asked before the others.
 //! - `sleeping` and `leading` print how many of them do so, and `disk` the node's bytes.
 //! - `write` prints the median latency of a write to a sleeping group and to one that is awake.
 //! - `outlive <id>` waits until another node leads each group.
 //! - `load <in flight>` proposes to the groups that it leads, and prints the rate.
-//! - `catalog <id>=<address> ...` starts a catalog, for `create <groups>` and `delete <groups>`.
+//! - `catalog <address> ...` starts a catalog, for `create <groups>` and `delete <groups>`.
 
 use std::collections::VecDeque;
+use std::io::Read;
 use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{mpsc, Arc};
 use std::time::{Duration, Instant};
 
 use libraft::catalog::{CatalogGroup, GroupFactory, GroupSpec};
-use libraft::machine::MachineResult;
+use libraft::machine::{AppliedEntry, MachineResult, SnapshotReader, SnapshotWriter, StateMachine};
 use libraft::{
-    Catalog, Error, Group, GroupId, GroupOptions, Machine, Node, NodeId, NodeOptions, Pending, Role,
+    Bytes, Catalog, Error, Group, GroupId, GroupOptions, InitialMember, Machine, Node, NodeId,
+    NodeOptions, Pending, Role,
 };
 use libraft_rig::poll;
 
 use super::{POLL_INTERVAL, TIMEOUT};
-use crate::bench::member::{initial_members, Counter};
 use crate::Outcome;
 
 /// How many groups get a first write.
@@ -74,7 +75,7 @@ pub fn run_node(node_id: NodeId, listen_address: String, directory: &Path) -> Ou
                 );
             }
             ["catalog", ref members @ ..] => {
-                let initial_members = initial_members(members)?;
+                let initial_members = initial_members(members);
                 let options = GroupOptions { initial_members, ..GroupOptions::new(CATALOG_ID) };
                 catalog
                     .insert(Catalog::start(&node, options, Counters)?)
@@ -100,7 +101,7 @@ pub fn run_node(node_id: NodeId, listen_address: String, directory: &Path) -> Ou
 
 fn start(node: &Node, count: u64, members: &[&str]) -> Outcome<Vec<Group>> {
     let options =
-        GroupOptions { initial_members: initial_members(members)?, ..GroupOptions::default() };
+        GroupOptions { initial_members: initial_members(members), ..GroupOptions::default() };
     let start = |group_id| {
         node.start_group(GroupOptions { group_id, ..options.clone() }, Counter::default())
     };
@@ -175,6 +176,39 @@ impl Load {
             }
         });
         made.unwrap_or_else(|error| drop(self.failures.send(error)));
+    }
+}
+
+/// The nodes with these addresses, from node 1 on.
+fn initial_members(addresses: &[&str]) -> Vec<InitialMember> {
+    let member =
+        |(node_id, &address): (_, &&str)| InitialMember { node_id, address: address.into() };
+    (1..).zip(addresses).map(member).collect()
+}
+
+/// Counts its entries.
+#[derive(Default)]
+struct Counter(u64);
+
+impl StateMachine for Counter {
+    fn quick(&self) -> bool {
+        true
+    }
+
+    fn apply(&mut self, entries: &[AppliedEntry]) -> MachineResult<Vec<Bytes>> {
+        self.0 += entries.len() as u64;
+        Ok(Vec::new())
+    }
+
+    fn save_snapshot(&mut self, writer: &mut dyn SnapshotWriter) -> MachineResult<()> {
+        Ok(writer.write_all(&self.0.to_le_bytes())?)
+    }
+
+    fn restore_snapshot(&mut self, reader: &mut SnapshotReader) -> MachineResult<()> {
+        let mut count = [0; 8];
+        reader.read_exact(&mut count)?;
+        self.0 = u64::from_le_bytes(count);
+        Ok(())
     }
 }
 

@@ -1,4 +1,4 @@
-//! `raftctl bench-snapshots`: how quickly a state reaches a new member, how much is sent after a
+//! `make bench-snapshots`: how quickly a state reaches a new member, how much is sent after a
 //! small change, and what a backup costs. For comparison, it measures this host's loopback
 //! device and disk.
 
@@ -21,13 +21,11 @@ use libraft::{
     Backup, Change, Completion, Group, GroupEvent, GroupOptions, InitialMember, Node, NodeOptions,
     Storage,
 };
+use libraft_rig::bench::{
+    disk_mib_per_second, median, memory_bytes, refuse_memory, Folder, Histogram,
+};
 
-use super::figures::median;
-use super::folder::Folder;
-use super::histogram::Histogram;
-use super::sustained::disk_mib_per_second;
-use super::usage::memory_bytes;
-use super::{refuse_memory, Outcome};
+use crate::Outcome;
 
 const MIB: usize = 1 << 20;
 const PAGE_BYTES: usize = 4096;
@@ -267,7 +265,7 @@ impl Proposer {
         let (is_over, group) = (Arc::new(AtomicBool::new(false)), group.clone());
         let over = is_over.clone();
         let thread = thread::spawn(move || {
-            let mut latencies = Histogram::new();
+            let mut latencies = Histogram::default();
             while !over.load(Ordering::Relaxed) {
                 let begun = Instant::now();
                 if propose(&group, &[]).is_ok() {

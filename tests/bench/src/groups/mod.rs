@@ -1,4 +1,4 @@
-//! `raftctl bench-groups`: what many idle groups cost, and how soon they serve after a failure.
+//! `make bench-groups`: what many idle groups cost, and how soon they serve after a failure.
 //! Also the rate and memory of busy groups, and what remains of groups that were deleted.
 
 pub mod node;
@@ -7,14 +7,12 @@ use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
+use libraft_rig::bench::{memory_bytes, refuse_memory, Folder, Usage};
 use libraft_rig::{poll, Process};
 
-use super::cluster::MEMBERS;
-use super::folder::Folder;
-use super::usage::{memory_bytes, Usage};
-use super::{refuse_memory, Outcome};
-use crate::arguments::GroupRows;
+use crate::Outcome;
 
+const MEMBERS: usize = 3;
 const TIMEOUT: Duration = Duration::from_secs(600);
 const POLL_INTERVAL: Duration = Duration::from_millis(2);
 /// For how long the CPU time of idle nodes is measured.
@@ -25,6 +23,16 @@ const SHRINK_WINDOW: Duration = Duration::from_secs(15);
 const BUSY_GROUPS: u64 = 48;
 const BUSY_IN_FLIGHT: u64 = 64;
 const MIB: f64 = (1 << 20) as f64;
+
+#[derive(Clone, Copy, clap::ValueEnum)]
+pub enum GroupRows {
+    /// Groups form and sleep; then a node is killed, and all restart
+    Idle,
+    /// 48 groups with 64 proposals in flight each, beside one with as many as all of them
+    Busy,
+    /// A catalog creates and deletes the groups
+    Deleted,
+}
 
 pub fn run(directory: &Path, groups: u64, rows: &[GroupRows]) -> Outcome<()> {
     rows.iter().try_for_each(|rows| match rows {
@@ -124,7 +132,7 @@ fn seconds(time: Duration) -> String {
 
 fn spawn(directory: &Path, position: usize, listen_address: &str) -> Outcome<Process> {
     let (mut command, node_id) = (Command::new(std::env::current_exe()?), position + 1);
-    command.args(["bench-groups-node", &format!("{node_id}"), listen_address]);
+    command.args(["groups-node", &format!("{node_id}"), listen_address]);
     command.arg(directory.join(format!("node-{node_id}")));
     Ok(Process::piped(command)?)
 }
@@ -168,7 +176,7 @@ impl<'a> Nodes<'a> {
 
     /// The last words of a command.
     fn members(&self) -> String {
-        (1..).zip(&self.addresses).map(|(id, address)| format!(" {id}={address}")).collect()
+        self.addresses.iter().map(|address| format!(" {address}")).collect()
     }
 
     fn start(&mut self, groups: u64) -> Outcome<Duration> {

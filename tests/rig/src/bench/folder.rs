@@ -39,7 +39,7 @@ impl Folder {
 impl Drop for Folder {
     fn drop(&mut self) {
         if let Err(error) = fs::remove_dir_all(&self.path) {
-            eprintln!("raftctl: {} could not be removed: {error}", self.path.display());
+            eprintln!("{} could not be removed: {error}", self.path.display());
         }
     }
 }

@@ -1,4 +1,10 @@
-//! A cluster whose members speak the benchmark's protocol: see tests/conformance/PROTOCOL.md.
+//! What the benchmarks share: their instruments, and a cluster whose members speak the benchmark's
+//! protocol (tests/conformance/PROTOCOL.md).
+
+mod disk;
+mod folder;
+mod histogram;
+mod usage;
 
 use std::error::Error;
 use std::fmt;
@@ -7,6 +13,10 @@ use std::str::FromStr;
 use std::time::{Duration, Instant};
 
 use crate::{poll, Process, TIMEOUT};
+pub use disk::{disk_mib_per_second, refuse_memory};
+pub use folder::Folder;
+pub use histogram::Histogram;
+pub use usage::{memory_bytes, Usage};
 
 type Outcome<T> = Result<T, Box<dyn Error>>;
 
@@ -133,4 +143,10 @@ impl fmt::Display for Answer {
             None => Ok(()),
         }
     }
+}
+
+/// The median of at least one value.
+pub fn median(mut values: Vec<f64>) -> f64 {
+    values.sort_by(f64::total_cmp);
+    (values[(values.len() - 1) / 2] + values[values.len() / 2]) / 2.0
 }

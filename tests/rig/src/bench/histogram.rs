@@ -8,11 +8,13 @@ pub struct Histogram {
     total: u64,
 }
 
-impl Histogram {
-    pub fn new() -> Histogram {
+impl Default for Histogram {
+    fn default() -> Histogram {
         Histogram { counts: vec![0; (SUB_BUCKETS * 40) as usize], total: 0 }
     }
+}
 
+impl Histogram {
     pub fn record(&mut self, nanoseconds: u64) {
         let bucket = bucket(nanoseconds).min(self.counts.len() - 1);
         self.counts[bucket] += 1;
@@ -67,7 +69,7 @@ mod tests {
 
     #[test]
     fn quantiles_follow_the_counts() {
-        let mut histogram = Histogram::new();
+        let mut histogram = Histogram::default();
         for value in 1..=100 {
             histogram.record(value * 1000);
         }

@@ -1,0 +1,144 @@
+//! `raftctl`: the command line tool of libraft. It is a library so that the Python package can
+//! contain it, and has no stable interface.
+
+use std::ffi::OsString;
+use std::path::PathBuf;
+use std::process::ExitCode;
+use std::sync::OnceLock;
+use std::time::Duration;
+
+use clap::{CommandFactory, Parser};
+
+use arguments::{Arguments, Command, GroupTarget, ManagedSnapshot, Target};
+use timeout::Timeout;
+
+mod all_groups;
+mod arguments;
+mod ask;
+#[cfg(target_os = "linux")]
+mod bench;
+mod catalog;
+mod disk;
+mod members;
+mod os;
+mod replace;
+mod snapshot;
+mod status;
+mod stopped;
+mod store;
+mod text;
+mod timeout;
+mod top;
+
+type Outcome<T> = Result<T, Box<dyn std::error::Error>>;
+
+/// The script that runs `raftctl`, if this process is an interpreter.
+static SCRIPT: OnceLock<PathBuf> = OnceLock::new();
+
+/// Like [`main`], in an interpreter that runs `script`. Returns the exit code.
+pub fn main_in_script(script: PathBuf, arguments: Vec<OsString>) -> u8 {
+    SCRIPT.get_or_init(|| script);
+    let code = main(arguments);
+    // An `ExitCode` does not reveal its number.
+    (0..=u8::MAX).find(|number| ExitCode::from(*number) == code).unwrap_or(1)
+}
+
+/// The file that starts another `raftctl`. Use it in place of `current_exe`.
+#[cfg(unix)]
+fn own_program() -> std::io::Result<PathBuf> {
+    SCRIPT.get().cloned().map_or_else(std::env::current_exe, Ok)
+}
+
+/// Runs a command line, whose first word is the program's name. Call it before any other thread
+/// runs. It may exit the process.
+pub fn main(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
+    let Arguments { command, timeout } = Arguments::parse_from(arguments);
+    // Rust ignores SIGPIPE, so printing into `| head` would panic. `bench` writes to pipes of its
+    // own, and must be able to report their errors.
+    if !matches!(command, Command::Bench(_)) {
+        os::end_at_broken_pipe();
+    }
+    match run(command, timeout) {
+        Ok(code) => code,
+        Err(error) => {
+            eprintln!("raftctl: {error}");
+            ExitCode::FAILURE
+        }
+    }
+}
+
+fn run(command: Command, timeout: Option<Duration>) -> Outcome<ExitCode> {
+    let _timeout = Timeout::of(&command, timeout)?;
+    match command {
+        Command::Health { target, can_stop: false, all } => return status::health(&target, all),
+        Command::Health { target, can_stop: true, all } => return status::can_stop(&target, all),
+        Command::OnStore(command) => return store::run(command, timeout),
+        Command::OnCatalog(command) => catalog::run(command),
+        Command::Status { target, all } => status::show(&target, all),
+        Command::Members(group) => members::show(&group),
+        Command::Top { target, seconds, times } => top::run(&target, seconds, times, timeout),
+        Command::Add { group, node, address, learner } => {
+            members::add(&group, node, &address, learner)
+        }
+        Command::Promote { group, node } => members::promote(&group, node),
+        Command::Remove { group, node, incarnation, force } => {
+            members::remove(&group, node, incarnation.as_deref(), force)
+        }
+        Command::Replace(replacement) => replace::run(&replacement),
+        Command::SetAddress { group, node, address } => {
+            members::set_address(&group, node, &address)
+        }
+        Command::Transfer { group, node } => members::transfer(&group, node),
+        Command::Drain(target) => all_groups::drain(&target, timeout),
+        Command::Undrain(target) => all_groups::undrain(&target),
+        Command::Skip { group, index, yes } => members::skip(&group, index, yes),
+        Command::Backup { group, archive } => snapshot::back_up(&group, &archive),
+        Command::Snapshot { command: Some(command), .. } => manage(command),
+        Command::Snapshot { directory: Some(directory), group, json, .. } => {
+            snapshot::take(&GroupTarget { target: Target { directory, json }, group })
+        }
+        Command::Snapshot { .. } => {
+            Err("name the data directory of the node with --directory".into())
+        }
+        Command::Metrics(target) => status::metrics(&target),
+        Command::Events { target, follow } => status::events(&target, follow),
+        Command::Inspect(target) => stopped::inspect(&target),
+        Command::Verify(target) => stopped::verify(&target),
+        Command::Recover { target, group, yes } => stopped::recover(&target, group, yes),
+        Command::ForgetGroup { target, group, force } => stopped::forget(&target, group, force),
+        Command::LiftMark { target, force } => stopped::lift_mark(&target, force),
+        Command::CheckDisk { directory, json } => disk::check(&directory, json),
+        Command::ClusterKey => {
+            println!("{}", libraft::generate_cluster_key()?);
+            Ok(())
+        }
+        Command::Bench(_) | Command::BenchMember { .. } | Command::BenchFloorPeer { .. } => {
+            #[cfg(target_os = "linux")]
+            let result = bench::run_command(command);
+            #[cfg(not(target_os = "linux"))]
+            let result =
+                Err("the benchmarks read the counters of Linux, and run only there".into());
+            result
+        }
+        Command::Completions { shell } => {
+            let mut command = Arguments::command();
+            clap_complete::generate(shell, &mut command, "raftctl", &mut std::io::stdout());
+            Ok(())
+        }
+        Command::Man { directory } => {
+            Ok(clap_mangen::generate_to(Arguments::command(), directory)?)
+        }
+    }?;
+    Ok(ExitCode::SUCCESS)
+}
+
+fn manage(command: ManagedSnapshot) -> Outcome<()> {
+    match command {
+        ManagedSnapshot::List { archive, json } => snapshot::list(&archive, json),
+        ManagedSnapshot::Verify { archive, json } => snapshot::verify(&archive, json),
+        ManagedSnapshot::Prune { archive, json } => snapshot::prune(&archive, json),
+        ManagedSnapshot::Remove { archive, group, index, formation } => {
+            snapshot::remove(&archive, group, formation, index)
+        }
+    }
+}
