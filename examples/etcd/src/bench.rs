@@ -1,4 +1,4 @@
-//! The measurements of `make bench-store` that run in the member's process, without gRPC.
+//! The measurements of the benchmark that run in the member's process, without gRPC.
 //! `tests/examples/etcd/load.go` makes the same calls through etcd's client.
 //!
 //! Each line of standard input is `MEASUREMENT SECONDS`. The answer is one line: a number, or an

@@ -1,11 +1,9 @@
 //! The drivers listed in `drivers.toml`.
 
 use std::path::Path;
-use std::process::Stdio;
 
 use toml::{Table, Value};
 
-use crate::process::command;
 use crate::Outcome;
 
 /// How one language's driver is started, and what that language cannot express.
@@ -101,19 +99,4 @@ pub fn read(path: &Path, profile: &str, only: &[String]) -> Outcome<Vec<Driver>>
 /// Cargo's output folder for a profile, relative to the repository root.
 pub fn build_folder(profile: &str) -> String {
     format!("target/{}", if profile == "dev" { "debug" } else { profile })
-}
-
-/// Builds the drivers one after the other.
-pub fn build(drivers: &[Driver], profile: &str) -> Outcome<()> {
-    for driver in drivers {
-        println!("building the driver {}", driver.name);
-        let words = ["tests/conformance/build", &driver.name, profile].map(str::to_string);
-        let mut build = command(&words)?;
-        libraft_rig::dies_with_parent(&mut build);
-        let status = build.stdout(Stdio::null()).status()?;
-        if !status.success() {
-            return Err(format!("'{}' ended with {status}", words.join(" ")).into());
-        }
-    }
-    Ok(())
 }

@@ -1,6 +1,6 @@
-//! The runner of the conformance suite. Run from the top of the repository:
+//! The runner of the conformance suite. The Makefile builds the drivers, and runs it from the top
+//! of the repository:
 //!
-//!     conformance build         builds the drivers
 //!     conformance scenarios     every scenario in every language [--scenario NAME ...] [--accept]
 //!     conformance exit-matrix   [--case NAME ...] [--repetitions N] [--limit-seconds N]
 //!     conformance demo          the demo, with the example of every language as one cluster
@@ -58,7 +58,6 @@ fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     let result = match arguments.split_first() {
         Some((verb, rest)) => parse(rest).and_then(|options| match verb.as_str() {
-            "build" => driver::build(&drivers(&options)?, &options.profile).map(|()| true),
             "scenarios" => run_scenarios(&options),
             "exit-matrix" => run_exit_matrix(&options),
             "demo" => run_demo(&options),

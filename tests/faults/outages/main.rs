@@ -20,7 +20,7 @@ use libraft_tests::disks::DiskFault;
 use cluster::Cluster;
 use load::{Cost, Load};
 
-const USAGE: &str = "usage: faults --kv PROGRAM --work FOLDER [--nodes 3,5] [--rounds 1] [--only TEXT]; `make test-faults` runs it";
+const USAGE: &str = "usage: faults --kv PROGRAM --work FOLDER [--nodes 3,5] [--rounds 1] [--only TEXT]; `make test-outages` runs it";
 const NARROW: &str = "full load on links of 100 Mbit/s";
 /// How long a fault lasts: several times as long as the nodes need to detect it.
 const FAULT: Duration = Duration::from_secs(5);

@@ -1,6 +1,6 @@
 /*
  * Makes calls into the C library fail temporarily. It is loaded with LD_PRELOAD, and shares the
- * file that FAILING_CALLS names with the test (tests/faults/processes/src/failing_calls.rs). The file is mapped, so
+ * file that FAILING_CALLS names with the test (src/failing_calls.rs). The file is mapped, so
  * the shim needs no descriptor, and its counts survive a restart of the process.
  *
  * A *site* is a kind of call together with the stack that leads to it. With FAILING_CALLS_TRACE,

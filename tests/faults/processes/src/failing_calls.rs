@@ -1,4 +1,4 @@
-//! Makes the system calls of members fail temporarily: see `tests/faults/processes/shim/failing_calls.c`.
+//! Makes the system calls of members fail temporarily: see `shim/failing_calls.c`.
 
 use std::fs::File;
 use std::os::unix::fs::FileExt;

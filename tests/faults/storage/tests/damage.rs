@@ -19,7 +19,7 @@ use libraft_storage::scratch::Scratch;
 use libraft_tests::fresh_directory;
 use libraft_tests::random::Random;
 
-/// `make test-power-cuts` runs other trials, and more of them.
+/// `make test-storage` runs other trials, and more of them.
 const TRIALS: u64 = 500;
 const STEPS: u64 = 900;
 const LOADS: usize = 2;

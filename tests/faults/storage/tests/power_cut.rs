@@ -1,7 +1,7 @@
 //! Simulates power cuts at thousands of moments of a load on the real file system.
 //!
 //! `LIBRAFT_POWER_CUTS=50000` sets the number of states to check, and
-//! `LIBRAFT_SEED=7` chooses them. `tests/faults/storage/on-rocksdb` runs this test with the checkpoint
+//! `LIBRAFT_SEED=7` chooses them. `make test-storage` also runs this test with the checkpoint
 //! store of the RocksDB example instead of sled.
 
 use std::collections::{HashMap, HashSet};
@@ -20,7 +20,7 @@ use libraft_storage::scratch::Scratch;
 use libraft_tests::fresh_directory;
 use libraft_tests::random::Random;
 
-/// `make test-power-cuts` checks other states, and more of them.
+/// `make test-storage` checks other states, and more of them.
 const STATES: usize = 500;
 const STEPS: u64 = 1500;
 /// The segment size of each recording. Each one starts from a state that a power cut left in

@@ -10,7 +10,7 @@ use libraft_sim::observation::Violation;
 use libraft_sim::runner::{once_failed, run_many, run_one};
 use libraft_sim::{Counters, Report, Settings};
 
-/// The seeds that run without `LIBRAFT_WORLDS`. `make test` and `make test-all` run fewer:
+/// The seeds that run without `LIBRAFT_WORLDS`. `make test` and `.ci/run` run fewer:
 /// see `tests/run`.
 const WORLDS: Range<u64> = 1..4_001;
 /// Fewer worlds may lack some kinds of faults by chance, so `MINIMUMS` is not checked for them.
@@ -285,7 +285,7 @@ fn assert_enough_happened(minimums: &[(&str, u64)], worlds: u64, counters: &Coun
     assert!(short.is_empty(), "too little happened:\n{}", short.join("\n"));
 }
 
-/// `make soak` does this with 100 GiB.
+/// `make test-soak` does this with 100 GiB.
 #[test]
 fn worlds_with_a_large_state_send_it_once_while_clients_write() {
     let report = run_one(&Settings { state_mib: 256, steps: 1_000, ..Settings::new(1) });

@@ -2,7 +2,7 @@
 //!
 //!     mixed_builds OLDER NEWER FOLDER
 //!
-//! OLDER and NEWER are the `list_member` of each build. `tests/faults/upgrade/run` builds both.
+//! OLDER and NEWER are the `list_member` of each build. `make test-upgrade` builds both.
 
 use std::cell::RefCell;
 use std::path::{Path, PathBuf};

@@ -1,6 +1,6 @@
 //! Evaluates the conditions of `ops/alerts.yml` on the metrics of a node that has one group.
 //!
-//! It understands only comparisons of current values. `tests/examples/metrics` tests the rules with the
+//! It understands only comparisons of current values. `make test-ops` tests the rules with the
 //! real Prometheus.
 
 const RULES: &str = include_str!("../../../../../../ops/alerts.yml");

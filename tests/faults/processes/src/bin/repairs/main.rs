@@ -27,7 +27,7 @@ fn main() -> ExitCode {
         [programs, folder] => (programs, folder, ""),
         [programs, folder, only] => (programs, folder, only.as_str()),
         _ => {
-            eprintln!("usage: repairs PROGRAMS FOLDER [TEXT]; `make repairs` runs it");
+            eprintln!("usage: repairs PROGRAMS FOLDER [TEXT]; `make test-repairs` runs it");
             return ExitCode::from(2);
         }
     };
