@@ -60,8 +60,8 @@ pub fn restore(
     start(reply, move |commands| read_all(&mailbox, commands, reader))
 }
 
-/// Starts the thread of a transfer. All signals are blocked on it, because it inherits this from
-/// the caller, which is a thread of the library.
+/// Starts the thread of a transfer. It inherits the signal mask of the caller, which is a thread of
+/// the library.
 fn start(
     reply: Reply<()>,
     transfer: impl FnOnce(&Receiver<Command>) -> MachineResult<()> + Send + 'static,

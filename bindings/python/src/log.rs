@@ -9,7 +9,7 @@ use std::time::Instant;
 
 use libraft::lock::Mutex;
 use libraft::logging::LogLevel;
-use libraft::os::process::with_signals_blocked;
+use libraft::os::process::{with_signals_blocked, SignalMask};
 use libraft::process_local::ProcessLocal;
 use libraft_delivery::LogQueue;
 use pyo3::prelude::*;
@@ -36,8 +36,10 @@ pub fn start() {
         return;
     }
     let (queue, (running, ended)) = (LogQueue::new(()), mpsc::channel());
-    let records = queue.clone();
+    let (records, mask) = (queue.clone(), SignalMask::current());
     let deliver = move || {
+        // The program's log handlers run here.
+        mask.adopt();
         let _running = running;
         while records.wait() {
             let taken = records.take();

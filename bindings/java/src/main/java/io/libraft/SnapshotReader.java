@@ -7,7 +7,8 @@ import java.util.Arrays;
 import java.util.Objects;
 
 /**
- * The stream from which {@code restoreSnapshot} reads, until it has answered. It is buffered.
+ * The stream from which {@code restoreSnapshot} reads, until it has answered. It is buffered. A
+ * read fills its array unless the snapshot ends.
  *
  * <p>To read a folder, or to get the snapshot's metadata, cast the stream:
  *
@@ -71,7 +72,7 @@ public final class SnapshotReader extends InputStream {
             return 0;
         }
         synchronized (this) {
-            if (position < buffered) {
+            if (length <= buffered - position) {
                 return readBytes(bytes, start, length);
             }
         }
@@ -83,6 +84,18 @@ public final class SnapshotReader extends InputStream {
     }
 
     private synchronized int readBytes(byte[] bytes, int start, int length) throws IOException {
+        int filled = 0;
+        while (filled < length) {
+            int count = readPiece(bytes, start + filled, length - filled);
+            if (count < 0) {
+                return filled == 0 ? -1 : filled;
+            }
+            filled += count;
+        }
+        return filled;
+    }
+
+    private int readPiece(byte[] bytes, int start, int length) throws IOException {
         if (position == buffered && length >= BUFFER_BYTES) {
             check();
             int count = read(pointer, bytes, start, length);

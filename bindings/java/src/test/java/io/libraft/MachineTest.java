@@ -420,6 +420,30 @@ class MachineTest {
     }
 
     @Test
+    void aReadFillsItsArrayUnlessTheSnapshotEnds() throws Exception {
+        List<Integer> counts = new ArrayList<>();
+        class Large extends Ledger {
+            @Override
+            public void saveSnapshot(OutputStream out) throws IOException {
+                out.write(new byte[300_001]);
+            }
+
+            @Override
+            public void restoreSnapshot(InputStream in) throws IOException {
+                for (int length : new int[] {1, 200_000, 200_000, 1}) {
+                    counts.add(in.read(new byte[length]));
+                }
+            }
+        }
+        OneNode one = new OneNode(new Large()).ready();
+        one.propose("a");
+        OneNode.await(one.group.takeSnapshot());
+        one.close();
+        new OneNode(one.directory, new Large()).ready().close();
+        assertEquals(List.of(1, 200_000, 100_000, -1), counts);
+    }
+
+    @Test
     void aRestoreThatFailsStopsTheGroup() throws Exception {
         OneNode one = new OneNode(new Ledger()).ready();
         one.propose("a");
