@@ -60,7 +60,7 @@ struct Symptoms {
     commit_index: Index,
     /// Since when this leader has lacked a majority, or has committed none of its entries.
     stalled_since: Option<Tick>,
-    /// When a leader was last heard; 0 if never.
+    /// When a leader was last heard, or else when this replica became a member of a formed group.
     led_at: Tick,
     /// Since when the node has lacked descriptors, threads or memory.
     short_since: Option<Tick>,
@@ -143,7 +143,8 @@ impl<C> HealthHandler<'_, C> {
     /// Called at every tick.
     pub fn check(&mut self) {
         self.check_machine();
-        if self.hears_leader() {
+        // No leader is missing while the replica waits for its group to form, or to be added.
+        if self.hears_leader() || self.phase.consensus().is_none() {
             self.health.symptoms.led_at = self.cx.now();
         }
         self.check_commits();

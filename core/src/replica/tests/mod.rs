@@ -25,4 +25,5 @@ mod tombstone;
 mod torn;
 mod transcript;
 mod turns;
+mod warnings;
 mod world;
