@@ -10,6 +10,7 @@ use super::connector::DialId;
 use super::keepalive::Keepalives;
 use super::outgoing::{Outgoing, Written};
 use super::rival::ConnectedOpening;
+use super::rollback::KnownPositions;
 use super::Socket;
 use crate::os::socket::SHORT_READ_DRAINS;
 use crate::security::Session;
@@ -71,6 +72,8 @@ pub struct Connection {
     pub phase: Phase,
     /// The peer's opening of its data directory, known after its hello or its welcome.
     pub opening: ConnectedOpening,
+    /// Set when the peer is asked for its position: see `rollback.rs`.
+    pub known_when_asked: Option<KnownPositions>,
     pub reader: FrameReader,
     pub parts: PartReader,
     pub outgoing: Outgoing,
@@ -131,6 +134,7 @@ impl Connection {
             serial: 0,
             phase,
             opening: ConnectedOpening::default(),
+            known_when_asked: None,
             reader: FrameReader::new(body_bytes_max),
             parts: PartReader::default(),
             outgoing: Outgoing::default(),

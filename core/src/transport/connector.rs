@@ -550,14 +550,19 @@ impl Transport {
         }
     }
 
+    /// `None` if the dial was abandoned.
+    pub(super) fn hello_for(&self, dial: DialId) -> Option<Hello> {
+        let (intent, expected, dials_back) = match self.purpose_of(dial)? {
+            Purpose::Messages(peer) => (Intent::Messages, peer, self.dials_back(peer.node_id)),
+            Purpose::Request(intent, expected) => (intent, expected, false),
+        };
+        Some(Hello { dials_back, ..Hello::new(self.peer_info(), intent, expected) })
+    }
+
     fn send_hello(&mut self, slot: usize) -> std::result::Result<(), Failure> {
         let phase = self.slots[slot].as_ref().map(|connection| connection.phase);
         let Some(Phase::Connecting { node_id, dial }) = phase else { return Ok(()) };
-        let (intent, expected, dials_back) = match self.purpose_of(dial).ok_or(ABANDONED)? {
-            Purpose::Messages(expected) => (Intent::Messages, expected, self.dials_back(node_id)),
-            Purpose::Request(intent, expected) => (intent, expected, false),
-        };
-        let hello = Hello { dials_back, ..Hello::new(self.peer_info(), intent, expected) };
+        let hello = self.hello_for(dial).ok_or(ABANDONED)?;
         let dead_after = self.dead_after();
         let Some(connection) = self.slots[slot].as_mut() else { return Ok(()) };
         let remote = connection.remote;
@@ -574,7 +579,8 @@ impl Transport {
             connection.begin_session(session, generation);
         }
         connection.outgoing.push_frame(hello.encode());
-        connection.dials_back = dials_back;
+        connection.dials_back = hello.dials_back;
+        connection.known_when_asked = Some(self.rollback.positions_of(node_id));
         connection.socket.configure(dead_after).map_err(failed)?;
         self.status.bytes_out += connection.write().map_err(failed)? as u64;
         Ok(())

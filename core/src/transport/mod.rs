@@ -220,8 +220,8 @@ impl Transport {
         Transport {
             sockets,
             ready: Vec::new(),
+            position: options.openings.last().map_or(0, |opening| opening.position),
             options,
-            position: 0,
             slots: Vec::new(),
             free_slots: Vec::new(),
             peers: BTreeMap::new(),
@@ -257,6 +257,7 @@ impl Transport {
             cluster: self.options.cluster.clone(),
             identity: self.options.identity,
             openings: self.options.openings.clone(),
+            position: self.position,
             receipt: None,
             feature_level: FEATURE_LEVEL,
             advertised_address: self.options.advertised_address.clone(),
@@ -266,6 +267,7 @@ impl Transport {
 
     /// Sets the position up to which this node's journal is durable. Every frame carries it.
     pub fn set_position(&mut self, lsn: Lsn) {
+        debug_assert!(lsn >= self.position, "peers would take this node for rolled back");
         self.position = lsn;
     }
 

@@ -1,7 +1,6 @@
 //! Reading from connections: rounds of bounded size, frames, and both sides of the handshake.
 
 use std::io;
-use std::net::SocketAddr;
 
 use super::connection::{Connection, Phase, Read};
 use super::connector::{Failure, Purpose, ABANDONED};
@@ -232,6 +231,17 @@ impl Transport {
                 let hello = Hello::decode(frame)?;
                 Ok(self.hello(slot, connection, &hello))
             }
+            // The peer asks for our present position. It cannot do so before it has read our hello.
+            Phase::AwaitingAnswer { dial, .. }
+                if frame.kind == FrameKind::Ping && connection.has_sent_all() =>
+            {
+                let Some(hello) = self.hello_for(dial) else {
+                    return Ok(Next::Close(ABANDONED.into()));
+                };
+                connection.dials_back = hello.dials_back;
+                self.send_frame(connection, hello.encode());
+                Ok(Next::GoOn)
+            }
             Phase::AwaitingAnswer { dial, .. } => {
                 let answer = handshake::decode_answer(frame)?;
                 if let Ok(welcome) = &answer {
@@ -274,8 +284,7 @@ impl Transport {
                 if frame.kind == FrameKind::Ping && frame.body.len() <= QUESTION_BYTES =>
             {
                 if !connection.write_blocked {
-                    connection.outgoing.push_frame(frame::encode(FrameKind::Ping, &frame.body));
-                    self.status.bytes_out += connection.write().unwrap_or(0) as u64;
+                    self.send_frame(connection, frame::encode(FrameKind::Ping, &frame.body));
                 }
                 Ok(Next::GoOn)
             }
@@ -285,15 +294,29 @@ impl Transport {
         }
     }
 
+    /// If writing fails, the next read notices that the connection is lost.
+    fn send_frame(&mut self, connection: &mut Connection, frame: Vec<u8>) {
+        connection.outgoing.push_frame(frame);
+        self.status.bytes_out += connection.write().unwrap_or(0) as u64;
+    }
+
     /// Answers the hello of a node that dialed us.
     fn hello(&mut self, slot: usize, connection: &mut Connection, hello: &Hello) -> Next {
         let identity = hello.peer_info.identity;
         let own = self.peer_info();
         let proof = self.check_proof(connection, identity.node_id);
-        let answer = proof.and_then(|()| hello.answer(&own)).and_then(|welcome| {
-            self.admit(hello, connection.remote)?;
-            Ok(welcome)
-        });
+        let answer = proof.and_then(|()| hello.answer(&own));
+        let known = self.rollback.positions_of(identity.node_id);
+        if answer.is_ok()
+            && connection.known_when_asked.is_none()
+            && known.are_ahead_of(&hello.peer_info)
+        {
+            // The hello may merely be old: see `rollback.rs`.
+            connection.known_when_asked = Some(known);
+            self.send_frame(connection, frame::encode(FrameKind::Ping, &[]));
+            return Next::GoOn;
+        }
+        let answer = answer.and_then(|welcome| self.admit(hello, connection).map(|()| welcome));
         let answer = match answer {
             Ok(mut welcome) => {
                 welcome.peer_info.receipt = self.receipt_for(identity);
@@ -304,9 +327,7 @@ impl Transport {
                 if refuse.code != Code::Busy {
                     self.refused(connection.remote, &refuse.sentence);
                 }
-                connection.outgoing.push_frame(refuse.encode());
-                // If the reason cannot be sent to the peer, it is still in our log.
-                self.status.bytes_out += connection.write().unwrap_or(0) as u64;
+                self.send_frame(connection, refuse.encode());
                 return Next::Close("refused".into());
             }
         };
@@ -341,8 +362,8 @@ impl Transport {
 
     /// Checks the hello against what this node knows: the listed incarnations, earlier openings of
     /// the peer's data directory, and whether another copy of it is connected.
-    fn admit(&mut self, hello: &Hello, remote: SocketAddr) -> Result<(), Refuse> {
-        let identity = hello.peer_info.identity;
+    fn admit(&mut self, hello: &Hello, connection: &Connection) -> Result<(), Refuse> {
+        let (identity, remote) = (hello.peer_info.identity, connection.remote);
         let node_id = identity.node_id;
         let peer = self.peers.get(&node_id);
         let connected = peer.and_then(|peer| peer.outranking(identity.incarnation));
@@ -356,7 +377,7 @@ impl Transport {
                 tracing::warn!(peer = identity.node_id, %remote, "{}", refuse.sentence);
             }
         }
-        self.rollback.check(&hello.peer_info)?;
+        self.rollback.check(&hello.peer_info, connection.known_when_asked.as_ref())?;
         let is_member =
             self.peers.get(&node_id).is_some_and(|peer| peer.lists(identity.incarnation));
         if hello.intent == Intent::Control && !is_member {
@@ -494,10 +515,9 @@ impl Transport {
         let checked = checked.and_then(|()| {
             // Send the refusal here, because the peer may never dial us: an old copy lacks newer
             // members and addresses.
-            self.rollback.check(&welcome.peer_info).inspect_err(|refuse| {
-                connection.outgoing.push_frame(refuse.encode());
-                self.status.bytes_out += connection.write().unwrap_or(0) as u64;
-            })
+            self.rollback
+                .check(&welcome.peer_info, connection.known_when_asked.as_ref())
+                .inspect_err(|refuse| self.send_frame(connection, refuse.encode()))
         });
         self.record_last_seen(connection, node_id, actual.incarnation);
         if let Err(refuse) = checked {
@@ -540,7 +560,7 @@ impl Transport {
     fn receipt_for(&self, peer: PeerIdentity) -> Option<Receipt> {
         self.peers.get(&peer.node_id).filter(|known| known.lists(peer.incarnation))?;
         let (secret, opening) = self.options.secret.as_ref().zip(self.options.openings.last())?;
-        Some(secret.issue(Opening { position: self.position.max(opening.position), ..*opening }))
+        Some(secret.issue(Opening { position: self.position, ..*opening }))
     }
 
     /// Resends the welcome, with a receipt, to a node that connected before it became a member.
@@ -564,8 +584,7 @@ impl Transport {
     /// The mark for a refusal whose receipt proves a rollback. It does not matter who presents it.
     fn mark_by_receipt(&self, told_by: NodeId, refuse: &Refuse) -> Option<Mark> {
         let (receipt, secret) = refuse.receipt.zip(self.options.secret.as_ref())?;
-        proves_rollback(&receipt, secret, &self.options.openings)
-            .then_some(Mark::RolledBack { told_by })
+        proves_rollback(&receipt, secret, &self.peer_info()).then_some(Mark::RolledBack { told_by })
     }
 
     /// Records the incarnation of a dialed node, unless it is nil or the certificate names another

@@ -92,6 +92,7 @@ mod tests {
             cluster: "c".to_string(),
             identity: PeerIdentity { node_id: 1, incarnation: Uuid([1; 16]) },
             openings: vec![Opening { number, position: 0 }],
+            position: 0,
             receipt: None,
             feature_level: FEATURE_LEVEL,
             advertised_address: "new:1".to_string(),

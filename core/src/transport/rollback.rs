@@ -9,6 +9,12 @@
 //! refused if its list lacks the recorded opening, or if a later opening began before the recorded
 //! position: it cannot be the same directory.
 //!
+//! A virtual machine that is reverted with its memory stays in the same opening. So a handshake
+//! also states the present position, which must not be below what was known *before the peer was
+//! asked*. What is known when the statement arrives proves nothing: later frames may have overtaken
+//! it on another connection. A welcome answers our hello. A hello answers nothing, so a node whose
+//! hello is behind is asked for a new one.
+//!
 //! The refusal carries the peer's latest receipt, which proves the loss to the peer itself.
 //!
 //! The refused node marks its directory and stops: see `verdict.rs`. A loss cannot be detected
@@ -42,9 +48,27 @@ struct Seen {
     receipt: Option<Receipt>,
 }
 
-/// Whether `receipt` was issued by this directory and attests progress that its `openings` lack.
-pub fn proves_rollback(receipt: &Receipt, secret: &Secret, openings: &[Opening]) -> bool {
-    secret.verify(receipt).is_some_and(|reached| !continues(openings, reached))
+/// What was known at one moment of the progress of each incarnation of a node.
+pub struct KnownPositions(Vec<(Uuid, Opening)>);
+
+impl KnownPositions {
+    pub fn are_ahead_of(&self, peer: &PeerInfo) -> bool {
+        self.0
+            .iter()
+            .any(|(of, reached)| *of == peer.identity.incarnation && is_behind(peer, *reached))
+    }
+}
+
+/// Whether `receipt` was issued by this directory and attests progress that it now lacks.
+pub fn proves_rollback(receipt: &Receipt, secret: &Secret, own: &PeerInfo) -> bool {
+    let lacks = |reached| !continues(&own.openings, reached) || is_behind(own, reached);
+    secret.verify(receipt).is_some_and(lacks)
+}
+
+/// Whether a node is in the same opening as at `reached`, but at an earlier position.
+fn is_behind(node: &PeerInfo, reached: Opening) -> bool {
+    node.openings.last().is_some_and(|opening| opening.number == reached.number)
+        && node.position < reached.position
 }
 
 /// Whether a directory with these openings still has everything that it had at `reached`.
@@ -104,11 +128,23 @@ impl RollbackDetector {
         Some(memory)
     }
 
-    /// Refuses a peer whose list of openings does not continue the remembered one.
-    pub fn check(&self, peer: &PeerInfo) -> Result<(), Refuse> {
+    pub fn positions_of(&self, node_id: NodeId) -> KnownPositions {
+        let known =
+            self.known.range((node_id, Uuid::NIL)..).take_while(|(key, _)| key.0 == node_id);
+        KnownPositions(known.map(|((_, incarnation), seen)| (*incarnation, seen.reached)).collect())
+    }
+
+    /// Refuses a peer whose list of openings does not continue the remembered one, or whose
+    /// position is below what was known when it was asked for it.
+    pub fn check(
+        &self,
+        peer: &PeerInfo,
+        when_asked: Option<&KnownPositions>,
+    ) -> Result<(), Refuse> {
         let PeerIdentity { node_id, incarnation } = peer.identity;
+        let is_reverted = when_asked.is_some_and(|known| known.are_ahead_of(peer));
         match self.known.get(&(node_id, incarnation)) {
-            Some(seen) if !continues(&peer.openings, seen.reached) => {
+            Some(seen) if is_reverted || !continues(&peer.openings, seen.reached) => {
                 Err(Refuse { receipt: seen.receipt, ..rollback_refusal(node_id) })
             }
             _ => Ok(()),
@@ -172,6 +208,7 @@ mod tests {
             cluster: "c".to_string(),
             identity: PeerIdentity { node_id: 1, incarnation: Uuid([1; 16]) },
             openings: openings.iter().map(opening).collect(),
+            position: Lsn::MAX,
             receipt: None,
             feature_level: FEATURE_LEVEL,
             advertised_address: String::new(),
@@ -196,11 +233,11 @@ mod tests {
     #[test]
     fn a_directory_that_has_advanced_is_accepted() {
         let detector = informed();
-        detector.check(&peer_info(&[(10, 0), (20, 100)])).unwrap();
-        detector.check(&peer_info(&[(10, 0), (20, 100), (30, 500)])).unwrap();
+        detector.check(&peer_info(&[(10, 0), (20, 100)]), None).unwrap();
+        detector.check(&peer_info(&[(10, 0), (20, 100), (30, 500)]), None).unwrap();
         let many: Vec<(u64, Lsn)> =
             (100..100 + OPENINGS_MAX as u64).map(|at| (at, 500 + at)).collect();
-        detector.check(&peer_info(&many)).unwrap();
+        detector.check(&peer_info(&many), None).unwrap();
     }
 
     #[test]
@@ -213,13 +250,13 @@ mod tests {
             &[(10, 0), (20, 100), (31, 499)],
             &[],
         ] {
-            let refuse = detector.check(&peer_info(openings)).unwrap_err();
+            let refuse = detector.check(&peer_info(openings), None).unwrap_err();
             assert!(refuse.sentence.contains("older copy"), "{}", refuse.sentence);
             assert!(refuse.sentence.contains("else delete nothing"), "{}", refuse.sentence);
         }
         // A new incarnation of the same node is not compared with the old one.
         let identity = PeerIdentity { node_id: 1, incarnation: Uuid([2; 16]) };
-        detector.check(&PeerInfo { identity, ..peer_info(&[(5, 0)]) }).unwrap();
+        detector.check(&PeerInfo { identity, ..peer_info(&[(5, 0)]) }, None).unwrap();
     }
 
     #[test]
@@ -235,9 +272,9 @@ mod tests {
             &detector.take_peer_records().unwrap(),
             |id| id == 1,
         ));
-        let presented = restarted.check(&peer_info(&[])).unwrap_err().receipt.unwrap();
+        let presented = restarted.check(&peer_info(&[]), None).unwrap_err().receipt.unwrap();
         let proves = |secret: &Secret, openings: &[(u64, Lsn)]| {
-            proves_rollback(&presented, secret, &peer_info(openings).openings)
+            proves_rollback(&presented, secret, &peer_info(openings))
         };
         assert!(proves(&secret, &[(10, 0), (21, 400)]), "copied while it was stopped");
         assert!(proves(&secret, &[(10, 0), (20, 100), (31, 299)]), "copied while it ran");
@@ -262,7 +299,7 @@ mod tests {
         let met = peer_info(&[(5, 0)]);
         detector.met(&met);
         detector.heard(met.identity, 5, 100);
-        assert!(detector.check(&peer_info(&[(5, 0), (6, 100), (7, 120)])).is_ok());
-        assert!(detector.check(&peer_info(&[(5, 0), (6, 100), (7, 50)])).is_err());
+        assert!(detector.check(&peer_info(&[(5, 0), (6, 100), (7, 120)]), None).is_ok());
+        assert!(detector.check(&peer_info(&[(5, 0), (6, 100), (7, 50)]), None).is_err());
     }
 }

@@ -3,6 +3,7 @@
 mod addresses;
 mod hostile;
 mod refusals;
+mod reverted;
 mod secure;
 mod strangers;
 

@@ -45,7 +45,7 @@ pub enum FrameKind {
     ///
     /// With an opening number as its body (8 bytes): a liveness probe from the accepting end, which
     /// the dialing end echoes. Without a body, from the accepting end: a request to redial, because
-    /// its credentials have changed.
+    /// its credentials have changed, or before its answer a request to repeat the hello.
     Ping = 5,
     /// A message of the snapshot exchange, from either end of a snapshot connection.
     Snapshot = 6,

@@ -1,7 +1,8 @@
 //! The handshake: two nodes exchange their identities and check that they may talk to each other.
 //!
 //! The dialing end sends [`Hello`]. The accepting end answers with [`Welcome`], or with [`Refuse`]
-//! and a reason, which both ends log. Neither end may send anything else before the answer.
+//! and a reason, which both ends log. Before the answer, it may ask once for a new hello, with a
+//! ping: see `transport/rollback.rs`. Neither end may send anything else until then.
 //!
 //! With TLS, each end's certificate must match its claimed node id ([`check_proof`]).
 
@@ -13,6 +14,7 @@ use super::{sentence, WireError, PROTOCOL_MAX, PROTOCOL_MIN};
 use crate::deliberate::{is_on, Bug};
 use crate::diagnostics::printable::is_unprintable;
 use crate::directory::{Opening, Receipt, OPENINGS_MAX};
+use crate::log::Lsn;
 use crate::types::error::{Code, Error};
 use crate::types::ids::{NodeId, Uuid, ADDRESS_BYTES_MAX};
 use crate::types::message::PeerIdentity;
@@ -45,6 +47,8 @@ pub struct PeerInfo {
     pub identity: PeerIdentity,
     /// The newest openings of its data directory, the current one last.
     pub openings: Vec<Opening>,
+    /// Its journal was durable up to this position when it wrote this.
+    pub position: Lsn,
     /// Attests the current durable position of its data directory. Sent only in a welcome to a
     /// member.
     pub receipt: Option<Receipt>,
@@ -337,6 +341,7 @@ fn peer_info(wire: Option<WirePeerInfo>) -> Result<PeerInfo, WireError> {
         cluster: wire.cluster,
         identity: PeerIdentity { node_id: wire.node_id, incarnation },
         openings: openings(wire.openings)?,
+        position: wire.position,
         receipt: Receipt::from_slice(&wire.receipt),
         feature_level: wire.feature_level,
         advertised_address: wire.advertised_address,
@@ -388,6 +393,8 @@ struct WirePeerInfo {
     frame_bytes_max: u32,
     #[prost(bytes = "bytes", tag = "8")]
     receipt: Bytes,
+    #[prost(uint64, tag = "9")]
+    position: u64,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
@@ -443,6 +450,7 @@ impl From<&PeerInfo> for WirePeerInfo {
             advertised_address: peer_info.advertised_address.clone(),
             frame_bytes_max: peer_info.frame_bytes_max.min(u32::MAX as usize) as u32,
             receipt: receipt_bytes(peer_info.receipt),
+            position: peer_info.position,
         }
     }
 }
@@ -458,6 +466,7 @@ mod tests {
             cluster: "orchard".to_string(),
             identity: PeerIdentity { node_id, incarnation: Uuid([node_id as u8; 16]) },
             openings: vec![Opening { number: 7, position: 1000 }],
+            position: 0,
             receipt: None,
             feature_level: FEATURE_LEVEL,
             advertised_address: "127.0.0.1:7001".to_string(),

@@ -110,6 +110,7 @@ fn peer_info(node_id: u64) -> PeerInfo {
         cluster: "c".to_string(),
         identity: PeerIdentity { node_id, incarnation: Uuid([node_id as u8; 16]) },
         openings: Vec::new(),
+        position: 0,
         receipt: None,
         feature_level: 1,
         advertised_address: "127.0.0.1:7001".to_string(),

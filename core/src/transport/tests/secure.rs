@@ -4,7 +4,7 @@ use super::refusals::{mark_of, opened};
 use super::*;
 use crate::security::{generate_cluster_key, Credentials, Security, TlsStream};
 
-fn security(key: &str, node_id: NodeId) -> Arc<Security> {
+pub(super) fn security(key: &str, node_id: NodeId) -> Arc<Security> {
     let credentials = Credentials::ClusterKey(key.to_string());
     Arc::new(Security::new(&credentials, "", "orchard", node_id).unwrap())
 }

@@ -80,6 +80,7 @@ pub fn unknown_node(cluster: &str, node_id: u64) -> PeerInfo {
         cluster: cluster.to_string(),
         identity: PeerIdentity { node_id, incarnation: Uuid([9; 16]) },
         openings: Vec::new(),
+        position: 0,
         receipt: None,
         feature_level: FEATURE_LEVEL,
         advertised_address: String::new(),

@@ -209,7 +209,10 @@ fn lie(cluster: &Cluster, member: usize, term: u64, formation: Uuid, from: u64) 
     let own = unknown_node(CLUSTER, 9);
     let target = Attacker::ask(&address, &own);
     let claimed = match cluster.addresses().get(from as usize - 1) {
-        Some(address) => Attacker::ask(address, &own),
+        // The real member advances meanwhile, so its position would look like a rollback.
+        Some(address) => {
+            libraft::wire::PeerInfo { position: u64::MAX, ..Attacker::ask(address, &own) }
+        }
         None => own,
     };
     let mut attacker = Attacker::introduced(&address, &claimed);

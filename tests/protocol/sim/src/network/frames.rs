@@ -201,8 +201,8 @@ impl Core {
     fn on_hello(&mut self, connection: ConnectionId, hello: &Hello, bytes: &[u8]) {
         let claim = (hello.peer_info.identity.node_id, hello.intent);
         let Some(known) = self.net.connections.get_mut(&connection) else { return };
-        known.tap.hello = Some(claim);
-        if hello.intent == Intent::Snapshot {
+        let is_repeated = known.tap.hello.replace(claim).is_some();
+        if hello.intent == Intent::Snapshot && !is_repeated {
             known.breaks_after = self.net.transfer_breaks.pop();
         }
         let ends = known.ends.each_ref().map(|end| end.node);
