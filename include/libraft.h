@@ -3997,8 +3997,7 @@ int32_t libraft_completer_init_sized(libraft_completer *completer, size_t size);
  * LIBRAFT_ERR_CLOSED, the error that stopped the group, LIBRAFT_ERR_INVALID_ARGUMENT,
  * LIBRAFT_ERR_INVALID_SIZE, LIBRAFT_ERR_INVALID_HANDLE or LIBRAFT_ERR_FORKED. The completion may
  * carry any code from 201 on, such as LIBRAFT_ERR_NO_SPACE. A change of leadership delays the
- * call, but is not an error. LIBRAFT_ERR_UNREACHABLE means that the proposal could not be sent to
- * the leader, and later ones were: it had no effect, so propose it again.
+ * call, but is not an error. Nor is a lost connection.
  *
  * After LIBRAFT_ERR_TIMEOUT and LIBRAFT_ERR_OUTCOME_LOST, check the outcome. If it is
  * LIBRAFT_OUTCOME_UNKNOWN, the entry may have been applied: check the state machine before you

@@ -128,8 +128,7 @@ class Group {
   ///
   /// Errors: Code::empty_proposal, Code::too_large, Code::busy, Code::no_space, Code::stopped,
   /// Code::closed at once; later any of 2xx to 9xx. A change of leadership delays the call, but is
-  /// not an error. Code::unreachable means that the proposal could not be sent to the leader, and
-  /// later ones were: it had no effect, so propose it again. After Code::timeout and
+  /// not an error. Nor is a lost connection. After Code::timeout and
   /// Code::outcome_lost check the outcome: if it is unknown, the entry may have been applied, so
   /// check the state machine first. After Code::busy wait for completions, or call `wait_for_room`.
   std::future<Result<Applied>> propose(bytes_view data) {

@@ -83,7 +83,6 @@ export class Group {
    *
    * - `'rejected'`: the proposal had no effect. Propose it again if `retriable` is true. `BUSY`
    *   means that too much is pending: wait for other proposals to complete, or for `waitForRoom`.
-   *   `UNREACHABLE` means that it could not be sent to the leader, and later proposals were.
    * - `'unknown'`, as with `TIMEOUT`, `OUTCOME_LOST` and an abort: the entry may have been applied,
    *   or may still be. Ask the state machine before you propose it again.
    *

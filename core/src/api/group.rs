@@ -77,8 +77,8 @@ impl Group {
     ///
     /// **Errors**: `EmptyProposal`, `TooLarge`, `NoSpace`. After `Busy`, see
     /// [`Group::wait_for_room`]. A change of leadership delays the call, but is not an error. After
-    /// `Unreachable`, the proposal had no effect: propose it again. After `Timeout` and
-    /// `OutcomeLost`, check the outcome: if it is unknown, the entry may have been applied.
+    /// `Timeout` and `OutcomeLost`, check the outcome: if it is unknown, the entry may have been
+    /// applied.
     pub fn propose<'a>(&'a self, data: &'a (impl AsRef<[u8]> + ?Sized)) -> Pending<'a, Completion> {
         Pending::inline(self, data.as_ref(), &[], |group, data, _, callback| {
             group.submit_proposal(data, callback)

@@ -237,7 +237,7 @@ bugs! {
     ReuseReadIds,
     /// A retried read reaches raft-rs with the same context.
     ReuseReadContexts,
-    /// A leader appends duplicates of proposals that a follower resent after losing its connection.
+    /// A leader appends proposals that arrive late, after their follower has sent them again.
     AppendWhatWasSentAgain,
     /// A proposal that timed out is reported as rejected, although it may still be applied.
     RejectWhatIsUnknown,

@@ -2,6 +2,8 @@
 //! state machine, and results of calls. The layers that create, carry and use these types import
 //! them from here, and not from each other.
 
+use std::ops::RangeInclusive;
+
 use bytes::Bytes;
 use raft::eraftpb::{Message, MessageType};
 use serde::{Deserialize, Serialize};
@@ -61,15 +63,21 @@ pub enum PeerMessage {
     Raft(Message),
     /// A follower sends proposals to the leader of `term`. Each is the data of an entry, with its
     /// id (see `entry.rs`). They are appended in that term or never. So once an entry of a later
-    /// term is applied, their outcome is known.
+    /// term is applied, their outcome is known. Without proposals, it only asks whether the leader
+    /// has accepted `previous`.
     Propose {
         term: Term,
+        boot: u64,
+        /// The sequence number of the follower's last pending proposal before these, or 0. The
+        /// leader accepts these only if it has accepted that one.
+        previous: u64,
         proposals: Vec<Bytes>,
     },
     /// The leader refused proposals of the follower: they were not appended and never will be.
+    /// `Unreachable` means that they were lost, or follow one that was not accepted.
     ProposeRefused {
         boot: u64,
-        sequences: Vec<u64>,
+        sequences: RangeInclusive<u64>,
         code: Code,
     },
     /// A follower asks for the read index of a batch of reads.

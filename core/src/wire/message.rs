@@ -20,11 +20,12 @@ use raft::eraftpb::{Entry, EntryType, Message, MessageType};
 use super::bytes::{put_varint, Reader, VARINT_BYTES_MAX};
 use super::frame::Frame;
 use super::WireError;
+use crate::replica::ProposalId;
 use crate::types::chain::Chain;
 use crate::types::ids::{RaftId, Uuid, NUMBER_LIMIT};
 use crate::types::message::{Envelope, PeerMessage};
 
-/// Maximum total of entries, proposals and sequences in one frame.
+/// Maximum total of entries and proposals in one frame.
 pub const ITEMS_PER_FRAME_MAX: usize = 1 << 16;
 /// Maximum number of envelopes in one frame.
 pub const ENVELOPES_PER_FRAME_MAX: usize = 4096;
@@ -100,17 +101,16 @@ fn envelope_bytes(body: &PeerMessage) -> usize {
             PeerMessage::Raft(message) if message.msg_type == MessageType::MsgAppend => {
                 5 * VARINT_BYTES_MAX
             }
-            PeerMessage::Propose { .. } => 2 * VARINT_BYTES_MAX,
+            PeerMessage::Propose { .. } => 4 * VARINT_BYTES_MAX,
             other => control::bytes_max(other),
         }
 }
 
-/// The number of entries, proposals or sequences in an envelope.
+/// The number of entries or proposals in an envelope.
 pub fn item_count(body: &PeerMessage) -> usize {
     match body {
         PeerMessage::Raft(message) => message.entries.len(),
         PeerMessage::Propose { proposals, .. } => proposals.len(),
-        PeerMessage::ProposeRefused { sequences, .. } => sequences.len(),
         _ => 0,
     }
 }
@@ -161,14 +161,17 @@ fn encode_content(envelope: &Envelope, piece: Piece, chain: &mut Chain) -> Resul
                 return encode_append(message, piece, chain);
             }
         }
-        PeerMessage::Propose { term, proposals } => {
+        PeerMessage::Propose { term, boot, previous, proposals } => {
+            let before = proposals[..piece.start].last().and_then(|data| ProposalId::read(data));
             put_varint(out, *term);
+            put_varint(out, *boot);
+            put_varint(out, before.map_or(*previous, |(id, _)| id.sequence));
             encode_proposals(&proposals[piece.start..piece.end], chain);
             return Ok(());
         }
         _ => {}
     }
-    control::encode(&envelope.body, piece, out)
+    control::encode(&envelope.body, out)
 }
 
 /// Calls `visit` for each envelope of a *messages* frame. If one of them is malformed, those before
@@ -205,7 +208,7 @@ fn decode_envelope(content: &Bytes, items_left: &mut usize) -> Result<Envelope, 
     let mut body = match kind {
         BODY_APPEND => PeerMessage::Raft(decode_append(&mut reader, items_left)?),
         BODY_PROPOSE => decode_proposals(&mut reader, items_left)?,
-        other => control::decode(other, reader.rest(), items_left)?,
+        other => control::decode(other, reader.rest())?,
     };
     reader.expect_end()?;
     if let PeerMessage::Raft(message) = &mut body {
@@ -253,14 +256,14 @@ fn decode_proposals(
     reader: &mut Reader<'_>,
     items_left: &mut usize,
 ) -> Result<PeerMessage, WireError> {
-    let term = number(reader)?;
+    let (term, boot, previous) = (number(reader)?, number(reader)?, number(reader)?);
     let count = take_count(reader, 1, items_left)?;
     let mut proposals = Vec::with_capacity(count);
     for _ in 0..count {
         let length = reader.varint()?;
         proposals.push(reader.bytes(length)?);
     }
-    Ok(PeerMessage::Propose { term, proposals })
+    Ok(PeerMessage::Propose { term, boot, previous, proposals })
 }
 
 // The head of an entry is a varint of its length, its type, and whether its term differs from that

@@ -142,6 +142,8 @@ fn message_seeds() -> Vec<Vec<u8>> {
     let bodies = [
         PeerMessage::Propose {
             term: 3,
+            boot: 1,
+            previous: 0,
             proposals: vec![vec![7; 100].into(), vec![8; 5000].into()],
         },
         PeerMessage::Read { boot: 1, sequence: 2 },

@@ -1,6 +1,10 @@
 //! Proposals that followers have forwarded to this leader, and that are not appended yet.
+//!
+//! A proposal is accepted only if the follower's pending proposal before it was. So no proposal
+//! overtakes a lost one, and the follower's next message reveals every loss.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::ops::RangeInclusive;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -15,11 +19,27 @@ pub struct Forwarded {
     #[serde(with = "vacant")]
     queue: VecDeque<(ProposalId, Bytes)>,
     bytes: u64,
-    /// The boot counter and sequence number of each follower's last proposal in `term`. A follower
-    /// resends its proposals after losing its connection, and duplicates must not be appended.
-    last: BTreeMap<RaftId, (u64, u64)>,
+    /// How far the proposals of each follower have got in `term`.
+    followers: BTreeMap<RaftId, Progress>,
     term: Term,
     exemption: Exemption,
+}
+
+/// Sequence numbers in one boot of a follower. Those after `accepted`, up to `seen`, are refused.
+#[derive(Default, Serialize, Deserialize)]
+struct Progress {
+    boot: u64,
+    accepted: u64,
+    seen: u64,
+}
+
+/// How a message of a follower relates to its earlier ones.
+pub enum Arrival {
+    InOrder,
+    /// A later message has overtaken it, and may have had its proposals refused.
+    Late,
+    /// The proposal before it was not accepted. These are refused, which include its own.
+    AfterGap(RangeInclusive<u64>),
 }
 
 /// The leader appends once although its backlog exceeds the group's share. That is not repeated
@@ -43,20 +63,30 @@ impl Forwarded {
         self.bytes
     }
 
-    /// Records the arrival of a proposal. Returns false if it, or a later one from the same
-    /// follower, has arrived before.
-    pub fn is_new(&mut self, term: Term, id: &ProposalId) -> bool {
+    /// Records the arrival of a message with the proposals `ids`, which follow `previous`.
+    pub fn on_arrival(&mut self, term: Term, previous: ProposalId, ids: &[ProposalId]) -> Arrival {
         if std::mem::replace(&mut self.term, term) != term {
-            self.last.clear();
+            self.followers.clear();
             self.exemption = Exemption::Unused;
         }
-        let last = self.last.entry(id.raft_id).or_default();
-        let is_new = (id.boot, id.sequence) > *last;
-        *last = (id.boot, id.sequence).max(*last);
-        is_new || is_on(Bug::AppendWhatWasSentAgain)
+        let progress = self.followers.entry(previous.raft_id).or_default();
+        if previous.boot > progress.boot {
+            *progress = Progress { boot: previous.boot, ..Progress::default() };
+        }
+        let is_seen = ids.first().is_some_and(|id| id.sequence <= progress.seen);
+        if previous.boot < progress.boot || is_seen && !is_on(Bug::AppendWhatWasSentAgain) {
+            return Arrival::Late;
+        }
+        progress.seen = progress.seen.max(ids.last().unwrap_or(&previous).sequence);
+        match previous.sequence <= progress.accepted {
+            true => Arrival::InOrder,
+            false => Arrival::AfterGap(progress.accepted + 1..=progress.seen),
+        }
     }
 
+    /// Accepts a proposal that has arrived in order.
     pub fn push(&mut self, id: ProposalId, data: Bytes) {
+        self.followers.entry(id.raft_id).or_default().accepted = id.sequence;
         self.bytes += data.len() as u64;
         self.queue.push_back((id, data));
     }
@@ -101,11 +131,20 @@ impl Forwarded {
         self.queue.drain(..count).unzip()
     }
 
-    pub fn take_all(&mut self) -> Vec<ProposalId> {
+    /// Revokes the acceptance of `ids`, which were just taken, and of all that wait behind them.
+    /// Returns the ids of both.
+    pub fn revoke(&mut self, mut ids: Vec<ProposalId>) -> Vec<ProposalId> {
         self.bytes = 0;
         if self.is_exempt() {
             self.exemption = Exemption::Unused;
         }
-        self.queue.drain(..).map(|(id, _)| id).collect()
+        ids.extend(self.queue.drain(..).map(|(id, _)| id));
+        for id in &ids {
+            let progress = self.followers.entry(id.raft_id).or_default();
+            if progress.boot == id.boot {
+                progress.accepted = progress.accepted.min(id.sequence - 1);
+            }
+        }
+        ids
     }
 }

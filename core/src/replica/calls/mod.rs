@@ -35,21 +35,11 @@ pub struct Calls<C> {
     /// The boot counter in the ids of this replica's proposals.
     boot: u64,
     proposals: Proposals<C>,
-    forwarding: Forwarding,
+    /// No proposal is sent to the leader before this tick.
+    paused_until: Tick,
     forwarded: Forwarded,
     reads: Reads<C>,
     room: RoomWaiters<C>,
-}
-
-/// A follower's retry state for forwarding proposals to its leader.
-#[derive(Default, Serialize, Deserialize)]
-struct Forwarding {
-    /// Some proposals could not be sent, and must be requeued.
-    has_unsent: bool,
-    /// The connection was lost, possibly with proposals in flight. Unsettled ones are resent.
-    must_resend: bool,
-    /// Nothing is sent before this tick.
-    paused_until: Tick,
 }
 
 /// Why this leader currently appends no proposals, if that is so. They wait, unless the disk is
@@ -69,7 +59,7 @@ impl<C> Calls<C> {
         Calls {
             boot: if is_on(Bug::ReuseProposalIds) { 0 } else { options.boot_counter },
             proposals: Proposals::new(options.first_sequence),
-            forwarding: Forwarding::default(),
+            paused_until: 0,
             forwarded: Forwarded::default(),
             reads: Reads::new(options),
             room: RoomWaiters::new(),
@@ -200,21 +190,20 @@ impl<C> Calls<C> {
 
     pub fn on_leader_changed(&mut self, now: Tick) {
         self.reads.on_leader_changed(now);
-        self.forwarding.paused_until = now;
+        self.paused_until = now;
     }
 
     /// A message was never sent, so no other member has the proposals in it.
     pub fn on_not_sent(&mut self, now: Tick, envelope: &Envelope) {
         let PeerMessage::Propose { proposals, .. } = &envelope.body else { return };
-        for (id, _) in proposals.iter().filter_map(|data| ProposalId::read(data)) {
-            if !self.proposals.was_sent_to(id.sequence, envelope.to) {
-                continue;
-            }
-            if self.proposals.mark_dead(id.sequence) {
-                self.forwarding.has_unsent = true;
-            } else {
-                (self.forwarding.must_resend, self.forwarding.paused_until) = (true, now + 1);
-            }
+        let sequence = |data: Option<&Bytes>| Some(ProposalId::read(data?)?.0.sequence);
+        let Some((first, last)) = sequence(proposals.first()).zip(sequence(proposals.last()))
+        else {
+            return;
+        };
+        if let Some(first) = self.proposals.first_pending(&(first..=last), envelope.to) {
+            self.proposals.take_back_from(first);
+            self.paused_until = now + 1;
         }
     }
 
@@ -258,7 +247,7 @@ impl<C> Calls<C> {
     /// Fails every call. Those that were never dispatched are rejected; the outcome of the others
     /// is unknown.
     pub fn fail_all(&mut self, outbox: &mut Outbox<C>, error: &Error) {
-        self.forwarded.take_all();
+        self.forwarded.revoke(Vec::new());
         let rejected = || Error { outcome: Outcome::Rejected, ..error.clone() };
         let unknown = || Error { outcome: Outcome::Unknown, ..error.clone() };
         let done = outbox.completions();

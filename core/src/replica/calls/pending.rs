@@ -8,9 +8,12 @@
 //! proposal is rejected only if it was never dispatched, or cannot be in any log.
 //!
 //! The proposals of one replica are applied in the order in which they were made, except those that
-//! fail. Therefore nothing is dispatched until all proposals of earlier terms are settled.
+//! fail. Therefore nothing is dispatched until all proposals of earlier terms are settled. Within
+//! a term, the leader accepts none after a pending one that it lacks (`forwarded.rs`). So if one
+//! was refused or never sent, the later ones are in no log either.
 
 use std::collections::VecDeque;
+use std::ops::RangeInclusive;
 
 use bytes::{Bytes, BytesMut};
 use serde::{Deserialize, Serialize};
@@ -45,6 +48,19 @@ struct Run<C> {
     deadline_min: u64,
 }
 
+impl<C> Run<C> {
+    /// The sequence number after its last slot.
+    fn end(&self) -> u64 {
+        self.first_sequence + self.slots.len() as u64
+    }
+
+    /// The sequence numbers of its pending proposals.
+    fn pending(&self) -> impl DoubleEndedIterator<Item = u64> + '_ {
+        let slots = self.slots.iter().enumerate().filter(|(_, slot)| slot.completion.is_some());
+        slots.map(|(offset, _)| self.first_sequence + offset as u64)
+    }
+}
+
 struct Slot<C> {
     completion: Option<C>,
     /// The data of its entry, kept for a retry.
@@ -52,11 +68,6 @@ struct Slot<C> {
     /// The size of its payload.
     bytes: u32,
     deadline: u64,
-    /// The proposal is in no log and never will be: the leader refused it, or it was never sent.
-    is_dead: bool,
-    /// It was resent because the first copy may have been lost. Only an entry of a later term can
-    /// now prove that it is in no log.
-    may_have_arrived: bool,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -191,8 +202,6 @@ impl<C> Proposals<C> {
                 data: entry.clone(),
                 bytes: bytes as u32,
                 deadline: queued.deadline,
-                is_dead: false,
-                may_have_arrived: false,
             });
             data.push(entry);
         }
@@ -206,82 +215,42 @@ impl<C> Proposals<C> {
         data
     }
 
-    /// Marks a proposal that is in no log and never will be. Returns `false` if that is not
-    /// certain, because it was sent before.
-    pub fn mark_dead(&mut self, sequence: u64) -> bool {
-        let Some(position) = self.find(sequence) else { return true };
-        let run = &mut self.runs[position];
-        let slot = &mut run.slots[(sequence - run.first_sequence) as usize];
-        slot.is_dead |= !slot.may_have_arrived;
-        !slot.may_have_arrived
+    /// The sequence number of the last pending proposal that was dispatched in `term`.
+    pub fn last_pending(&self, term: Term) -> Option<u64> {
+        self.runs.iter().rfind(|run| run.open > 0 && run.term == term)?.pending().next_back()
     }
 
-    /// Whether a proposal that went to this leader in this term is not settled yet.
-    pub fn has_sent(&self, term: Term, to: RaftId) -> bool {
-        self.runs.iter().any(|run| run.open > 0 && run.term == term && run.to == to)
-    }
-
-    /// The data of all proposals that went to this leader in this term and are not settled yet, in
-    /// messages of at most `bytes_max`, or one proposal.
-    pub fn sent(&mut self, term: Term, to: RaftId, bytes_max: u64) -> Vec<Vec<Bytes>> {
-        let mut messages: Vec<Vec<Bytes>> = Vec::new();
-        let mut bytes = u64::MAX;
-        for run in self.runs.iter_mut().filter(|run| run.term == term && run.to == to) {
-            for slot in
-                run.slots.iter_mut().filter(|slot| slot.completion.is_some() && !slot.is_dead)
-            {
-                slot.may_have_arrived = true;
-                bytes = bytes.saturating_add(slot.data.len() as u64);
-                if bytes > bytes_max {
-                    bytes = slot.data.len() as u64;
-                    messages.push(Vec::new());
-                }
-                if let Some(message) = messages.last_mut() {
-                    message.push(slot.data.clone());
-                }
-            }
-        }
-        messages
+    /// The first of `sequences` that is pending, and was sent to `leader`. No other may refuse it.
+    pub fn first_pending(&self, sequences: &RangeInclusive<u64>, leader: RaftId) -> Option<u64> {
+        let skipped = self.runs.partition_point(|run| run.end() <= *sequences.start());
+        let runs = self.runs.range(skipped..).filter(|run| run.to == leader);
+        let first = runs.flat_map(Run::pending).find(|sequence| sequence >= sequences.start())?;
+        sequences.contains(&first).then_some(first)
     }
 
     /// Requeues, at the head, all proposals dispatched before `term`. None of their entries will be
     /// applied.
     pub fn take_back_terms(&mut self, term: Term) {
-        let runs = self.runs.iter().take_while(|run| run.term < term).count();
-        self.take_back(0, runs);
-    }
-
-    /// Requeues dead proposals at the head. If a later proposal may still be applied, a retry would
-    /// reorder them, so they fail with `error` instead.
-    pub fn take_back_dead(&mut self, done: &mut Done<C>, mut error: impl FnMut() -> Error) {
-        let is_dead = |slot: &Slot<C>| slot.completion.is_none() || slot.is_dead;
-        let dead = self.runs.iter().rev().take_while(|run| run.slots.iter().all(is_dead)).count();
-        let first = self.runs.len() - dead;
-        for run in self.runs.iter_mut().take(first) {
-            for slot in run.slots.iter_mut().filter(|slot| slot.is_dead) {
-                if let Some(completion) = slot.completion.take() {
-                    run.open -= 1;
-                    self.count -= 1;
-                    self.bytes -= u64::from(slot.bytes);
-                    done.push((completion, Err(error())));
-                }
-            }
+        if self.has_terms_below(term) {
+            debug_assert!(self.runs.iter().all(|run| run.term < term), "one term at a time");
+            self.take_back_from(0);
         }
-        self.take_back(first, dead);
     }
 
-    /// Puts the proposals of some runs back at the head of the queue, in order.
-    fn take_back(&mut self, first: usize, count: usize) {
-        for run in self.runs.iter_mut().skip(first).take(count).rev() {
-            for slot in std::mem::take(&mut run.slots).into_iter().rev() {
+    /// Puts the dispatched proposals from sequence number `first` on back at the head of the queue,
+    /// in order. They must be in no log, now or later.
+    pub fn take_back_from(&mut self, first: u64) {
+        for run in self.runs.iter_mut().rev().take_while(|run| run.end() > first) {
+            let kept = first.saturating_sub(run.first_sequence) as usize;
+            for slot in run.slots.drain(kept..).rev() {
                 let Some(completion) = slot.completion else { continue };
+                run.open -= 1;
                 let id_bytes = slot.data.len() - slot.bytes as usize;
                 let payload = Payload::from(slot.data.slice(id_bytes..));
                 self.queue_bytes += u64::from(slot.bytes);
                 self.queue_deadline_min = self.queue_deadline_min.min(slot.deadline);
                 self.queue.push_front(Queued { payload, completion, deadline: slot.deadline });
             }
-            run.open = 0;
         }
         self.drop_done_runs();
     }
@@ -312,9 +281,12 @@ impl<C> Proposals<C> {
         self.drop_done_runs();
     }
 
-    /// Whether the proposal was sent to this leader. No other may refuse it.
-    pub fn was_sent_to(&self, sequence: u64, leader: RaftId) -> bool {
-        self.find(sequence).is_some_and(|position| self.runs[position].to == leader)
+    /// Fails the dispatched proposals from sequence number `first` on.
+    pub fn reject_from(&mut self, first: u64, done: &mut Done<C>, error: &Error) {
+        let runs = self.runs.iter().skip_while(|run| run.end() <= first);
+        for sequence in Vec::from_iter(runs.flat_map(Run::pending).filter(|it| *it >= first)) {
+            self.complete(sequence, done, Err(error.clone()));
+        }
     }
 
     /// Whether a proposal dispatched before `term` is still unsettled.
@@ -367,7 +339,7 @@ impl<C> Proposals<C> {
                     run.open -= 1;
                     self.count -= 1;
                     self.bytes -= u64::from(slot.bytes);
-                    let error = if slot.is_dead || is_on(Bug::RejectWhatIsUnknown) {
+                    let error = if is_on(Bug::RejectWhatIsUnknown) {
                         let message = format!("the proposal was not made in time: {why}");
                         Error::rejected(Code::Timeout, message)
                     } else {
@@ -422,6 +394,9 @@ impl<C> Proposals<C> {
         while self.runs.front().is_some_and(|run| run.open == 0) {
             self.runs.pop_front();
             self.cursor = self.cursor.saturating_sub(1);
+        }
+        while self.runs.back().is_some_and(|run| run.open == 0) {
+            self.runs.pop_back();
         }
         debug_assert!(self.is_count_consistent(), "a proposal was lost, or counted twice");
     }

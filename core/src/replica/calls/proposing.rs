@@ -1,7 +1,10 @@
 //! Dispatches proposals and reads: to raft-rs if this replica leads, otherwise to the leader.
 
+use std::ops::RangeInclusive;
+
 use bytes::Bytes;
 
+use super::forwarded::{Arrival, Forwarded};
 use super::room::fits;
 use super::{lags, overload, Calls};
 use crate::deliberate::{is_on, Bug};
@@ -14,7 +17,7 @@ use crate::replica::data::memory::GROUP_BYTES_MIN;
 use crate::replica::machine::Machine;
 use crate::replica::members::{Members, Roster};
 use crate::types::error::{Code, Error};
-use crate::types::ids::{Index, NodeId, RaftId, Term, NUMBER_LIMIT};
+use crate::types::ids::{Index, RaftId, Term, NUMBER_LIMIT};
 use crate::types::message::PeerMessage;
 
 /// Limit on the bytes of proposals in one message to raft-rs or to the leader.
@@ -57,8 +60,7 @@ impl<C> CallHandler<'_, C> {
                 && self.consensus.transferee().is_none()
                 && (self.append_room() > 0 || self.is_disk_full());
         }
-        let has_own = self.may_dispatch_own() || self.calls.forwarding.must_resend;
-        has_forwarded || has_own && self.may_forward()
+        has_forwarded || self.may_dispatch_own() && self.may_forward()
     }
 
     /// Whether proposals are queued, none from an earlier term is still unsettled, and this
@@ -77,7 +79,7 @@ impl<C> CallHandler<'_, C> {
     /// A new member waits for its first snapshot, which would hide what became of its proposals.
     /// raft-rs counts a snapshot as its log before the replica has installed it.
     fn may_forward(&self) -> bool {
-        self.cx.now() >= self.calls.forwarding.paused_until
+        self.cx.now() >= self.calls.paused_until
             && self.consensus.log().last_log_index() > 0
             && self.members.route(self.consensus.leader()).is_some()
     }
@@ -140,11 +142,8 @@ impl<C> CallHandler<'_, C> {
             let data = proposals.leave(own, self.calls.boot, term, own, bytes_max);
             room_bytes = room_bytes.saturating_sub(total_bytes(&data));
             if !self.consensus.append(data) {
-                for sequence in first..proposals.next_sequence() {
-                    let error =
-                        Error::rejected(Code::Busy, "the leader did not accept the proposal");
-                    proposals.complete(sequence, done, Err(error));
-                }
+                let error = Error::rejected(Code::Busy, "the leader did not accept the proposal");
+                proposals.reject_from(first, done, &error);
             }
         }
     }
@@ -154,6 +153,7 @@ impl<C> CallHandler<'_, C> {
             let (ids, data) = self.calls.forwarded.take(room_bytes.min(LEAVING_BYTES_MAX));
             room_bytes = room_bytes.saturating_sub(total_bytes(&data));
             if !self.consensus.append(data) {
+                let ids = self.calls.forwarded.revoke(ids);
                 self.refuse(&ids, Code::Busy);
             }
         }
@@ -165,48 +165,35 @@ impl<C> CallHandler<'_, C> {
         }
         let (own, term, leader) =
             (self.cx.raft_id(), self.consensus.term(), self.consensus.leader());
-        // Resend these first: the leader ignores proposals older than the last one it received.
-        if std::mem::take(&mut self.calls.forwarding.must_resend) {
-            for proposals in self.calls.proposals.sent(term, leader, LEAVING_BYTES_MAX) {
-                self.members.send(self.cx, leader, PeerMessage::Propose { term, proposals });
-            }
-        }
         while self.may_dispatch_own() {
-            let Calls { proposals, boot, .. } = &mut *self.calls;
-            let proposals = proposals.leave(own, *boot, term, leader, LEAVING_BYTES_MAX);
-            self.members.send(self.cx, leader, PeerMessage::Propose { term, proposals });
+            let (boot, proposals) = (self.calls.boot, &mut self.calls.proposals);
+            let previous = proposals.last_pending(term).unwrap_or(0);
+            let proposals = proposals.leave(own, boot, term, leader, LEAVING_BYTES_MAX);
+            let message = PeerMessage::Propose { term, boot, previous, proposals };
+            self.members.send(self.cx, leader, message);
         }
     }
 
-    /// Requeues proposals that could not be sent. They are retried at the next tick.
-    pub fn take_back_unsent(&mut self) {
-        if !std::mem::take(&mut self.calls.forwarding.has_unsent) {
-            return;
-        }
-        self.calls.forwarding.paused_until = self.cx.now() + 1;
-        let leader = Roster::new(self.cx, self.consensus, self.members).leader();
-        let message =
-            "the proposal could not be sent to the leader, and later ones were; it was not made";
-        let error = || Error::rejected(Code::Unreachable, message).with_leader(leader.clone());
-        self.calls.proposals.take_back_dead(self.cx.outbox.completions(), error);
-    }
-
-    /// The connection to a node was lost. If it is the leader, proposals may have been lost too.
-    pub fn on_disconnected(&mut self, node_id: NodeId) {
-        let (leader, term) = (self.consensus.leader(), self.consensus.term());
-        let is_leaders = self.members.membership().of_node(node_id).any(|m| m.raft_id() == leader);
-        if is_leaders && !self.consensus.leads() && self.calls.proposals.has_sent(term, leader) {
-            self.calls.forwarding.must_resend = true;
+    /// Names the last pending proposal to the leader, since no later one may come to reveal that it
+    /// or its refusal was lost. Called once per heartbeat.
+    pub fn probe_leader(&mut self) {
+        let (term, boot) = (self.consensus.term(), self.calls.boot);
+        let Some(previous) = self.calls.proposals.last_pending(term) else { return };
+        if !self.consensus.leads() && self.may_forward() {
+            let probe = PeerMessage::Propose { term, boot, previous, proposals: Vec::new() };
+            self.members.send(self.cx, self.consensus.leader(), probe);
         }
     }
 
-    /// Takes proposals from a follower. They are appended in the `term` that they were sent for, or
-    /// refused.
-    pub fn on_forwarded(&mut self, from: RaftId, term: Term, proposals: Vec<Bytes>) {
+    /// Takes the proposals that a follower has sent after `previous`. They are appended in the
+    /// `term` that they were sent for, or refused.
+    pub fn on_forwarded(&mut self, term: Term, previous: ProposalId, proposals: Vec<Bytes>) {
+        let ProposalId { raft_id: from, boot, .. } = previous;
         let bytes_max = self.cx.options.group.proposal_bytes_max as usize + PROPOSAL_ID_BYTES_MAX;
         let id_of = |data: &Bytes| {
             let (id, id_bytes) = ProposalId::read(data)?;
-            (id.raft_id == from && (id_bytes + 1..=bytes_max).contains(&data.len())).then_some(id)
+            let is_own = (id.raft_id, id.boot) == (from, boot);
+            (is_own && (id_bytes + 1..=bytes_max).contains(&data.len())).then_some(id)
         };
         let Some(ids) = proposals.iter().map(id_of).collect::<Option<Vec<ProposalId>>>() else {
             return self.cx.drop_message("a forwarded proposal is not the sender's own");
@@ -214,17 +201,23 @@ impl<C> CallHandler<'_, C> {
         if !self.consensus.leads() || self.consensus.term() != term {
             return self.refuse(&ids, Code::NotLeader);
         }
-        let (reception, mut refused) = (self.reception(total_bytes(&proposals)), Vec::new());
-        for (id, data) in ids.into_iter().zip(proposals) {
-            // A proposal that is refused counts as received: the refusal is final.
-            match self.calls.forwarded.is_new(term, &id) {
-                true if reception == Reception::Refused => refused.push(id),
-                true if reception == Reception::Exempt => self.calls.forwarded.exempt(id, data),
-                true => self.calls.forwarded.push(id, data),
-                false => {}
+        match self.calls.forwarded.on_arrival(term, previous, &ids) {
+            Arrival::InOrder => {}
+            Arrival::Late => return,
+            Arrival::AfterGap(sequences) => {
+                let code = Code::Unreachable;
+                let refusal = PeerMessage::ProposeRefused { boot, sequences, code };
+                return self.members.send(self.cx, from, refusal);
             }
         }
-        self.refuse(&refused, Code::Busy);
+        let accept = match self.reception(total_bytes(&proposals)) {
+            Reception::Queued => Forwarded::push,
+            Reception::Exempt => Forwarded::exempt,
+            Reception::Refused => return self.refuse(&ids, Code::Busy),
+        };
+        for (id, data) in ids.into_iter().zip(proposals) {
+            accept(&mut self.calls.forwarded, id, data);
+        }
     }
 
     /// What becomes of a message with `bytes` of forwarded proposals.
@@ -251,14 +244,14 @@ impl<C> CallHandler<'_, C> {
     }
 
     fn refuse_forwarded(&mut self, code: Code) {
-        let ids = self.calls.forwarded.take_all();
+        let ids = self.calls.forwarded.revoke(Vec::new());
         self.refuse(&ids, code);
     }
 
     fn refuse(&mut self, ids: &[ProposalId], code: Code) {
         for same in ids.chunk_by(|one, next| (one.raft_id, one.boot) == (next.raft_id, next.boot)) {
-            let (ProposalId { raft_id, boot, .. }, sequences) =
-                (same[0], same.iter().map(|id| id.sequence).collect());
+            let ProposalId { raft_id, boot, sequence } = same[0];
+            let sequences = sequence..=same[same.len() - 1].sequence;
             self.members.send(
                 self.cx,
                 raft_id,
@@ -267,35 +260,34 @@ impl<C> CallHandler<'_, C> {
         }
     }
 
-    /// The leader has refused proposals: they were not appended and never will be.
-    pub fn on_refused(&mut self, from: RaftId, boot: u64, sequences: &[u64], code: Code) {
+    /// The leader has refused proposals. Neither they nor the later ones that were sent meanwhile
+    /// will ever be appended, so all are retried, or all fail.
+    pub fn on_refused(
+        &mut self,
+        from: RaftId,
+        boot: u64,
+        sequences: &RangeInclusive<u64>,
+        code: Code,
+    ) {
         if boot != self.calls.boot {
             return;
         }
-        if matches!(code, Code::Busy | Code::NoSpace) {
-            self.calls.room.on_refused(&self.cx.clock);
-        }
+        let Some(first) = self.calls.proposals.first_pending(sequences, from) else { return };
+        let message = match code {
+            Code::NotLeader | Code::Unreachable => {
+                if from == self.consensus.leader() {
+                    self.calls.paused_until = self.cx.now() + 1;
+                }
+                return self.calls.proposals.take_back_from(first);
+            }
+            Code::NoSpace => "the leader refused the proposal, because its log has no space",
+            Code::Busy => "the leader refused the proposal, because it is overloaded",
+            _ => "the leader refused the proposal; it was not made",
+        };
+        self.calls.room.on_refused(&self.cx.clock);
         let leader = Roster::new(self.cx, self.consensus, self.members).leader();
-        let proposals = &mut self.calls.proposals;
-        for &sequence in sequences {
-            if !proposals.was_sent_to(sequence, from) {
-                continue;
-            }
-            if code == Code::NotLeader {
-                // It is retried once the next leader has settled the proposals before it.
-                proposals.mark_dead(sequence);
-            } else {
-                let message = match code {
-                    Code::NoSpace => {
-                        "the leader refused the proposal, because its log has no space"
-                    }
-                    Code::Busy => "the leader refused the proposal, because it is overloaded",
-                    _ => "the leader refused the proposal; it was not made",
-                };
-                let error = Error::rejected(code, message).with_leader(leader.clone());
-                proposals.complete(sequence, self.cx.outbox.completions(), Err(error));
-            }
-        }
+        let error = Error::rejected(code, message).with_leader(leader);
+        self.calls.proposals.reject_from(first, self.cx.outbox.completions(), &error);
     }
 
     /// Completes the waiting calls for which there is now room.

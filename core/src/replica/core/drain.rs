@@ -25,7 +25,6 @@ impl<C> Replica<C> {
             forming.repeat(&mut self.cx);
             self.finish_forming()?;
         }
-        self.with_calls(|calls| calls.take_back_unsent());
         while self.advance_consensus()? {}
         if !self.changes.is_empty() {
             self.with_reports(|cx, changes, reports, own| {

@@ -9,6 +9,7 @@ use crate::log::Admission;
 use crate::replica::calls::overload;
 use crate::replica::consensus::Consensus;
 use crate::replica::data::conf_change::ConfChange;
+use crate::replica::data::entry::ProposalId;
 use crate::replica::data::event::{Event, StreamWait};
 use crate::replica::data::membership::Membership;
 use crate::replica::data::report::Impairment;
@@ -203,6 +204,9 @@ impl<C> Replica<C> {
         self.health_handler().tick_contest();
         self.health_handler().ask_as_volunteer();
         self.members.peers_mut().note_leadership(self.cx.now(), self.phase.leads());
+        if self.cx.now() % self.cx.clock.heartbeat_ticks() == 0 {
+            self.with_calls(|calls| calls.probe_leader());
+        }
         if self.cx.clock.is_election_tick() {
             if !self.phase.is_removed() {
                 self.with_changes(|changes| changes.introduce_self());
@@ -429,7 +433,6 @@ impl<C> Replica<C> {
     fn on_connection_lost(&mut self, node_id: NodeId) {
         self.members.on_disconnected(&self.cx, node_id);
         self.on_unreachable(node_id);
-        self.with_calls(|calls| calls.on_disconnected(node_id));
         self.health_handler().hand_over_if_needed();
     }
 }
@@ -613,8 +616,9 @@ impl<C> Replica<C> {
         }
         match body {
             Raft(message) => self.on_raft_message(from, message),
-            Propose { term, proposals } => {
-                self.with_calls(|calls| calls.on_forwarded(from, term, proposals))
+            Propose { term, boot, previous, proposals } => {
+                let previous = ProposalId { raft_id: from, boot, sequence: previous };
+                self.with_calls(|calls| calls.on_forwarded(term, previous, proposals))
             }
             ProposeRefused { boot, sequences, code } => {
                 self.with_calls(|calls| calls.on_refused(from, boot, &sequences, code));

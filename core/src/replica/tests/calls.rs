@@ -91,21 +91,73 @@ fn a_forward_that_could_not_be_sent_is_sent_again_at_the_next_tick() {
 
 #[test]
 fn what_was_on_its_way_when_a_connection_was_lost_is_sent_again_and_applied_once() {
-    for arrives in [false, true] {
+    for arrives in ["never", "at once", "late"] {
         let mut world = World::formed(3);
         let first = world.propose(2, "first");
         let packet = world.network.pop_back().unwrap();
-        if arrives {
-            world.deliver(packet);
+        if arrives == "at once" {
+            world.deliver(packet.clone());
         }
         world.step(2, Event::ConnectionLost { node_id: 1 });
         let second = world.propose(2, "second");
-        for _ in 0..5 {
-            world.settle();
+        world.settle();
+        if arrives == "late" {
+            world.deliver(packet);
         }
+        world.settle();
         assert!(world.outcome(first).is_ok() && world.outcome(second).is_ok());
         assert_eq!(world.applied(1), ["first", "second"]);
     }
+}
+
+#[test]
+fn calls_that_a_partition_has_lost_succeed_soon_after_it() {
+    // After 25 ticks, the follower no longer knows its leader.
+    for (ticks, is_reset) in [(25, true), (25, false), (2, true), (2, false)] {
+        for later in [&[][..], &["second"]] {
+            let mut world = World::formed(3);
+            let mut calls = vec![world.propose(2, "first"), world.read_index(2)];
+            world.run(&[&[1, 3], &[2]], ticks);
+            if is_reset {
+                world.step(2, Event::ConnectionLost { node_id: 1 });
+            }
+            calls.extend(later.iter().map(|data| world.propose(2, data)));
+            world.run(&[&[1, 2, 3]], 10);
+            assert!(calls.iter().all(|call| world.has_succeeded(*call)), "{ticks} {is_reset}");
+            assert_eq!(world.applied(1), [&["first"], later].concat());
+        }
+    }
+}
+
+#[test]
+fn a_proposal_whose_refusal_was_lost_is_proposed_again() {
+    let mut world = World::formed(3);
+    world.step(1, space(Admission::Full));
+    let first = world.propose(2, "first");
+    let packet = world.network.pop_back().unwrap();
+    world.deliver(packet);
+    let refusal = world.network.pop_back().unwrap().envelope.body;
+    assert!(matches!(refusal, PeerMessage::ProposeRefused { .. }));
+    world.step(1, space(Admission::Admitted));
+    let second = world.propose(2, "second");
+    world.settle();
+    assert!(world.has_succeeded(first) && world.has_succeeded(second));
+    assert_eq!(world.applied(1), ["first", "second"]);
+}
+
+#[test]
+fn a_refusal_rejects_the_later_proposals_in_flight_and_none_of_them_is_applied() {
+    let mut world = World::formed(3);
+    world.step(1, space(Admission::Full));
+    let calls = [world.propose(2, "first"), world.propose(2, "second")];
+    let delayed = world.network.pop_back().unwrap();
+    world.quiesce();
+    assert_eq!(calls.map(|call| world.code(call)), [(Code::NoSpace, Outcome::Rejected); 2]);
+    world.step(1, space(Admission::Admitted));
+    world.deliver(delayed);
+    world.propose(2, "third");
+    world.settle();
+    assert_eq!(world.applied(1), ["third"]);
 }
 
 #[test]
@@ -115,11 +167,9 @@ fn a_proposal_is_never_overtaken_by_a_later_one() {
     let envelope = world.network.pop_back().unwrap().envelope;
     let sent = world.propose(2, "second");
     world.step(2, Event::NotSent { envelope });
-    assert_eq!(world.code(lost), (Code::Unreachable, Outcome::Rejected));
-    assert!(world.outcome(lost).as_ref().unwrap_err().retriable());
     world.settle();
-    assert!(world.outcome(sent).is_ok());
-    assert_eq!(world.applied(1), ["second"]);
+    assert!(world.outcome(lost).is_ok() && world.outcome(sent).is_ok());
+    assert_eq!(world.applied(1), ["first", "second"]);
 }
 
 #[test]

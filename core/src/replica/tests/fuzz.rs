@@ -92,13 +92,21 @@ fn message(chance: &mut Chance, to: u64, term: u64, last: u64) -> Message {
 fn body(chance: &mut Chance, message: Message, last: u64) -> PeerMessage {
     let (term, boot, sequence) = (message.term, 1, number(chance, 3));
     match chance.below(30) {
-        0 => PeerMessage::Propose { term, proposals: vec![vec![1, 1, 1, 7].into(), Bytes::new()] },
-        1 => {
-            PeerMessage::Propose { term, proposals: vec![vec![message.from as u8, 1, 9, 7].into()] }
-        }
+        0 => PeerMessage::Propose {
+            term,
+            boot,
+            previous: sequence,
+            proposals: vec![vec![1, 1, 1, 7].into(), Bytes::new()],
+        },
+        1 => PeerMessage::Propose {
+            term,
+            boot,
+            previous: sequence,
+            proposals: vec![vec![message.from as u8, 1, 9, 7].into()],
+        },
         2 => PeerMessage::ProposeRefused {
             boot,
-            sequences: vec![sequence, u64::MAX],
+            sequences: sequence..=u64::MAX,
             code: crate::types::error::Code::Busy,
         },
         3 => PeerMessage::Read { boot, sequence },

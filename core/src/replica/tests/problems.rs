@@ -294,10 +294,16 @@ fn a_change_that_waits_is_shown_with_its_cause_and_has_no_effect_once_it_is_canc
 fn a_member_whose_proposals_wait_for_long_is_not_healthy_although_its_leader_is() {
     let mut world = running(3);
     let call = world.propose(2, "is lost on its way");
-    world.network.clear();
-    live(&mut world, 25, &[], &[]);
+    let lose_proposals = |world: &mut World, ticks| {
+        for _ in 0..ticks {
+            (1..=3).for_each(|node_id| world.tick(node_id));
+            world.network.retain(|packet| packet.envelope.raft_type().is_some());
+            world.quiesce();
+        }
+    };
+    lose_proposals(&mut world, 25);
     assert_eq!(problems(&world, 2), "");
-    live(&mut world, 20, &[], &[]);
+    lose_proposals(&mut world, 20);
     assert_eq!(
         problems(&world, 2),
         "proposals have waited for more than 3.0 s: node 1 leads the group, and has not answered yet"

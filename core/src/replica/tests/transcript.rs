@@ -141,7 +141,7 @@ fn entries_text(entries: &[Entry]) -> String {
 fn message_text(envelope: &Envelope) -> String {
     match &envelope.body {
         PeerMessage::Raft(message) => raft_text(message),
-        PeerMessage::Propose { term, proposals } => {
+        PeerMessage::Propose { term, proposals, .. } => {
             format!("Propose {} in term {term}", proposals.len())
         }
         PeerMessage::ProposeRefused { sequences, code, .. } => {

@@ -4,14 +4,14 @@ use bytes::Bytes;
 use prost::Message as _;
 use raft::eraftpb::{Message, MessageType};
 
-use super::{in_range, Piece, ITEMS_PER_FRAME_MAX};
+use super::in_range;
 use crate::options::MEMBER_TEXT_BYTES_MAX;
 use crate::types::error::Code;
 use crate::types::ids::{RaftId, Uuid};
 use crate::types::message::{NodeHeartbeat, PeerMessage, DIGEST_BUCKETS};
 use crate::wire::{sentence, WireError};
 
-/// The largest encoding of a small message in bytes, not counting a list of sequences.
+/// The largest encoding of a small message in bytes.
 pub const CONTROL_BYTES_MAX: usize = 48 << 10;
 /// The longest text of a refusal in bytes.
 const REFUSED_BYTES_MAX: usize = 512;
@@ -152,7 +152,7 @@ pub fn kind(body: &PeerMessage) -> u8 {
     }
 }
 
-/// An upper bound of the encoded size in bytes, not counting a list of sequences.
+/// An upper bound of the encoded size in bytes.
 pub fn bytes_max(body: &PeerMessage) -> usize {
     const FIELD: usize = 12;
     match body {
@@ -165,11 +165,11 @@ pub fn bytes_max(body: &PeerMessage) -> usize {
     }
 }
 
-pub fn encode(body: &PeerMessage, piece: Piece, out: &mut Vec<u8>) -> Result<(), WireError> {
+pub fn encode(body: &PeerMessage, out: &mut Vec<u8>) -> Result<(), WireError> {
     match body {
         PeerMessage::Raft(message) => return encode_raft(message, out),
         PeerMessage::ProposeRefused { boot, sequences, code } => {
-            let sequences = sequences[piece.start..piece.end].to_vec();
+            let sequences = vec![*sequences.start(), *sequences.end()];
             put(&WireCall { boot: *boot, sequences, index: 0, code: code.number() }, out);
         }
         PeerMessage::Read { boot, sequence } => put(&call(*boot, *sequence), out),
@@ -241,20 +241,19 @@ fn put(message: &impl prost::Message, out: &mut Vec<u8>) {
     message.encode_raw(out);
 }
 
-pub fn decode(kind: u8, bytes: Bytes, items_left: &mut usize) -> Result<PeerMessage, WireError> {
-    let long = kind == BODY_PROPOSE_REFUSED;
-    if bytes.len() > CONTROL_BYTES_MAX + usize::from(long) * 10 * ITEMS_PER_FRAME_MAX {
+pub fn decode(kind: u8, bytes: Bytes) -> Result<PeerMessage, WireError> {
+    if bytes.len() > CONTROL_BYTES_MAX {
         return Err(WireError::new("a message is too long for its type"));
     }
     match kind {
         BODY_RAFT => decode_raft(parse(bytes)?).map(PeerMessage::Raft),
         BODY_PROPOSE_REFUSED => {
             let call: WireCall = parse(bytes)?;
-            *items_left = items_left
-                .checked_sub(call.sequences.len())
-                .ok_or(WireError::new("a frame with too many sequences"))?;
+            let [first, last] = call.sequences[..] else {
+                return Err(WireError::new("a refusal with other than two sequences"));
+            };
             let (boot, code) = (call.boot, code(call.code)?);
-            Ok(PeerMessage::ProposeRefused { boot, sequences: call.sequences, code })
+            Ok(PeerMessage::ProposeRefused { boot, sequences: first..=last, code })
         }
         BODY_READ => {
             let call: WireCall = parse(bytes)?;

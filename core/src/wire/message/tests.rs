@@ -95,10 +95,12 @@ fn random_envelope(random: &mut Random) -> Envelope {
         2 => PeerMessage::Raft(random_control(random)),
         3 => PeerMessage::Propose {
             term: random.number(),
+            boot: random.number(),
+            previous: random.number(),
             proposals: (0..random.below(9)).map(|_| random.bytes(99)).collect(),
         },
         4 => {
-            let sequences = (0..random.below(9)).map(|_| random.number()).collect();
+            let sequences = random.number()..=random.number();
             PeerMessage::ProposeRefused { boot, sequences, code }
         }
         5 => PeerMessage::Read { boot, sequence },
@@ -418,6 +420,21 @@ fn an_append_too_large_for_a_frame_becomes_several_valid_ones() {
 }
 
 #[test]
+fn each_piece_of_proposals_names_the_proposal_before_it() {
+    let proposal = |sequence| Bytes::from([&[2, 1, sequence][..], &[0; 40_000]].concat());
+    let proposals = vec![proposal(7), proposal(8)];
+    let body = PeerMessage::Propose { term: 1, boot: 1, previous: 3, proposals };
+    let envelope = Envelope { body, ..append(0, &Bytes::new()) };
+    for (start, expected) in [(0, 3), (1, 7)] {
+        let piece = next_piece(&envelope, start, FRAME_BYTES_MIN).unwrap();
+        let mut out = Chain::default();
+        encode(&envelope, piece, &mut out).unwrap();
+        let body = decoded(out.flat().into_owned().into()).unwrap().remove(0).body;
+        assert!(matches!(body, PeerMessage::Propose { previous, .. } if previous == expected));
+    }
+}
+
+#[test]
 fn entries_of_a_small_envelope_do_not_keep_a_large_buffer_alive() {
     let small = append(10, &Bytes::from(vec![1; 40]));
     let large = append(100, &Bytes::from(vec![2; 400]));
@@ -457,10 +474,7 @@ fn small_messages_beyond_their_caps_are_refused() {
     // Field 3 of a formation message: 513 empty members.
     assert!(refusal(forged_control(8, &[3 << 3 | 2, 0].repeat(513))).contains("too many members"));
     // Field 2 of a refusal of proposals: packed sequences, one more than allowed.
-    let mut sequences = vec![2 << 3 | 2];
-    put_varint(&mut sequences, ITEMS_PER_FRAME_MAX as u64 + 1);
-    sequences.resize(sequences.len() + ITEMS_PER_FRAME_MAX + 1, 1);
-    assert!(refusal(forged_control(4, &sequences)).contains("too many sequences"));
+    assert!(refusal(forged_control(4, &[2 << 3 | 2, 3, 1, 1, 1])).contains("two sequences"));
 }
 
 #[test]

@@ -141,8 +141,7 @@ public final class Group {
      * change of leadership delays a proposal, but does not make it fail. After an {@link
      * OutcomeUnknownException} the entry may have been applied, so check the state machine before
      * you propose it again. {@link ErrorCode#BUSY} means that too much is pending: wait for
-     * completions, or for {@linkplain #waitForRoom room}. {@link ErrorCode#UNREACHABLE} means that
-     * the proposal could not be sent to the leader, and later ones were; it is retriable.
+     * completions, or for {@linkplain #waitForRoom room}.
      *
      * <p><b>Check a command before you propose it.</b> An entry that makes {@code apply} fail stops
      * the group on <em>every</em> member, and again after each restart, because all members apply
