@@ -118,6 +118,9 @@ impl World {
         if self.random.once_in(2) && self.stores.is_none() && !self.is_broken() {
             self.disturb_sleepers(judge);
         }
+        if self.random.once_in(2) && !self.is_broken() {
+            self.cut_off_calls(judge);
+        }
         if self.random.once_in(4) && !self.is_broken() {
             self.run_beside(node, judge);
         }

@@ -15,6 +15,7 @@ mod faults;
 mod heal;
 mod hub;
 mod large_state;
+mod lost_calls;
 mod machine;
 mod moments;
 mod network;

@@ -120,7 +120,7 @@ impl World {
     }
 
     /// Each group with each of its members. Without a state, other nodes cannot answer.
-    fn replicas(&self) -> Vec<(usize, usize)> {
+    pub fn replicas(&self) -> Vec<(usize, usize)> {
         let members = |(group, plan): (usize, &Plan)| {
             let nodes = self.member_nodes(plan.options.group_id).unwrap_or_default();
             nodes.into_iter().map(move |node| (group, node.index))

@@ -83,6 +83,7 @@ const MINIMUMS: &[(&str, u64)] = &[
     ("learners promoted", 57),
     ("lost majorities", 420),
     ("lost states got back", 570),
+    ("members cut off with their calls", 800),
     ("members removed", 250),
     ("messages", 6_200_000),
     ("messages duplicated", 9_400),
