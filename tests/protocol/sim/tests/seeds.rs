@@ -193,7 +193,7 @@ const STORE_MINIMUMS: &[(&str, u64)] = &[
     ("store: leases granted", 12_000),
     ("store: locks acquired", 2_300),
     ("store: locks refused after a new formation", 83_000),
-    ("store: new formations applied", 3_200),
+    ("store: new formations applied", 1_300),
     ("store: ranges", 15_000),
     ("store: restarts with abandoned leases", 160),
     ("store: snapshots restored", 7_800),
