@@ -7,9 +7,8 @@ use std::time::{Duration, Instant};
 
 use crate::support::membership::{change_at_leader, same_everywhere, waiting};
 use crate::support::{
-    cluster, cluster_with, eventually, group_options, keeping_nothing, leader, node_options,
-    propose, read, recorder, reopen, start, take_snapshot, transfer, Behaviour, Folder, Member,
-    TIMEOUT,
+    cluster_with, eventually, group_options, keeping_nothing, leader, node_options, propose, read,
+    recorder, reopen, start, take_snapshot, transfer, Behaviour, Folder, Member, TIMEOUT,
 };
 use libraft::{Change, GroupOptions, InitialMember, Node, NodeOptions};
 
@@ -143,7 +142,7 @@ fn a_new_node_is_added_although_the_removed_one_with_its_id_still_runs() {
     folder.expect_elections();
     // Otherwise the old process would be readmitted whenever the new one is slow to answer.
     let options = |options| GroupOptions { refuse_emptied_nodes: true, ..options };
-    let mut members = crate::support::cluster_with(&folder, 3, |_| Behaviour::default(), options);
+    let mut members = cluster_with(&folder, 3, |_| Behaviour::default(), options);
     change_at_leader(&members, &[Change::remove(3)]);
     let removed = members.pop().unwrap();
     eventually("the end of all connections to the removed node", || {
