@@ -35,6 +35,8 @@ fn dial(
     let (sockets, _waker) = TcpSockets::bind(&mut transport).unwrap();
     transport.advertised_address.clear();
     let mut transport = Transport::new(Box::new(sockets), transport);
+    // It speaks for a running node, and must not look like an older copy of it.
+    transport.set_position(u64::MAX);
     let expected = PeerIdentity { node_id: to, incarnation: Uuid::NIL };
     let (request, begun) =
         (DialRequest::new(expected, intent, vec![folder.address(to)]), Instant::now());
