@@ -58,10 +58,13 @@ fn start(
     members: usize,
     snapshot_entries: u64,
 ) -> (PathBuf, Disks, Cluster) {
-    let directory = fresh_directory(env!("CARGO_TARGET_TMPDIR"), name);
-    let disks = kind(&directory, members);
     // Long ticks, so that even a busy host causes no election.
-    let settings = Settings { members, tick_ms: 100, snapshot_entries, quick: true };
+    start_with(name, kind, Settings { members, tick_ms: 100, snapshot_entries, quick: true })
+}
+
+fn start_with(name: &str, kind: Kind, settings: Settings) -> (PathBuf, Disks, Cluster) {
+    let directory = fresh_directory(env!("CARGO_TARGET_TMPDIR"), name);
+    let disks = kind(&directory, settings.members);
     let mut cluster = Cluster::launch(disks.launch(PROGRAM), &directory, settings);
     cluster.leader();
     (directory, disks, cluster)
@@ -107,7 +110,9 @@ const LARGE_BYTES: u64 = 64 << 10;
 fn a_leader_with_a_full_disk_refuses_proposals_until_there_is_space_and_needs_no_restart(
     kind: Kind,
 ) {
-    let (directory, disks, mut cluster) = start("full-leader", kind, 3, 0);
+    // A leader that has been full for an election timeout gives way, which must not happen here.
+    let settings = Settings { members: 3, tick_ms: 1000, snapshot_entries: 0, quick: true };
+    let (directory, disks, mut cluster) = start_with("full-leader", kind, settings);
     let (full, term) = cluster.leader();
     disks.set(full, DiskFault::Full);
     let follower = (full + 1) % 3;
