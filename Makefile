@@ -145,4 +145,4 @@ install: ## install the library, headers, raftctl, manual, alerts, pkg-config an
 	    STRIP="$(STRIP)" ffi/package/pack install $(BUILD)
 
 clean: ## remove everything that was built
-	rm -rf target
+	rm -rf target bindings/node/dist bindings/node/node_modules

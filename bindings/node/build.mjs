@@ -13,6 +13,13 @@ process.chdir(fileURLToPath(new URL('.', import.meta.url)));
 // The standard output is for npm, which prints the name of the package there.
 const stdio = ['ignore', 2, 2];
 
+const argument = process.argv[2];
+if (argument !== '--no-addon' && spawnSync('cargo', ['--version']).error) {
+  console.error(`cargo is missing; install Rust with:
+    curl --proto '=https' --tlsv1.2 -sSf https://sh.rustup.rs | sh -s -- -y && . ~/.cargo/env`);
+  process.exit(1);
+}
+
 // `npm install FOLDER` in another project runs this script, but does not install its tools.
 const HERE = '--prefix . --no-global --include dev';
 if (spawnSync(`npm ls ${HERE}`, { shell: true }).status !== 0) {
@@ -32,7 +39,6 @@ await writeJsBinding({
   // The loader exports the whole addon, but is only written if there is a named export.
   idents: ['version'],
 });
-const argument = process.argv[2];
 if (argument !== '--no-addon') buildAddon(argument ?? process.env.LIBRAFT_PROFILE ?? 'release');
 
 function buildAddon(profile) {
