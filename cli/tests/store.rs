@@ -162,8 +162,8 @@ fn a_signal_reaches_the_command_or_ends_the_wait_and_frees_the_lock() {
         running.kill(libc::SIGTERM);
         assert_eq!(running.code(), Some(128 + libc::SIGTERM));
     }
-    let brief = LockOptions::default().with_timeout(Duration::from_secs(30));
-    drop(site.store.lock("job", brief).wait().unwrap());
+    let brief = Duration::from_secs(30);
+    drop(site.store.lock("job", LockOptions::default()).timeout(brief).wait().unwrap());
 }
 
 #[test]

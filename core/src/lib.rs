@@ -18,6 +18,7 @@ pub mod stopped;
 pub mod store;
 mod types;
 
+pub use api::canceller::{CallLimits, Canceller};
 pub use api::control::ControlClient;
 pub use api::events::{EventStream, Events};
 pub use api::group::Group;
@@ -106,6 +107,7 @@ pub use {
     diagnostics::printable,
     machine::folder,
     os::{fork, lock, process_local, stream, thread_exit},
+    store::waiting::Latch,
     types::{cancellation, chain, error, ids, message, storage},
 };
 

@@ -4,7 +4,7 @@ use std::ffi::OsString;
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
-use libraft::store::{KeyRange, Limits};
+use libraft::store::{KeyRange, LimitChanges};
 
 use crate::arguments::{positive_seconds, GroupTarget};
 
@@ -149,15 +149,13 @@ pub struct NewLimits {
 }
 
 impl NewLimits {
-    /// Returns whether any was given.
-    pub fn apply_to(&self, limits: &mut Limits) -> bool {
-        let all = [
-            (self.quota_bytes, &mut limits.quota_bytes),
-            (self.history_ms, &mut limits.history_ms),
-            (self.idempotency_window_ms, &mut limits.idempotency_window_ms),
-            (self.idempotency_bytes_max, &mut limits.idempotency_bytes_max),
-            (self.lock_ttl_ms_max, &mut limits.lock_ttl_ms_max),
-        ];
-        all.into_iter().filter_map(|(given, limit)| given.map(|given| *limit = given)).count() > 0
+    pub fn changes(&self) -> LimitChanges {
+        let mut changes = LimitChanges::default();
+        changes.quota_bytes = self.quota_bytes;
+        changes.history_ms = self.history_ms;
+        changes.idempotency_window_ms = self.idempotency_window_ms;
+        changes.idempotency_bytes_max = self.idempotency_bytes_max;
+        changes.lock_ttl_ms_max = self.lock_ttl_ms_max;
+        changes
     }
 }

@@ -53,8 +53,8 @@ fn acquire(
         }
         return Ok(Err(TRY_AGAIN));
     }
-    let options = options.with_timeout(timeout.unwrap_or(Duration::MAX));
-    let mut waiting = store.lock(name.as_encoded_bytes(), options).submit()?;
+    let timeout = timeout.unwrap_or(Duration::MAX);
+    let mut waiting = store.lock(name.as_encoded_bytes(), options).timeout(timeout).submit()?;
     loop {
         match waiting.wait_timeout(CHECK_INTERVAL) {
             Some(Err(error)) if error.code == Code::Timeout => {

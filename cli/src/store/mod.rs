@@ -161,14 +161,10 @@ fn event_line(Event { kind, item, previous, .. }: &Event, is_json: bool) -> Stri
     format!("{}\t{kind}\t{}\t{}", item.mod_revision, escaped(&item.key), escaped(&item.value))
 }
 
-fn status(group: &GroupTarget, changes: &NewLimits) -> Outcome<()> {
+fn status(group: &GroupTarget, limits: &NewLimits) -> Outcome<()> {
     let store = attach(group)?;
-    if changes.apply_to(&mut Default::default()) {
-        // The other limits must be the current ones.
-        store.revision().wait()?;
-        let mut limits = store.status().wait()?.limits;
-        changes.apply_to(&mut limits);
-        store.set_limits(limits).wait()?;
+    if limits.changes() != Default::default() {
+        store.set_limits(limits.changes()).wait()?;
     }
     let status = store.status().wait()?;
     if group.target.json {

@@ -22,9 +22,6 @@ use crate::types::message::Completion;
 use crate::types::status::{GroupStatus, Member};
 use crate::types::storage::Storage;
 
-/// How long a blocking `wait_ready` outlasts its timeout, which the replica normally enforces.
-const READY_MARGIN: Duration = Duration::from_secs(5);
-
 /// A group that was started on this node. All clones refer to the same group.
 ///
 /// **Threads**: every method may be called from any thread, and none blocks. Calls that take time
@@ -46,6 +43,13 @@ impl std::fmt::Debug for Group {
     }
 }
 
+/// Whether both refer to the same start of a group.
+impl PartialEq for Group {
+    fn eq(&self, other: &Group) -> bool {
+        Arc::ptr_eq(&self.handle, &other.handle)
+    }
+}
+
 impl Group {
     pub(crate) fn new(node: Arc<NodeHandle>, handle: Arc<GroupHandle>) -> Group {
         Group { node, handle }
@@ -61,11 +65,7 @@ impl Group {
     ///
     /// **Errors**: `Timeout`; the failure of the group, if it could not start.
     pub fn wait_ready(&self, timeout: Duration) -> Pending<'_, ()> {
-        let reading = Pending::new(move |Callback { deliver, quick }| {
-            let deliver = Box::new(move |read: Result<Completion>| deliver(read.map(drop)));
-            self.submit_read(timeout, Callback { deliver, quick })
-        });
-        reading.blocking(Blocking::AtMost(timeout.saturating_add(READY_MARGIN)))
+        self.read_index().map(|read| read.map(drop)).timeout(timeout)
     }
 
     /// Proposes one entry. Any member may propose: a follower forwards the proposal to the leader.
@@ -80,8 +80,8 @@ impl Group {
     /// `Timeout` and `OutcomeLost`, check the outcome: if it is unknown, the entry may have been
     /// applied.
     pub fn propose<'a>(&'a self, data: &'a (impl AsRef<[u8]> + ?Sized)) -> Pending<'a, Completion> {
-        Pending::inline(self, data.as_ref(), &[], |group, data, _, callback| {
-            group.submit_proposal(data, callback)
+        Pending::inline(self, data.as_ref(), &[], |group, data, _, timeout, callback| {
+            group.submit_proposal(data, timeout, callback)
         })
     }
 
@@ -97,10 +97,10 @@ impl Group {
         entries: impl IntoIterator<Item = E>,
     ) -> Pending<'a, Vec<Result<Completion>>> {
         let entries: Vec<E> = entries.into_iter().collect();
-        Pending::new(move |callback| {
+        Pending::timed(move |limits, callback| {
             // `as_ref` is the program's code, so it runs once and outside the lock of the inbox.
             let entries: Vec<&[u8]> = entries.iter().map(E::as_ref).collect();
-            self.submit_batch(entries.iter().copied(), callback)
+            self.submit_batch(entries.iter().copied(), limits.timeout, callback)
         })
     }
 
@@ -114,10 +114,10 @@ impl Group {
         data: &'a [u8],
         offsets: &'a [usize],
     ) -> Pending<'a, Vec<Result<Completion>>> {
-        Pending::inline(self, data, offsets, |group, data, offsets, callback| {
+        Pending::inline(self, data, offsets, |group, data, offsets, timeout, callback| {
             check_offsets(data, offsets)?;
             let entries = offsets.windows(2).map(|bounds| &data[bounds[0]..bounds[1]]);
-            group.submit_batch(entries, callback)
+            group.submit_batch(entries, timeout, callback)
         })
     }
 
@@ -125,15 +125,10 @@ impl Group {
     /// applied every entry that was committed before the call: read the state after that. The
     /// completion has the index up to which the replica has applied the log.
     pub fn read_index(&self) -> Pending<'_, Completion> {
-        Pending::inline(self, &[], &[], |group, _, _, callback| {
-            let timeout = Duration::from_millis(group.handle.options.proposal_timeout_ms);
+        let read = Pending::inline(self, &[], &[], |group, _, _, timeout, callback| {
             group.submit_read(timeout, callback)
-        })
-    }
-
-    /// Like [`Group::read_index`], with a timeout in place of `proposal_timeout_ms`.
-    pub fn read_index_within(&self, timeout: Duration) -> Pending<'_, Completion> {
-        Pending::new(move |callback| self.submit_read(timeout, callback))
+        });
+        read.without_effect()
     }
 
     /// Waits before a retry. Completes when the group has formed, there is room for the proposal
@@ -147,16 +142,18 @@ impl Group {
     /// **Errors**: `Timeout`; `Busy` if too many calls already wait: the limit is
     /// `pending_count_max` or 1,024, whichever is larger.
     pub fn wait_for_room(&self, timeout: Duration) -> Pending<'_, Completion> {
-        Pending::new(move |callback| {
+        let waiting = Pending::timed(move |limits, callback| {
             self.check_in_service()?;
             let wanted = self.handle.reserve_waiter()?;
             let handle = self.handle.clone();
             let callback = callback.after(move || handle.release_waiter());
-            let (completion, timeout_ticks) = (Call::Waiting { callback }, self.ticks(timeout));
+            let (completion, timeout_ticks) =
+                (Call::Waiting { callback }, self.ticks(limits.timeout));
             let event = Event::WaitForRoom { completion, timeout_ticks, wanted };
             let command = Command::Event { key: self.handle.key, event };
             self.node.command(command).inspect_err(|_| self.handle.release_waiter())
-        })
+        });
+        waiting.without_effect().timeout(timeout)
     }
 
     /// Changes the membership. All steps take effect together, and the call completes when the new
@@ -189,6 +186,7 @@ impl Group {
                 false => self.change_here(changes).start(callback),
             }
         })
+        .waiting_for(self.reason("the members are still changing"))
     }
 
     fn change_here(&self, changes: Vec<Change>) -> Pending<'_, Completion> {
@@ -243,9 +241,12 @@ impl Group {
     /// **Errors**: `NotLeader`; `Timeout` if the voter does not take over within an election
     /// timeout, or cannot lead for two. The message then says why.
     pub fn transfer_leadership(&self, to: NodeId) -> Pending<'_, Completion> {
-        let timeout_ticks = self.node.options.election_ticks * 2;
-        let event = move |completion| Event::TransferLeadership { to, completion, timeout_ticks };
-        Pending::new(move |callback| self.submit_event(callback, event))
+        let transfer = Pending::timed(move |limits, callback| {
+            let timeout_ticks = self.ticks(limits.timeout);
+            let event = |completion| Event::TransferLeadership { to, completion, timeout_ticks };
+            self.submit_event(callback, event)
+        });
+        transfer.timeout(2 * self.node.options.election_timeout())
     }
 
     /// Takes a snapshot of this node's state machine. Completes when the snapshot is durable, with
@@ -257,6 +258,7 @@ impl Group {
     pub fn take_snapshot(&self) -> Pending<'_, Completion> {
         let event = |completion| Event::TakeSnapshot { completion };
         Pending::new(move |callback| self.submit_event(callback, event))
+            .waiting_for(self.reason("the snapshot is not saved yet"))
     }
 
     /// Backs up the state of this replica to `archive` while the group runs, and completes when the
@@ -271,11 +273,11 @@ impl Group {
     pub fn backup(&self, archive: Arc<dyn Storage>) -> Pending<'_, Backup> {
         Pending::new(move |Callback { deliver, .. }| {
             let (node, handle) = (self.node.clone(), self.handle.clone());
-            let timeout = Duration::from_millis(handle.options.proposal_timeout_ms);
             let back_up =
                 move |read: Result<_>| node.back_up(handle, archive, read.map(drop), deliver);
-            self.submit_read(timeout, Callback::quick(back_up))
+            self.submit_read(None, Callback::quick(back_up))
         })
+        .waiting_for(self.reason("the backup is not written yet"))
     }
 
     /// Proposes to skip the entry at `index` on all members, because it makes `apply` fail. Only
@@ -394,21 +396,42 @@ impl Group {
             let _ = self.node.command(command);
             Ok(())
         });
-        stopping.blocking(Blocking::Stop)
+        let reason = "the group waits for a callback, or for another member to take the leadership";
+        stopping.waiting_for(|| reason.to_string()).blocking(Blocking::Stop)
     }
 
-    fn submit_proposal(&self, data: &[u8], callback: Callback) -> Result<()> {
+    /// For a timeout: `what`, followed by what delays the group at that time.
+    pub(crate) fn reason(&self, what: &'static str) -> impl FnOnce() -> String + Send + 'static {
+        let handle = self.handle.clone();
+        move || match handle.status() {
+            GroupStatus { warning: Some(warning), .. } => format!("{what}: {warning}"),
+            GroupStatus { leader: None, group_id, .. } => {
+                format!("{what}: group {group_id} has no leader")
+            }
+            status if status.pending_change.is_empty() => what.to_string(),
+            status => format!("{what}: {}", status.pending_change),
+        }
+    }
+
+    fn submit_proposal(
+        &self,
+        data: &[u8],
+        timeout: Option<Duration>,
+        callback: Callback,
+    ) -> Result<()> {
         self.check_proposal(data)?;
         self.check_in_service()?;
         self.handle.reserve(1, data.len())?;
         let call = Call::One { callback: self.timed(callback), bytes: data.len() };
-        let accepted = self.node.inbox.propose(&self.handle, once(data), once(call));
+        let accepted =
+            self.node.inbox.propose(self.handle.key, self.ticks(timeout), once(data), once(call));
         accepted.inspect_err(|_| self.handle.release(1, data.len()))
     }
 
     fn submit_batch<'a>(
         &self,
         entries: impl ExactSizeIterator<Item = &'a [u8]> + Clone,
+        timeout: Option<Duration>,
         callback: Callback<Vec<Result<Completion>>>,
     ) -> Result<()> {
         let (count, mut bytes) = (entries.len(), 0);
@@ -423,11 +446,12 @@ impl Group {
         self.handle.reserve(count, bytes)?;
         let batch = Batch::new(count, bytes, self.timed(callback));
         let calls = (0..count).map(|position| Call::InBatch { batch: batch.clone(), position });
-        let accepted = self.node.inbox.propose(&self.handle, entries, calls);
+        let accepted =
+            self.node.inbox.propose(self.handle.key, self.ticks(timeout), entries, calls);
         accepted.inspect_err(|_| self.handle.release(count, bytes))
     }
 
-    fn submit_read(&self, timeout: Duration, callback: Callback) -> Result<()> {
+    fn submit_read(&self, timeout: Option<Duration>, callback: Callback) -> Result<()> {
         let timeout_ticks = self.ticks(timeout);
         self.submit_event(callback, |completion| Event::ReadIndex { completion, timeout_ticks })
     }
@@ -491,7 +515,8 @@ impl Group {
         Ok(())
     }
 
-    fn ticks(&self, timeout: Duration) -> u64 {
+    fn ticks(&self, timeout: Option<Duration>) -> u64 {
+        let Some(timeout) = timeout else { return self.handle.proposal_timeout_ticks };
         let milliseconds = u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX);
         crate::runtime::ticks(milliseconds, self.node.options.tick_ms)
     }

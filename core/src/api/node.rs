@@ -103,7 +103,8 @@ impl Node {
     /// **Errors**: `Timeout`, which names a group that it still leads; the node stays drained.
     /// `Closed`; `Forked`.
     pub fn drain(&self, timeout: Duration) -> Pending<'static, ()> {
-        drain(self.inner.handle.clone(), timeout)
+        let node = self.inner.handle.clone();
+        Pending::with_limits(move |limits| drain(node, limits.timeout().unwrap_or(timeout)))
     }
 
     /// Lets the node lead again. Returns at once.
@@ -112,6 +113,13 @@ impl Node {
     pub fn undrain(&self) -> Result<()> {
         self.inner.handle.check_process()?;
         self.inner.handle.command(Command::Drain { is_drained: false })
+    }
+
+    /// For bindings. **Errors**: `Forked`.
+    #[cfg(feature = "internals")]
+    #[doc(hidden)]
+    pub fn check_process(&self) -> Result<()> {
+        self.inner.handle.check_process()
     }
 
     pub(crate) fn handle(&self) -> &Arc<NodeHandle> {
@@ -249,6 +257,7 @@ impl Node {
     /// `Closed`; `Forked`.
     pub fn forget_group(&self, group_id: GroupId) -> Pending<'_, ()> {
         Pending::new(move |callback| self.inner.handle.forget(group_id, None, callback.deliver))
+            .waiting_for(|| "the log or the snapshots are still being deleted".to_string())
     }
 
     /// Closes the node: stops all groups, fails their pending calls with `Closed`, and releases the
@@ -268,7 +277,8 @@ impl Node {
             handle.when_closed(callback.deliver);
             Ok(())
         });
-        closing.blocking(Blocking::Close(handle))
+        let reason = "the node waits for a callback, its disk, or a transfer of leadership";
+        closing.waiting_for(|| reason.to_string()).blocking(Blocking::Close(handle))
     }
 }
 

@@ -7,10 +7,11 @@ use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 use std::time::{Duration, Instant};
 
+use super::canceller::{CallLimits, Canceller, Reason};
 use super::group::Group;
 use crate::os::lock::{Condvar, Mutex};
 use crate::runtime::{is_library_thread, Callback, NodeHandle, Timers};
-use crate::types::error::{Code, Error, Result};
+use crate::types::error::{Code, Error, Outcome, Result};
 
 /// A call that takes time. Choose how to get its result:
 ///
@@ -22,12 +23,18 @@ use crate::types::error::{Code, Error, Result};
 /// | [`submit`](Pending::submit) | a handle, so that many calls can be in flight |
 ///
 /// Like a future, a `Pending` does nothing until then. It borrows the arguments of the call, and
-/// they are copied when the call is submitted. A submitted call completes exactly once, and cannot
-/// be cancelled: if its future is dropped, only the result is lost.
+/// they are copied when the call is submitted. A submitted call completes exactly once: with its
+/// result, at its [`timeout`](Pending::timeout), or when it is [cancelled](Pending::cancellable).
+/// If its future is dropped, only the result is lost.
 #[must_use = "the call is not made until it is awaited, waited for, submitted or given a callback"]
 pub struct Pending<'a, T> {
     start: Start<'a, T>,
     blocking: Blocking<'a>,
+    limits: CallLimits,
+    /// `None` if the call enforces its timeout itself. Otherwise an alarm does.
+    reason: Option<Reason>,
+    /// The outcome if the call is ended before it has a result.
+    outcome_if_ended: Outcome,
 }
 
 /// Submits a call. If it returns an error, it has dropped the callback without calling it.
@@ -39,17 +46,26 @@ enum Start<'a, T> {
         data: &'a [u8],
         offsets: &'a [usize],
     },
-    Boxed(Box<dyn FnOnce(Callback<T>) -> Result<()> + Send + 'a>),
+    Boxed(Box<dyn FnOnce(CallLimits, Callback<T>) -> Result<()> + Send + 'a>),
 }
 
-type StartFn<T> = fn(&Group, &[u8], &[usize], Callback<T>) -> Result<()>;
+type StartFn<T> = fn(&Group, &[u8], &[usize], Option<Duration>, Callback<T>) -> Result<()>;
+
+impl<T> Start<'_, T> {
+    fn run(self, limits: CallLimits, callback: Callback<T>) -> Result<()> {
+        match self {
+            Start::Inline { start, group, data, offsets } => {
+                start(group, data, offsets, limits.timeout, callback)
+            }
+            Start::Boxed(start) => start(limits, callback),
+        }
+    }
+}
 
 /// What [`Pending::wait`] does besides waiting for the result.
 #[derive(Clone, Copy)]
 pub(super) enum Blocking<'a> {
     Plain,
-    /// Gives up after this time, in case the replica never answers. For calls without an effect.
-    AtMost(Duration),
     /// Submits the call even on a thread that must not wait, so that a callback can stop a group.
     Stop,
     /// As `Stop`, and then joins the threads of the node.
@@ -59,6 +75,36 @@ pub(super) enum Blocking<'a> {
 }
 
 impl<'a, T: Send + 'static> Pending<'a, T> {
+    /// Replaces the default timeout of the call; `Duration::MAX` means no limit. The time includes
+    /// retries and clean-up, and is accurate to one tick. The call then fails with `Timeout`, or
+    /// with the error of its last attempt. The message says what it has waited for.
+    ///
+    /// Snapshots, backups, membership changes and the calls of a catalog also fail earlier, if they
+    /// stop making progress. They continue after this timeout, and so do a stop and a close.
+    pub fn timeout(mut self, timeout: Duration) -> Self {
+        self.limits.timeout = Some(timeout);
+        self
+    }
+
+    /// The same call, and what cancels it.
+    pub fn cancellable(mut self) -> (Self, Canceller) {
+        let canceller = self.limits.canceller.get_or_insert_with(Canceller::new).clone();
+        (self, canceller)
+    }
+
+    /// The same call, with its result converted. `convert` must be quick, and never block.
+    pub fn map<U: Send + 'static>(
+        self,
+        convert: impl FnOnce(Result<T>) -> Result<U> + Send + 'static,
+    ) -> Pending<'a, U> {
+        let Pending { start, blocking, limits, reason, outcome_if_ended } = self;
+        let start = Start::Boxed(Box::new(move |limits, Callback { deliver, quick }| {
+            let deliver = Box::new(move |result| deliver(convert(result)));
+            start.run(limits, Callback { deliver, quick })
+        }));
+        Pending { start, blocking, limits, reason, outcome_if_ended }
+    }
+
     /// Submits the call, and blocks until it has completed. In a task, use `.await` instead:
     /// this would block the runtime's thread, and any state machine that runs on it.
     ///
@@ -75,18 +121,12 @@ impl<'a, T: Send + 'static> Pending<'a, T> {
             }
             return Err(Error::rejected(Code::WouldDeadlock, WOULD_DEADLOCK));
         }
-        let mut call = self.submit()?;
+        let result = self.submit()?.wait();
         match blocking {
-            Blocking::Plain | Blocking::Stop => call.wait(),
-            Blocking::AtMost(limit) => call.wait_timeout(limit).unwrap_or_else(|| {
-                Err(Error::rejected(Code::Timeout, "the group did not answer in time"))
-            }),
-            Blocking::Close(node) => {
-                let result = call.wait();
-                node.wait_closed().and(result)
-            }
+            _ if result.as_ref().is_err_and(is_early_end) => result,
+            Blocking::Plain | Blocking::Stop => result,
+            Blocking::Close(node) => node.wait_closed().and(result),
             Blocking::Join(timers) => {
-                let result = call.wait();
                 timers.system.join();
                 result
             }
@@ -107,7 +147,7 @@ impl<'a, T: Send + 'static> Pending<'a, T> {
     /// Submits the call, and returns at once. `callback` is called exactly once, on the node's
     /// completion thread; while it blocks, other callbacks wait. It may run before this method
     /// returns. If a group is already stopped or a node closed, `stop` and `close` call it at once,
-    /// on this thread.
+    /// on this thread. After a timeout or a cancellation, it may run on the thread that caused it.
     ///
     /// **Errors**: the call was refused at once, for example with `Busy`. `callback` is then
     /// dropped without being called.
@@ -123,16 +163,107 @@ impl<'a, T: Send + 'static> Pending<'a, T> {
     ) -> Result<()> {
         self.start(Callback::quick(callback))
     }
+}
 
-    pub(super) fn start(self, callback: Callback<T>) -> Result<()> {
-        match self.start {
-            Start::Inline { start, group, data, offsets } => start(group, data, offsets, callback),
-            Start::Boxed(start) => start(callback),
-        }
+// For code that implements a call, such as the store.
+impl<'a, T: Send + 'static> Pending<'a, T> {
+    /// A call that enforces its timeout itself. `make` runs when the call is submitted.
+    pub fn with_limits(make: impl FnOnce(CallLimits) -> Pending<'a, T> + Send + 'a) -> Self {
+        Pending::timed(move |limits, callback| make(limits).start(callback))
     }
 
+    /// Has the library enforce the timeout of a call, such as one from a
+    /// [`Scheduler`](crate::Scheduler). `reason` says what the call is waiting for.
+    pub fn waiting_for(self, reason: impl FnOnce() -> String + Send + 'static) -> Self {
+        Pending { reason: Some(Box::new(reason)), ..self }
+    }
+
+    /// Declares that the call changes nothing, so that it counts as rejected if it is ended early.
+    pub fn without_effect(self) -> Self {
+        Pending { outcome_if_ended: Outcome::Rejected, ..self }
+    }
+
+    /// For bindings: `inspect` sees the error with which the call is refused, or completes.
+    #[cfg(feature = "internals")]
+    #[doc(hidden)]
+    pub fn inspect_error(self, inspect: impl Fn(&Error) + Clone + Send + 'static) -> Self {
+        let on_refusal = inspect.clone();
+        let call = self.map(move |result| result.inspect_err(inspect));
+        let start =
+            move |limits, callback| call.start.run(limits, callback).inspect_err(on_refusal);
+        Pending { start: Start::Boxed(Box::new(start)), ..call }
+    }
+
+    /// For bindings: a task without a scheduler, which is dropped if the call is ended early. Its
+    /// callback runs on the thread that wakes it.
+    #[cfg(feature = "internals")]
+    #[doc(hidden)]
+    pub fn of_future(future: impl Future<Output = Result<T>> + Send + 'static) -> Self {
+        let mut future = Box::pin(future);
+        let spawn = |limits: CallLimits, callback: Callback<T>| {
+            let mut ended = Box::pin(limits.ended());
+            let first = std::future::poll_fn(move |context| match future.as_mut().poll(context) {
+                Poll::Pending => ended.as_mut().poll(context).map(Err),
+                ready => ready,
+            });
+            super::scheduler::start(Box::pin(async { (callback.deliver)(first.await) }));
+            Ok(())
+        };
+        Pending::timed(spawn).waiting_for(|| STILL_RUNNING.to_string())
+    }
+
+    pub(super) fn start(self, callback: Callback<T>) -> Result<()> {
+        let needs_alarm = self.limits.timeout.is_some() && self.reason.is_some();
+        if needs_alarm || self.limits.canceller.is_some() {
+            return self.start_cancellable(callback);
+        }
+        self.start.run(self.limits, callback)
+    }
+
+    /// The result, the alarm and the canceller race for the callback.
+    fn start_cancellable(self, Callback { deliver, quick }: Callback<T>) -> Result<()> {
+        let (Pending { start, limits, reason, outcome_if_ended, .. }, canceller) =
+            self.cancellable();
+        canceller.check()?;
+        let alarm = match limits.timeout.zip(reason) {
+            Some((timeout, reason)) => canceller.expire_after(timeout, reason)?,
+            None => None,
+        };
+        let waiting = Mutex::new(Some((deliver, alarm)));
+        let complete = Arc::new(move |mut result: Result<T>| {
+            let Some((deliver, alarm)) = waiting.lock().take() else { return };
+            drop(alarm);
+            if let (Err(error), Outcome::Rejected) = (&mut result, outcome_if_ended) {
+                error.outcome = Outcome::Rejected;
+            }
+            deliver(result);
+        });
+        let unless_done = Arc::downgrade(&complete);
+        start.run(limits, Callback { deliver: Box::new(move |result| complete(result)), quick })?;
+        // Only now, because the callback of a refused call must not run.
+        canceller.on_end(Box::new(move |error| {
+            if let Some(complete) = unless_done.upgrade() {
+                complete(Err(error));
+            }
+        }));
+        Ok(())
+    }
+
+    /// A call that knows nothing of its timeout.
     pub(crate) fn new(start: impl FnOnce(Callback<T>) -> Result<()> + Send + 'a) -> Self {
-        Pending { start: Start::Boxed(Box::new(start)), blocking: Blocking::Plain }
+        Pending::timed(|_, callback| start(callback)).waiting_for(|| STILL_RUNNING.to_string())
+    }
+
+    /// A call that enforces its timeout itself.
+    pub(super) fn timed(
+        start: impl FnOnce(CallLimits, Callback<T>) -> Result<()> + Send + 'a,
+    ) -> Self {
+        Pending::of(Start::Boxed(Box::new(start)))
+    }
+
+    fn of(start: Start<'a, T>) -> Self {
+        let (blocking, limits) = (Blocking::Plain, CallLimits::default());
+        Pending { start, blocking, limits, reason: None, outcome_if_ended: Outcome::Unknown }
     }
 
     pub(super) fn inline(
@@ -141,14 +272,14 @@ impl<'a, T: Send + 'static> Pending<'a, T> {
         offsets: &'a [usize],
         start: StartFn<T>,
     ) -> Self {
-        Pending { start: Start::Inline { start, group, data, offsets }, blocking: Blocking::Plain }
+        Pending::of(Start::Inline { start, group, data, offsets })
     }
 
     pub(super) fn blocking<'b>(self, blocking: Blocking<'b>) -> Pending<'b, T>
     where
         'a: 'b,
     {
-        Pending { start: self.start, blocking }
+        Pending { blocking, ..self }
     }
 }
 
@@ -256,6 +387,12 @@ impl<T> fmt::Debug for InFlight<T> {
 const WOULD_DEADLOCK: &str = "this is a thread of the library, which would wait for itself: use \
                               `on_complete`, or wait on a thread of your own";
 
+const STILL_RUNNING: &str = "it is still running";
+
+fn is_early_end(error: &Error) -> bool {
+    matches!(error.code, Code::Timeout | Code::Cancelled)
+}
+
 fn already_returned() -> Error {
     Error::unknown(Code::InvalidHandle, "the result was already returned")
 }
@@ -324,7 +461,6 @@ impl<T> Drop for Sender<T> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::types::error::Outcome;
 
     #[test]
     fn a_lost_completion_ends_the_wait_with_an_unknown_outcome() {
@@ -356,13 +492,26 @@ mod tests {
     }
 
     #[test]
-    fn a_limited_wait_gives_up_on_a_replica_that_never_answers() {
+    fn a_call_ends_once_at_its_timeout_and_its_late_result_is_dropped() {
         let mut kept = None;
         let keep = |callback| {
             kept = Some(callback);
             Ok(())
         };
-        let limited = Pending::<()>::new(keep).blocking(Blocking::AtMost(Duration::ZERO));
-        assert_eq!(limited.wait().unwrap_err().code, Code::Timeout);
+        let call = Pending::new(keep).waiting_for(|| "a reason".into()).timeout(Duration::ZERO);
+        let error = call.wait().unwrap_err();
+        assert_eq!((error.code, error.outcome), (Code::Timeout, Outcome::Unknown));
+        assert!(error.message.ends_with("a reason"), "{error}");
+        let late = Arc::new(());
+        (kept.unwrap().deliver)(Ok(late.clone()));
+        assert_eq!(Arc::strong_count(&late), 1);
+    }
+
+    #[test]
+    fn a_call_that_is_cancelled_before_its_submission_is_not_made() {
+        let (call, canceller) = Pending::<()>::new(|_| unreachable!()).cancellable();
+        canceller.cancel();
+        let error = call.wait().unwrap_err();
+        assert_eq!((error.code, error.outcome), (Code::Cancelled, Outcome::Rejected));
     }
 }

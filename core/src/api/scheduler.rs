@@ -287,7 +287,7 @@ impl<T: Send + 'static> Drop for Completer<T> {
 /// Hides the type of a future, so that the code which runs it exists only once.
 type Boxed<T> = Pin<Box<dyn Future<Output = T> + Send>>;
 
-fn start(task: Boxed<()>) {
+pub(super) fn start(task: Boxed<()>) {
     let (runnable, handle) = async_task::spawn(task, run);
     handle.detach();
     run(runnable);

@@ -413,12 +413,12 @@ impl Agent {
         let nodes: Vec<NodeId> =
             self.group.members().iter().flatten().map(|it| it.node_id).collect();
         let (groups, unsettled, evictions) = self.applied.state().counts(&nodes);
-        let fenced = self.node.count_fenced_groups();
+        let barred = self.node.count_barred_groups();
         let gauges = [
             ("libraft_catalog_groups", "Groups in the catalog.", groups),
             ("libraft_catalog_unsettled_groups", "Groups that form or move.", unsettled),
             ("libraft_catalog_evictions", "Replicas that nodes have yet to delete.", evictions),
-            ("libraft_catalog_fenced_groups", "Group ids that this process cannot run.", fenced),
+            ("libraft_catalog_barred_groups", "Group ids that this process cannot run.", barred),
         ];
         // `raftctl` finds the catalog's own group by this label.
         let own = |metric: Metric| metric.with_label("catalog", self.group.group_id());

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::machine::{MachineResult, StateGuard};
+use crate::machine::{MachineResult, Reply};
 use crate::{Bytes, GroupId, GroupOptions, Machine, NodeId};
 
 /// The longest `data` of a group.
@@ -31,16 +31,32 @@ pub trait GroupFactory: Send + Sync + 'static {
     /// It is repeated after a crash, and also called if the group never started here. So a state
     /// that does not exist is no error.
     fn delete(&self, group: &CatalogGroup) -> MachineResult<()>;
+}
 
-    /// Calls [`delete`](GroupFactory::delete). Override it if a deletion may continue after it has
-    /// returned an error, for example on an event loop, and keep `guard` until it has ended. Until
-    /// then the call is not repeated, and no other process opens the directory. If its end cannot
-    /// be observed, call [`StateGuard::fence`] instead.
-    fn delete_guarded(&self, group: &CatalogGroup, guard: StateGuard) -> MachineResult<()> {
-        let _guard = guard;
-        self.delete(group)
+/// A [`GroupFactory`] that may answer later, from any thread. Closing the node does not wait for
+/// such an answer.
+pub trait DeferredFactory: Send + Sync + 'static {
+    /// See [`GroupFactory::start`]. The group starts within [`Reply::send`].
+    fn request_start(&self, group: CatalogGroup, reply: Reply<(GroupOptions, Machine)>);
+
+    /// See [`GroupFactory::delete`]. Until the answer, no other process opens the directory. An
+    /// asynchronous failure bars the id: see [the contract](crate::machine#the-contract).
+    fn request_delete(&self, group: CatalogGroup, reply: Reply<()>);
+}
+
+impl<F: GroupFactory> DeferredFactory for F {
+    fn request_start(&self, group: CatalogGroup, reply: Reply<(GroupOptions, Machine)>) {
+        reply.send(self.start(&group));
+    }
+
+    fn request_delete(&self, group: CatalogGroup, reply: Reply<()>) {
+        reply.send(self.delete(&group));
     }
 }
+
+/// The fields of a [`GroupSpec`] that every program must set.
+#[allow(dead_code)] // Only the generator reads it.
+const REQUIRED: &[&str] = &["group_id", "members"];
 
 /// A group that is to be created.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use super::agent::Agent;
 use super::calls::HANDLER_NAME;
-use super::group::{CatalogGroup, GroupFactory, GroupSpec};
+use super::group::{CatalogGroup, DeferredFactory, GroupSpec};
 use super::machine::{Applied, CatalogMachine};
 use super::replicas::Replicas;
 use crate::runtime::Handler;
@@ -35,7 +35,8 @@ pub struct Catalog(Arc<Agent>);
 
 impl Catalog {
     /// Starts the catalog on a node, and from then on the groups that it gives this node. Returns
-    /// at once. A node has at most one catalog.
+    /// at once. A node has at most one catalog. `factory` is usually a
+    /// [`GroupFactory`](super::GroupFactory).
     ///
     /// `options` are those of the catalog's own group, the same on all nodes: `initial_members`
     /// lists its voters, and its `machine_version` is ignored. `snapshot_entries` is at most
@@ -46,7 +47,7 @@ impl Catalog {
     pub fn start(
         node: &Node,
         options: GroupOptions,
-        factory: impl GroupFactory,
+        factory: impl DeferredFactory,
     ) -> Result<Catalog> {
         let (scheduler, handle) = (node.scheduler()?, node.handle());
         let started = Arc::<OnceLock<Weak<Agent>>>::default();
@@ -81,6 +82,12 @@ impl Catalog {
     ///
     /// **Errors**: `Timeout`; `OpenFailed` or `InvalidArgument` if a callback has failed.
     pub fn wait_ready(&self, timeout: Duration) -> Pending<'static, ()> {
+        let catalog = self.clone();
+        Pending::with_limits(move |limits| catalog.catch_up(limits.timeout().unwrap_or(timeout)))
+            .without_effect()
+    }
+
+    fn catch_up(&self, timeout: Duration) -> Pending<'static, ()> {
         self.call(move |agent| async move {
             let end = Deadline::after(&agent.scheduler, timeout);
             agent.group.wait_ready(timeout).await?;
@@ -157,14 +164,15 @@ impl Catalog {
 
     /// All groups of the cluster's catalog, sorted by id. The read is linearizable.
     pub fn list_groups(&self) -> Pending<'static, Vec<CatalogGroup>> {
-        self.call(|agent| async move { agent.list().await })
+        self.call(|agent| async move { agent.list().await }).without_effect()
     }
 
     fn call<T: Send + 'static, F: Future<Output = Result<T>> + Send + 'static>(
         &self,
         call: impl FnOnce(Arc<Agent>) -> F,
     ) -> Pending<'static, T> {
-        self.0.scheduler.spawn(call(self.0.clone()))
+        let reason = self.0.group.reason("the catalog, or a member of the group, has not answered");
+        self.0.scheduler.spawn(call(self.0.clone())).waiting_for(reason)
     }
 }
 

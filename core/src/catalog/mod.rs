@@ -70,5 +70,7 @@ mod group;
 #[cfg(feature = "internals")]
 #[doc(hidden)]
 pub use calls::{Request, HANDLER_NAME};
-pub use group::{CatalogGroup, GroupFactory, GroupSpec, DATA_BYTES_MAX, MEMBERS_MAX};
+pub use group::{
+    CatalogGroup, DeferredFactory, GroupFactory, GroupSpec, DATA_BYTES_MAX, MEMBERS_MAX,
+};
 pub use handle::Catalog;

@@ -17,23 +17,24 @@
 //! needs none does not wait for them: see [`Replicas::supervise`].
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::pin::pin;
 use std::sync::Arc;
 
+use futures_channel::oneshot;
+
 use super::agent::{Agent, Work};
 use super::due::Due;
-use super::group::{CatalogGroup, GroupFactory};
+use super::group::{CatalogGroup, DeferredFactory};
 use super::state::{Command, Eviction, Record, State};
 use super::{adoption, placement, probe};
 use crate::deliberate::{is_on, Bug};
-use crate::machine::{MachineError, MachineResult};
+use crate::machine::{call_program, MachineError, MachineResult, Reply};
 use crate::os::lock::Mutex;
 use crate::store::waiting::{detach, unless, Latch};
 use crate::types::charter::{
     Evicted, Generation, Lineage, Position, UndeletedState, DELETE_BY_HAND,
 };
-use crate::{Code, Error, Events, Group, GroupId, GroupOptions, Index, Pending, Result};
+use crate::{Code, Error, Events, Group, GroupId, GroupOptions, Index, Machine, Pending, Result};
 
 /// How many groups are started or deleted at a time.
 const BUSY_MAX: usize = 32;
@@ -91,7 +92,7 @@ fn describe_conflict(agent: &Agent, group_id: GroupId, generation: Generation) -
 #[derive(Clone)]
 pub struct Replicas {
     agent: Arc<Agent>,
-    factory: Arc<dyn GroupFactory>,
+    factory: Arc<dyn DeferredFactory>,
     /// The replicas that the node holds no longer wait for the catalog to catch up.
     has_waited: Arc<Latch>,
     /// The evictions that lack only their report, by index. Deleting such a replica again would
@@ -112,7 +113,7 @@ enum Step {
 }
 
 impl Replicas {
-    pub fn new(agent: Arc<Agent>, factory: Arc<dyn GroupFactory>) -> Replicas {
+    pub fn new(agent: Arc<Agent>, factory: Arc<dyn DeferredFactory>) -> Replicas {
         Replicas { agent, factory, has_waited: Arc::default(), unreported: Arc::default() }
     }
 
@@ -354,31 +355,46 @@ impl Replicas {
     }
 
     async fn start(&self, group_id: GroupId, record: Record) -> Result<()> {
-        let replicas = self.clone();
-        let start = move || {
-            let Replicas { agent, factory, .. } = &replicas;
+        let (replicas, (sender, started)) = (self.clone(), oneshot::channel());
+        let request = move || {
+            let Replicas { agent, factory, .. } = replicas.clone();
             // A replica that fails to start would still keep the program from starting its own.
             if agent.node.group(group_id).is_some() || agent.has_ordinary_group(group_id) {
-                let conflict = describe_conflict(agent, group_id, record.charter.generation);
+                let conflict = describe_conflict(&agent, group_id, record.charter.generation);
                 let message = format!(
                     "{conflict}. The callback `start` must not start a group or a store itself"
                 );
                 return Err(Error::rejected(Code::GroupExists, message));
             }
-            agent.node.check_not_fenced(group_id)?;
-            let group = record.to_public(group_id);
-            let (options, machine) = call("start", || factory.start(&group))?;
-            check_options(group_id, &options, agent.group.options())?;
-            // The callback may have taken long, and a catalog that has ended learns of no deletion.
-            if agent.applied.ended.is_set()
-                || replicas.reason_to_stop(group_id, group.generation).is_some()
-            {
-                return Ok(());
-            }
-            let mandate = record.mandate_for(agent.node_id(), group_id);
-            agent.node.start_group(options, Some(mandate), machine).map(drop)
+            agent.node.check_not_barred(group_id)?;
+            let (group, caller) =
+                (record.to_public(group_id), agent.node.caller_for_files(group_id));
+            let reply = Reply::new(move |answer| {
+                drop(sender.send(replicas.start_with(group_id, &record, answer)));
+            });
+            call_program(&caller, || factory.request_start(group, reply));
+            Ok(())
         };
-        self.agent.scheduler.spawn_blocking(start).await
+        self.agent.scheduler.spawn_blocking(request).await?;
+        started.await.unwrap_or_else(|lost| Err(callback_failed("start", lost.into())))
+    }
+
+    fn start_with(
+        &self,
+        group_id: GroupId,
+        record: &Record,
+        answer: MachineResult<(GroupOptions, Machine)>,
+    ) -> Result<()> {
+        let (options, machine) = answer.map_err(|error| callback_failed("start", error))?;
+        check_options(group_id, &options, self.agent.group.options())?;
+        // The callback may have taken long, and a catalog that has ended learns of no deletion.
+        if self.agent.applied.ended.is_set()
+            || self.reason_to_stop(group_id, record.charter.generation).is_some()
+        {
+            return Ok(());
+        }
+        let mandate = record.mandate_for(self.agent.node_id(), group_id);
+        self.agent.node.start_group(options, Some(mandate), machine).map(drop)
     }
 
     /// Fails, and so is repeated, until the program runs the group itself, and the catalog does not
@@ -465,11 +481,29 @@ impl Replicas {
             other => other?,
         }
         let group = CatalogGroup { group_id, generation, data, ..CatalogGroup::default() };
-        let (factory, guard) = (self.factory.clone(), agent.node.guard_files(group_id));
-        let delete = move || call("delete", || factory.delete_guarded(&group, guard));
-        agent.scheduler.spawn_blocking(delete).await?;
+        self.delete_state(group).await?;
         tracing::info!(group = group_id, generation, "the replica was deleted");
         Pending::new(|done| agent.node.state_deleted(group_id, generation, done.deliver)).await
+    }
+
+    async fn delete_state(&self, group: CatalogGroup) -> Result<()> {
+        let (node, factory) = (&self.agent.node, self.factory.clone());
+        let (guard, caller) =
+            (node.guard_files(group.group_id), node.caller_for_files(group.group_id));
+        let (sender, deleted) = oneshot::channel();
+        let request = move || {
+            let reply = Reply::new(move |answer| {
+                drop(guard);
+                drop(sender.send(answer));
+            });
+            call_program(&caller, || {
+                factory.request_delete(group, reply.of_caller(caller.clone()))
+            });
+            Ok(())
+        };
+        self.agent.scheduler.spawn_blocking(request).await?;
+        let answer = deleted.await.unwrap_or_else(|lost| Err(lost.into()));
+        answer.map_err(|error| callback_failed("delete", error))
     }
 }
 
@@ -523,15 +557,8 @@ async fn watch_removal(agent: Arc<Agent>) {
     }
 }
 
-/// Calls the program.
-fn call<T>(name: &str, callback: impl FnOnce() -> MachineResult<T>) -> Result<T> {
-    let result = catch_unwind(AssertUnwindSafe(callback));
-    result.unwrap_or_else(|_| Err(MachineError::new("it panicked"))).map_err(|error| {
-        Error::rejected(
-            Code::OpenFailed,
-            format!("the catalog's callback `{name}` failed: {error}"),
-        )
-    })
+fn callback_failed(name: &str, error: MachineError) -> Error {
+    Error::rejected(Code::OpenFailed, format!("the catalog's callback `{name}` failed: {error}"))
 }
 
 fn check_options(

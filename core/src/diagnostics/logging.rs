@@ -86,7 +86,8 @@ pub fn with_log_origin<R>(origin: u64, body: impl FnOnce() -> R) -> R {
 }
 
 /// The origin of this thread's log records.
-pub(crate) fn log_origin() -> u64 {
+#[doc(hidden)]
+pub fn log_origin() -> u64 {
     ORIGIN.get()
 }
 

@@ -27,6 +27,11 @@ impl<T> Lent<T> {
         })
     }
 
+    /// `None` if the stream was taken back.
+    pub(crate) fn inspect<R>(&self, inspect: impl FnOnce(&T) -> R) -> Option<R> {
+        self.0.lock().as_ref().map(inspect)
+    }
+
     fn with<R>(&self, late: &str, access: impl FnOnce(&mut T) -> io::Result<R>) -> io::Result<R> {
         match self.0.lock().as_mut() {
             Some(stream) => access(stream),

@@ -8,9 +8,24 @@
 //!
 //! Their methods answer by returning. A state machine of any kind that answers later, for example
 //! from an asynchronous task, implements [`RequestHandler`] and starts as [`Machine::deferred`].
+//!
+//! # The contract
+//!
+//! **A callback is finished when it answers.** The library does not look for work that a successful
+//! one has left running. One that fails *asynchronously*, that is, outside the library's call, may
+//! have left some.
+//!
+//! - After a failed `open`, `apply`, `sync` or `restore_snapshot`, the state machine gets no
+//!   further work. Its replica keeps voting.
+//! - If that failure was asynchronous and the state is on disk, the group's id is *barred*: this
+//!   process neither starts nor deletes it, and the directory stays locked until the process ends.
+//!   So it is after a factory's `delete` has failed asynchronously.
+//! - A failed save is repeated. So is a synchronous restore that could not read its snapshot.
 
+use std::cell::Cell;
 use std::fmt;
 use std::io::Write;
+use std::sync::Arc;
 
 use bytes::Bytes;
 
@@ -27,7 +42,6 @@ mod request;
 mod snapshot_reader;
 mod traits;
 
-pub(crate) use request::Fence;
 #[cfg(feature = "internals")]
 #[doc(hidden)]
 pub use request::{AnyReply, Argument, RequestKind};
@@ -56,17 +70,23 @@ pub enum MachineKind {
 /// Why a callback failed. The group then stops on this node, and its error contains the message. If
 /// a snapshot could not be prepared or saved, only the snapshot fails.
 #[derive(Clone, Debug)]
-#[cfg_attr(not(feature = "internals"), non_exhaustive)]
 pub struct MachineError {
     /// What went wrong, for the error of the group and the log.
     pub message: String,
+    is_synchronous: bool,
 }
 
 impl MachineError {
     /// An error with this text. Use `.map_err(MachineError::new)?` where `?` alone does not
     /// compile: for strings, boxed errors and `anyhow::Error`.
     pub fn new(message: impl fmt::Display) -> MachineError {
-        MachineError { message: message.to_string() }
+        MachineError { message: message.to_string(), is_synchronous: false }
+    }
+
+    /// Declares that a request which is answered later has left no work running: it never began, or
+    /// it ran from start to end on one thread. See [the contract](self#the-contract).
+    pub fn synchronous(self) -> MachineError {
+        MachineError { is_synchronous: true, ..self }
     }
 }
 
@@ -87,7 +107,7 @@ impl<E: std::error::Error> From<E> for MachineError {
                 message = format!("{message}: {text}");
             }
         }
-        MachineError { message }
+        MachineError::new(message)
     }
 }
 
@@ -98,16 +118,43 @@ pub type MachineResult<T> = std::result::Result<T, MachineError>;
 pub struct Reply<T> {
     deliver: Option<Box<dyn FnOnce(MachineResult<T>) + Send>>,
     cancellation: Cancellation,
+    /// `None` for a request that changes no state.
+    caller: Option<Arc<dyn Caller>>,
+}
+
+/// Makes requests that change the program's state.
+pub(crate) trait Caller: Send + Sync {
+    /// Called before the failure is delivered.
+    fn on_asynchronous_failure(&self);
+}
+
+thread_local! {
+    /// The address of the caller whose request this thread is passing to the program.
+    static CALLING: Cell<usize> = const { Cell::new(0) };
+}
+
+/// Passes a request to the program. An answer from within `call`, on this thread, is synchronous.
+/// Returns false if the program has panicked.
+pub(crate) fn call_program(caller: &Arc<impl Caller>, call: impl FnOnce()) -> bool {
+    let outer = CALLING.replace(Arc::as_ptr(caller).addr());
+    let returned = std::panic::catch_unwind(std::panic::AssertUnwindSafe(call));
+    CALLING.set(outer);
+    returned.is_ok()
 }
 
 impl<T> Reply<T> {
     /// For tests of a [`RequestHandler`]: `deliver` receives the answer.
     pub fn new(deliver: impl FnOnce(MachineResult<T>) + Send + 'static) -> Reply<T> {
-        Reply { deliver: Some(Box::new(deliver)), cancellation: Cancellation::default() }
+        Reply {
+            deliver: Some(Box::new(deliver)),
+            cancellation: Cancellation::default(),
+            caller: None,
+        }
     }
 
     /// Whether the request was cancelled, because the group has stopped or the node is closing.
-    /// Long-running work should then answer early. The request has failed, whatever the answer.
+    /// Long-running work should then answer early. The result is ignored, but an error may still
+    /// bar the group's id: see [the contract](self#the-contract).
     pub fn is_cancelled(&self) -> bool {
         self.cancellation.is_cancelled()
     }
@@ -119,6 +166,11 @@ impl<T> Reply<T> {
         reply
     }
 
+    pub(crate) fn of_caller(mut self, caller: Arc<dyn Caller>) -> Reply<T> {
+        self.caller = Some(caller);
+        self
+    }
+
     /// A handle that reports the same as [`Reply::is_cancelled`], for other threads.
     pub fn cancellation(&self) -> &Cancellation {
         &self.cancellation
@@ -126,6 +178,15 @@ impl<T> Reply<T> {
 
     /// Answers the request. The next request may begin before this returns.
     pub fn send(mut self, result: MachineResult<T>) {
+        self.answer(result);
+    }
+
+    fn answer(&mut self, result: MachineResult<T>) {
+        if let (Err(error), Some(caller)) = (&result, &self.caller) {
+            if !error.is_synchronous && CALLING.get() != Arc::as_ptr(caller).addr() {
+                caller.on_asynchronous_failure();
+            }
+        }
         // Work that was cut short may report success, and half a state must not become a snapshot.
         let is_void = self.is_cancelled() && !is_on(Bug::AcceptACancelledSave);
         let result = if is_void { Err(MachineError::new(CANCELLED)) } else { result };
@@ -153,8 +214,8 @@ impl<T> fmt::Debug for Reply<T> {
 
 impl<T> Drop for Reply<T> {
     fn drop(&mut self) {
-        if let Some(deliver) = self.deliver.take() {
-            deliver(Err(MachineError::new(match std::thread::panicking() {
+        if self.deliver.is_some() {
+            self.answer(Err(MachineError::new(match std::thread::panicking() {
                 true => "the request was dropped without an answer, by a thread that panicked",
                 false => "the request was dropped without an answer",
             })));

@@ -3,12 +3,13 @@
 //! A state machine that answers later implements [`RequestHandler`], as all bindings do.
 
 use std::fmt;
+use std::sync::Arc;
 
 use bytes::Bytes;
 
 use super::cancellable::Cancellable;
 use super::{
-    AppliedEntry, Apply, MachineError, MachineKind, Opened, Reply, Saved, SnapshotReader,
+    AppliedEntry, Apply, Caller, MachineError, MachineKind, Opened, Reply, Saved, SnapshotReader,
     SnapshotWriter,
 };
 use crate::types::cancellation::Cancellation;
@@ -51,8 +52,8 @@ impl fmt::Debug for Request {
 /// A state machine of any kind that may answer later: see [`Machine::deferred`](super::Machine).
 ///
 /// **Shutdown**: close the node before the runtime or the threads that answer its requests end.
-/// Otherwise the next request is dropped, and the group fails on this node. Do not drop a request
-/// while its work continues elsewhere, for example in `spawn_blocking`: move the reply there too.
+/// Otherwise the next request is dropped, which is an asynchronous failure: see
+/// [the contract](super#the-contract).
 pub trait RequestHandler: Send + 'static {
     /// The kind, which decides what requests are sent. Asked once, when the group starts.
     fn kind(&self) -> MachineKind;
@@ -61,6 +62,13 @@ pub trait RequestHandler: Send + 'static {
     /// node's event loop then calls it directly.
     fn quick(&self) -> bool {
         false
+    }
+
+    /// Whether [`Request::RestoreSnapshot`] may be answered after `handle` has returned. Such a
+    /// restore cannot be repeated if it fails. So the library verifies the whole snapshot first,
+    /// and the reader waits through outages of the storage. Asked once, when the group starts.
+    fn restores_asynchronously(&self) -> bool {
+        true
     }
 
     /// Takes a request. The next one is sent only after this one was answered. A group stops
@@ -81,23 +89,13 @@ pub trait RequestHandler: Send + 'static {
 /// machine for it: see [`RequestHandler::on_stop`]. That of an on-disk state machine also keeps
 /// other processes out of the directory after `close`, as an unanswered request does. Any thread
 /// may drop it.
-pub struct StateGuard(Box<dyn Fence>);
-
-/// The runtime's side of a [`StateGuard`].
-pub(crate) trait Fence: Send + Sync {
-    fn fence(&self);
+pub struct StateGuard {
+    _held: Box<dyn Send + Sync>,
 }
 
 impl StateGuard {
-    pub(crate) fn new(held: impl Fence + 'static) -> StateGuard {
-        StateGuard(Box::new(held))
-    }
-
-    /// Until this process exits, no group with this id starts on the node, and no other process
-    /// opens the directory. Use it if a failed deletion may continue, and nothing tells when it has
-    /// ended. The deletion is still repeated once the guard is dropped.
-    pub fn fence(&self) {
-        self.0.fence();
+    pub(crate) fn new(held: impl Send + Sync + 'static) -> StateGuard {
+        StateGuard { _held: Box::new(held) }
     }
 }
 
@@ -161,14 +159,15 @@ pub enum AnyReply {
 }
 
 impl Request {
-    /// Lets the program see when the request is cancelled, and makes its stream fail then.
-    pub(crate) fn cancelled_by(self, by: &Cancellation) -> Request {
+    /// Lets the program see when the request is cancelled, and makes its stream fail then. `caller`
+    /// learns of the asynchronous failure of a request that changes the state.
+    pub(crate) fn issued_by(self, caller: Arc<dyn Caller>, by: &Cancellation) -> Request {
         match self {
-            Request::Open(reply) => Request::Open(reply.cancelled_by(by)),
+            Request::Open(reply) => Request::Open(reply.cancelled_by(by).of_caller(caller)),
             Request::Apply(Apply { entries, reply }) => {
-                Request::Apply(Apply { entries, reply: reply.cancelled_by(by) })
+                Request::Apply(Apply { entries, reply: reply.cancelled_by(by).of_caller(caller) })
             }
-            Request::Sync(reply) => Request::Sync(reply.cancelled_by(by)),
+            Request::Sync(reply) => Request::Sync(reply.cancelled_by(by).of_caller(caller)),
             Request::PrepareSnapshot(reply) => Request::PrepareSnapshot(reply.cancelled_by(by)),
             Request::SaveSnapshot(writer, reply) => {
                 let writer = Box::new(Cancellable::new(writer, by));
@@ -176,7 +175,7 @@ impl Request {
             }
             Request::RestoreSnapshot(reader, reply) => {
                 let reader = SnapshotReader::new(reader.info(), Cancellable::new(reader, by));
-                Request::RestoreSnapshot(reader, reply.cancelled_by(by))
+                Request::RestoreSnapshot(reader, reply.cancelled_by(by).of_caller(caller))
             }
         }
     }

@@ -8,7 +8,7 @@ use crate::types::ids::{Index, Term};
 /// Yields the state that `restore_snapshot` reads, and its metadata.
 ///
 /// A read fills its buffer unless the snapshot ends. After a read has failed, all further reads
-/// fail. Return the error: the library repeats the restore with a new reader.
+/// fail. Return the error: the library repeats a synchronous restore with a new reader.
 pub struct SnapshotReader {
     info: SnapshotInfo,
     stream: Box<dyn Read + Send>,

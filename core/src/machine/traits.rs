@@ -244,6 +244,10 @@ impl<M: StateMachine> RequestHandler for InMemory<M> {
         self.0.machine.quick()
     }
 
+    fn restores_asynchronously(&self) -> bool {
+        false
+    }
+
     fn handle(&mut self, request: Request) {
         let machine = &mut self.0;
         match request {
@@ -275,6 +279,10 @@ impl<M: ConcurrentStateMachine> RequestHandler for Concurrent<M> {
         self.0.machine.quick()
     }
 
+    fn restores_asynchronously(&self) -> bool {
+        false
+    }
+
     fn handle(&mut self, request: Request) {
         let machine = &mut self.0;
         match request {
@@ -302,6 +310,10 @@ impl<M: OnDiskStateMachine> RequestHandler for OnDisk<M> {
 
     fn quick(&self) -> bool {
         self.0.machine.quick()
+    }
+
+    fn restores_asynchronously(&self) -> bool {
+        false
     }
 
     fn handle(&mut self, request: Request) {

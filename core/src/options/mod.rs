@@ -106,17 +106,18 @@ pub struct NodeOptions {
     /// first, and accepts nodes that have any of them.
     #[doc(hidden)]
     pub cluster_keys: Vec<String>,
-    /// The store for the part of the log that has outlived the journal, instead of sled. Each node
-    /// needs its own. It must be empty at the first start, and the same one at every later start.
+    /// Experimental: the store for the part of the log that has outlived the journal, instead of
+    /// sled. Each node needs its own. It must be empty at the first start, and the same one at
+    /// every later start.
     pub checkpoint_store: Option<Arc<dyn CheckpointStore>>,
     /// How many snapshots this node sends at a time, and how many it receives. Each takes a thread
     /// and up to 64 MiB, and each that an on-disk state machine sends holds a view of its state.
     /// One peer gets at most half of them, or three quarters for groups that need it for their
     /// quorum.
     pub snapshot_transfers_max: u64,
-    /// Opens all connections to other nodes, for example through a proxy or the port of an HTTP
-    /// server. It gets a node's id and address, and returns a connected socket. It requires
-    /// `cluster_key` or `certificate`. See `docs/connections.md`.
+    /// Experimental: opens all connections to other nodes, for example through a proxy or the port
+    /// of an HTTP server. It gets a node's id and address, and returns a connected socket. It
+    /// requires `cluster_key` or `certificate`. See `docs/connections.md`.
     pub connector: Option<Arc<dyn Connector>>,
     /// The limit on the entry caches, pending proposals and unapplied entries of all groups
     /// together. A quarter is for this node's pending proposals, and a thirty-second for caches. A
@@ -266,8 +267,8 @@ pub struct GroupOptions {
     /// How many entries stay in the log after a snapshot covers them, so that a slightly lagging
     /// follower needs no snapshot. Their size is limited to `snapshot_log_bytes`.
     pub retained_entries: u64,
-    /// How long a proposal or a read may be pending before it fails with [`Code::Timeout`]. A
-    /// membership change has the same timeout, which is paused while new voters catch up.
+    /// The default timeout of proposals, reads and the calls of a store. A membership change fails
+    /// if it makes no progress for this long.
     pub proposal_timeout_ms: u64,
     /// How long a snapshot transfer to another member may make no progress. After that, the
     /// transfer is retried, and resumes where it stopped. A transfer that makes progress has no

@@ -16,12 +16,14 @@
 //! | `calls/` | the handles of groups, the inbox of the event loop, completions and events |
 //! | `background.rs` | jobs that may take long, on threads of their own |
 //! | `request_slots.rs` | limits the requests of `raftctl` that may take long |
+//! | `alarms.rs` | the timeouts of calls that do not watch the clock themselves |
 //! | `system/` | time and threads: what a simulator replaces |
 //!
 //! A part imports only those below it in this table.
 //!
 //! `docs/architecture.md` lists the threads, and follows a proposal through these files.
 
+mod alarms;
 mod background;
 mod calls;
 mod connections;
@@ -41,6 +43,7 @@ mod timers;
 mod watched_store;
 
 pub(crate) use self::connections::ConnectionGuard;
+pub(crate) use alarms::Alarm;
 pub(crate) use calls::completions::{Asker, Batch, Call, Callback};
 pub(crate) use calls::group_handle::{ticks, GroupHandle};
 pub(crate) use calls::inbox::Command;

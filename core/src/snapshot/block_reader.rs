@@ -17,7 +17,7 @@ pub struct BlockReader {
     block: Vec<u8>,
     /// How many bytes of the current block `read` has returned.
     position: usize,
-    /// Why a block could not be read.
+    /// Why the next block could not be read.
     failure: Option<Error>,
 }
 
@@ -45,15 +45,16 @@ impl BlockReader {
             self.failure = Some(error.clone());
             return Err(error);
         }
+        self.failure = None;
         self.next_block += 1;
         Ok(Some(&self.block))
     }
 
-    /// Reads and verifies all blocks, then rewinds.
+    /// Reads and verifies all blocks, until `is_stopped`. Then rewinds.
     ///
     /// **Errors**: as `next_block`.
-    pub(crate) fn verify(&mut self) -> Result<()> {
-        while self.next_block()?.is_some() {}
+    pub(crate) fn verify(&mut self, is_stopped: impl Fn() -> bool) -> Result<()> {
+        while !is_stopped() && self.next_block()?.is_some() {}
         self.next_block = 0;
         Ok(())
     }

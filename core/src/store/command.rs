@@ -4,7 +4,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
 use super::status::check_ttl;
-use super::{invalid, LeaseId, Limits, Revision, Txn, TxnResult, TXN_BYTES_MAX};
+use super::{invalid, LeaseId, LimitChanges, Limits, Revision, Txn, TxnResult, TXN_BYTES_MAX};
 use crate::{Bytes, Code, Error, Index, Outcome, Result};
 
 /// Begins every command. The first byte occurs in no UTF-8 text, and the second is the format.
@@ -45,8 +45,8 @@ pub enum Command {
     ExpireKeys(Index),
     /// Drops the history before this revision.
     Compact(Revision),
-    /// Replaces the limits.
-    SetLimits(Limits),
+    /// Changes limits.
+    SetLimits(LimitChanges),
     /// Begins service under a formation of the group, unless that has already happened.
     Form {
         /// See [`GroupStatus::formation`](crate::GroupStatus::formation).
@@ -114,7 +114,7 @@ impl Command {
         match self {
             Command::Txn { txn, .. } => txn.check(),
             Command::Grant { ttl_ms, .. } => check_ttl(*ttl_ms),
-            Command::SetLimits(limits) => limits.check(),
+            Command::SetLimits(changes) => Limits::default().with(*changes).check(),
             _ => Ok(()),
         }
     }

@@ -12,10 +12,10 @@ use super::lock::{holder, Contender};
 use super::member::Member;
 use super::request::{content, Answer, Freshness, Request, WriteKind};
 use super::state::lease_ended;
-use super::waiting::{unless, Deadline, Latch};
-use super::{copied, Changes, Command, Item, KeyRange, Lease, LeaseId, LeaseInfo, Limits, Lock};
+use super::waiting::unless;
+use super::{copied, Changes, Command, Item, KeyRange, Lease, LeaseId, LeaseInfo, Lock};
+use super::{LimitChanges, StoreMachine, StoreStatus, Txn, TxnResult, Watch};
 use super::{LockOptions, Operation, OperationResult, Page, Query, Renewal, Response, Revision};
-use super::{StoreMachine, StoreStatus, Txn, TxnResult, Watch};
 use crate::{
     Code, Error, Group, GroupId, GroupOptions, Health, Machine, Node, NodeOptions, Pending, Result,
     Scheduler,
@@ -27,15 +27,13 @@ use crate::{
 /// **Threads**: every method may be called from any thread. Only `open` and `attach` block. Calls
 /// that are in flight together take effect in any order.
 ///
-/// **Errors**: a call waits through elections, and retries where that is safe, for up to
-/// `proposal_timeout_ms`. Then it fails with `Timeout`, or `Unreachable` if no process runs the
-/// node. A write without an idempotency key may end with an unknown outcome. Any call may also fail
-/// with `InvalidArgument`, `TooLarge`, `Busy`, `Closed`, or the failure of the group.
+/// **Errors**: a call waits through elections, and retries where that is safe, until its
+/// [timeout](Pending::timeout), by default `proposal_timeout_ms`. Then it fails with `Timeout`, or
+/// `Unreachable` if no process runs the node. A write may end with an unknown outcome. Any call may
+/// also fail with `InvalidArgument`, `TooLarge`, `Busy`, `Closed`, or the failure of the group.
 #[derive(Clone)]
 pub struct Store {
     owner: Arc<Owner>,
-    /// Each with the process of its canceller.
-    cancelled: Vec<(Arc<Latch>, u32)>,
 }
 
 /// Closes the client when the last handle is dropped.
@@ -46,13 +44,6 @@ struct Owner {
     /// In a forked child, the client's threads are gone and its locks may be held. This one
     /// replaces it.
     forked: OnceLock<Box<Owner>>,
-}
-
-/// Ends the waits of one handle: see [`Store::cancellable`]. Dropping it cancels them too.
-#[must_use = "dropping it cancels the waits"]
-pub struct Canceller {
-    cancelled: Arc<Latch>,
-    process_id: u32,
 }
 
 // Opening and closing.
@@ -104,10 +95,7 @@ impl Store {
 
     /// Completes when this member has caught up with the leader, and serves.
     pub fn wait_ready(&self, timeout: Duration) -> Pending<'static, ()> {
-        self.run(move |client| async move {
-            let deadline = Deadline::after(&client.scheduler, timeout);
-            client.status(Freshness::Linearizable, deadline).await.map(drop)
-        })
+        self.revision().map(|read| read.map(drop)).timeout(timeout)
     }
 
     /// Closes the store in this process: stops its group, or closes the node that `open` has
@@ -119,16 +107,8 @@ impl Store {
     /// **Errors**: those of [`Node::close`].
     pub fn close(&self) -> Pending<'_, ()> {
         let client = self.owner.client(true);
-        client.scheduler.close_after(client.clone().close())
-    }
-
-    /// Another handle to this store, whose waits can be cancelled: `changes`, watches, `lock` and
-    /// `try_lock` then fail with `Stopped`. Other calls complete as usual.
-    pub fn cancellable(&self) -> (Store, Canceller) {
-        let (mut store, cancelled) = (self.clone(), Arc::new(Latch::default()));
-        let process_id = std::process::id();
-        store.cancelled.push((cancelled.clone(), process_id));
-        (store, Canceller { cancelled, process_id })
+        let reason = "the store waits for a callback, its disk, or a transfer of leadership";
+        client.scheduler.close_after(client.clone().close()).waiting_for(|| reason.to_string())
     }
 }
 
@@ -136,8 +116,7 @@ impl Store {
 impl Store {
     /// A linearizable read of one key.
     pub fn get(&self, key: impl AsRef<[u8]>) -> Pending<'static, Option<Item>> {
-        let query = Query::new(KeyRange::key(key));
-        self.run(|client| async move { Ok(client.range(query).await?.items.pop()) })
+        self.range(KeyRange::key(key)).map(|page| Ok(page?.items.pop()))
     }
 
     /// Reads a [`KeyRange`] or a [`Query`]. All items belong to one revision.
@@ -145,7 +124,8 @@ impl Store {
     /// **Errors**: `Compacted`, `FutureRevision`.
     pub fn range(&self, query: impl Into<Query>) -> Pending<'static, Page> {
         let query = query.into();
-        self.run(|client| async move { client.range(query).await })
+        self.run(|client, timeout| async move { client.range(query, client.within(timeout)).await })
+            .without_effect()
     }
 
     /// Executes a [`Txn`], or a single [`Operation`].
@@ -207,16 +187,18 @@ impl Store {
 impl Store {
     /// The current revision, read linearizably.
     pub fn revision(&self) -> Pending<'static, Revision> {
-        self.run(|client| async move { current_revision(&client).await })
+        self.read_status(Freshness::Linearizable).map(|status| Ok(status?.revision))
     }
 
     /// Watches the changes of `range` that follow this call.
     pub fn watch(&self, range: KeyRange) -> Pending<'static, Watch> {
         let store = self.clone();
-        self.run(|client| async move {
+        self.run(|client, timeout| async move {
             range.check()?;
-            Ok(store.watch_after(range, current_revision(&client).await?))
+            let status = client.status(Freshness::Linearizable, client.within(timeout)).await?;
+            Ok(store.watch_after(range, status.revision))
         })
+        .without_effect()
     }
 
     /// Watches the changes of `range` after `revision`, such as that of a [`Page`].
@@ -224,10 +206,10 @@ impl Store {
         Watch::new(self, range, revision)
     }
 
-    /// The next changes of `range` after the revision `after`. Waits for up to `timeout` if there
-    /// are none. A member that has not reached `after` waits too.
+    /// The next changes of `range` after the revision `after`. Waits for up to `wait` if there are
+    /// none. A member that has not reached `after` waits too. By default the call has no timeout.
     ///
-    /// The result may have no events, also before the timeout: every 15 seconds, after a
+    /// The result may have no events, also before `wait` has passed: every 15 seconds, after a
     /// takeover, and before an error, it reports how far other keys have advanced. Continue after
     /// its revision, and their compaction does not fail the watch.
     ///
@@ -236,12 +218,14 @@ impl Store {
         &self,
         range: KeyRange,
         after: Revision,
-        timeout: Duration,
+        wait: Duration,
     ) -> Pending<'static, Changes> {
-        self.run_wait(move |client| async move { client.changes(&range, after, timeout).await })
+        self.run_wait(move |client, _| async move { client.changes(&range, after, wait).await })
+            .waiting_for(|| "no change has arrived".to_string())
     }
 
-    /// Drops the history before `revision`. This also happens automatically: see [`Limits`].
+    /// Drops the history before `revision`. This also happens automatically: see
+    /// [`Limits`](super::Limits).
     ///
     /// **Errors**: `Compacted` if that has already happened; `FutureRevision`.
     pub fn compact(&self, revision: Revision) -> Pending<'static, ()> {
@@ -257,17 +241,18 @@ impl Store {
     /// **Errors**: `QuotaExceeded`.
     pub fn lease(&self, ttl: Duration, renewal: Renewal) -> Pending<'static, Lease> {
         let store = self.clone();
-        self.run(
-            move |client| async move { Lease::grant(store, &client, (ttl, renewal), false).await },
-        )
+        self.run(move |client, timeout| async move {
+            Lease::grant(store, &client, (ttl, renewal), false, client.within(timeout)).await
+        })
+        .without_effect()
     }
 
     /// Renews a lease for a holder elsewhere, such as a client of this program. Returns its TTL.
     ///
     /// **Errors**: `LeaseLost`.
     pub fn renew_lease(&self, id: LeaseId) -> Pending<'static, Duration> {
-        self.run(move |client| async move {
-            client.renew(id, client.deadline()).await?.ok_or_else(|| lease_ended(id))
+        self.run(move |client, timeout| async move {
+            client.renew_by(id, client.within(timeout)).await?.ok_or_else(|| lease_ended(id))
         })
     }
 
@@ -276,8 +261,9 @@ impl Store {
     ///
     /// **Errors**: `LeaseLost`.
     pub fn revoke_lease(&self, id: LeaseId) -> Pending<'static, Revision> {
-        self.run(move |client| async move {
-            let revoked = client.write(Command::Revoke(id), WriteKind::Once, client.deadline());
+        self.run(move |client, timeout| async move {
+            let revoked =
+                client.write(Command::Revoke(id), WriteKind::Once, client.within(timeout));
             content!(revoked.await, Response::Done)
         })
     }
@@ -296,13 +282,16 @@ impl Store {
     /// acquire it in the order of their arrival. A lock is not reentrant, and `a` and `a/b` are
     /// unrelated locks.
     ///
+    /// By default the call has no timeout. With a timeout of zero it still takes a lock that is
+    /// free, as [`Store::try_lock`] does.
+    ///
     /// **Errors**: `Timeout`, `QuotaExceeded`. The call then leaves the queue. If the grant of its
     /// lease was still under way, that lease expires: it has no key, and delays no one.
     pub fn lock(&self, name: impl AsRef<[u8]>, options: LockOptions) -> Pending<'static, Lock> {
         let (store, name) = (self.clone(), copied(name));
-        self.run_wait(
-            |client| async move { Contender { store, client, name, options }.lock().await },
-        )
+        self.run_wait(|client, timeout| async move {
+            Contender { store, client, name, options }.lock(timeout.unwrap_or(Duration::MAX)).await
+        })
     }
 
     /// Like [`Store::lock`], but returns `None` if the lock has another holder.
@@ -314,8 +303,8 @@ impl Store {
         options: LockOptions,
     ) -> Pending<'static, Option<Lock>> {
         let (store, name) = (self.clone(), copied(name));
-        self.run_wait(|client| async move {
-            Contender { store, client, name, options }.try_lock().await
+        self.run_wait(|client, timeout| async move {
+            Contender { store, client, name, options }.try_lock(timeout).await
         })
     }
 
@@ -323,7 +312,10 @@ impl Store {
     /// [`LockOptions`], and its `create_revision` the token.
     pub fn holder(&self, name: impl AsRef<[u8]>) -> Pending<'static, Option<Item>> {
         let name = copied(name);
-        self.run(|client| async move { holder(&client, &name).await })
+        self.run(
+            |client, timeout| async move { holder(&client, &name, client.within(timeout)).await },
+        )
+        .without_effect()
     }
 }
 
@@ -346,14 +338,12 @@ impl Store {
     /// member has replayed its log. It needs a quorum only if the store has not formed, or if it
     /// would go back in time after a takeover.
     pub fn status(&self) -> Pending<'static, StoreStatus> {
-        self.run(
-            |client| async move { client.status(Freshness::Replayed, client.deadline()).await },
-        )
+        self.read_status(Freshness::Replayed)
     }
 
-    /// Replaces the limits on all members. Keys, leases and locks that exceed them stay.
-    pub fn set_limits(&self, limits: Limits) -> Pending<'static, ()> {
-        self.command(Command::SetLimits(limits))
+    /// Changes limits on all members. Keys, leases and locks that exceed them stay.
+    pub fn set_limits(&self, changes: impl Into<LimitChanges>) -> Pending<'static, ()> {
+        self.command(Command::SetLimits(changes.into()))
     }
 
     /// [`Node::health`], from whichever process runs the node.
@@ -382,68 +372,71 @@ impl Store {
 
     fn new(client: Arc<Client>, site: Option<Arc<Site>>) -> Store {
         let owner = Owner { client, site, forked: OnceLock::new() };
-        Store { owner: Arc::new(owner), cancelled: Vec::new() }
+        Store { owner: Arc::new(owner) }
     }
 
     pub(super) fn scheduler(&self) -> Scheduler {
         self.owner.client(false).scheduler.clone()
     }
 
+    /// Runs a call as a task, which gets its timeout. A cancellation drops it at any point.
     fn run<T: Send + 'static, F>(
         &self,
-        call: impl FnOnce(Arc<Client>) -> F + Send + 'static,
+        call: impl FnOnce(Arc<Client>, Option<Duration>) -> F + Send + 'static,
     ) -> Pending<'static, T>
     where
         F: Future<Output = Result<T>> + Send,
     {
-        let client = self.owner.client(false);
-        let calling = client.clone();
-        client.scheduler.spawn(async move {
-            if calling.closing.is_set() {
-                return Err(closed());
-            }
-            call(calling).await
+        let client = self.owner.client(false).clone();
+        Pending::with_limits(move |limits| {
+            client.scheduler.clone().spawn(async move {
+                if client.closing.is_set() {
+                    return Err(closed());
+                }
+                let call = call(client, limits.timeout());
+                unless(limits.ended(), call).await?
+            })
         })
     }
 
-    /// Runs a call that can be abandoned at any point.
+    /// Runs a wait, which also ends when the store begins to close.
     fn run_wait<T: Send + 'static, F>(
         &self,
-        call: impl FnOnce(Arc<Client>) -> F + Send + 'static,
+        call: impl FnOnce(Arc<Client>, Option<Duration>) -> F + Send + 'static,
     ) -> Pending<'static, T>
     where
         F: Future<Output = Result<T>> + Send,
     {
-        // An inherited latch cannot be set any more, and may be locked.
-        let is_usable =
-            |(latch, owner): &&(Arc<Latch>, u32)| *owner == std::process::id() || latch.is_set();
-        let cancelled: Vec<_> =
-            self.cancelled.iter().filter(is_usable).map(|it| it.0.clone()).collect();
-        self.run(|client| async move {
+        self.run(|client, timeout| async move {
             let _unfinished = client.unfinished();
-            let stopped = || Error::rejected(Code::Stopped, "the wait was cancelled");
-            if cancelled.iter().any(|latch| latch.is_set()) {
-                return Err(stopped());
-            }
-            let waiting = while_open(&client, call(client.clone()));
-            unless(Latch::wait_for_any(&cancelled), waiting)
-                .await
-                .unwrap_or_else(|()| Err(stopped()))
+            while_open(&client, call(client.clone(), timeout)).await
         })
+        .without_effect()
+    }
+
+    fn read_status(&self, freshness: Freshness) -> Pending<'static, StoreStatus> {
+        self.run(move |client, timeout| async move {
+            client.status(freshness, client.within(timeout)).await
+        })
+        .without_effect()
     }
 
     fn transact<T: Send + 'static>(&self, txn: Txn, extract: Extract<T>) -> Pending<'static, T> {
         if txn.idempotency_key.is_some() || txn.is_read_only() {
-            return self.run(move |it| async move { extract(it.repeatable_txn(txn).await?) });
+            return self.run(move |client, timeout| async move {
+                extract(client.repeatable_txn(txn, client.within(timeout)).await?)
+            });
         }
-        let client = self.owner.client(false);
-        let calling = client.clone();
-        client.scheduler.call(move |completer| calling.write_once(txn, extract, completer))
+        let client = self.owner.client(false).clone();
+        Pending::with_limits(move |limits| {
+            let (scheduler, timeout) = (client.scheduler.clone(), limits.timeout());
+            scheduler.call(move |completer| client.write_once(txn, timeout, extract, completer))
+        })
     }
 
     fn command(&self, command: Command) -> Pending<'static, ()> {
-        self.run(|client| async move {
-            client.write(command, WriteKind::Once, client.deadline()).await.map(drop)
+        self.run(|client, timeout| async move {
+            client.write(command, WriteKind::Once, client.within(timeout)).await.map(drop)
         })
     }
 
@@ -452,9 +445,10 @@ impl Store {
         request: Request,
         extract: fn(Result<Answer>) -> Result<T>,
     ) -> Pending<'static, T> {
-        self.run(
-            move |client| async move { extract(client.call(&request, client.deadline()).await) },
-        )
+        self.run(move |client, timeout| async move {
+            extract(client.call(&request, client.within(timeout)).await)
+        })
+        .without_effect()
     }
 }
 
@@ -490,32 +484,6 @@ impl Drop for Owner {
         // It is refused only in a forked child.
         let _ = closing.on_complete_quick(drop);
     }
-}
-
-impl Canceller {
-    /// Ends the waits in progress, and all later ones.
-    pub fn cancel(&self) {
-        // In a forked child, the waits are those of the parent.
-        if self.process_id == std::process::id() {
-            self.cancelled.set();
-        }
-    }
-}
-
-impl Drop for Canceller {
-    fn drop(&mut self) {
-        self.cancel();
-    }
-}
-
-impl fmt::Debug for Canceller {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Canceller").finish_non_exhaustive()
-    }
-}
-
-async fn current_revision(client: &Client) -> Result<Revision> {
-    Ok(client.status(Freshness::Linearizable, client.deadline()).await?.revision)
 }
 
 fn deleted(mut done: TxnResult) -> Result<u64> {

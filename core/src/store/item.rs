@@ -37,7 +37,7 @@ impl Item {
     }
 }
 
-/// The result of a [`Query`](super::Query).
+/// The result of reading a range.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Page {
@@ -56,9 +56,9 @@ pub struct Page {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum EventKind {
     /// The key was created or modified.
-    Put,
+    Put = 1,
     /// The key was deleted, by a transaction or by the end of its lease.
-    Delete,
+    Delete = 2,
 }
 
 /// One change of one key.
@@ -70,7 +70,7 @@ pub struct Event {
     /// The key after the change. Its `mod_revision` is the revision of the change. After a
     /// deletion, the value is empty and the other numbers are 0.
     pub item: Item,
-    /// The key before the change; `None` if it did not exist.
+    /// The key before the change, if it existed.
     pub previous: Option<Item>,
 }
 

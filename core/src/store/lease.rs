@@ -5,6 +5,7 @@
 //! clocks. So it learns of the loss first, and without the network.
 
 use std::fmt;
+use std::future::Future;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
 use std::time::Duration;
@@ -74,13 +75,12 @@ impl Lease {
     ///
     /// **Errors**: `LeaseLost`, also if the renewal came too late; `Timeout`.
     pub fn renew(&self) -> Pending<'static, ()> {
-        let holder = self.holder.clone();
-        self.holder.client.scheduler.spawn(async move {
+        self.run(|holder, timeout| async move {
             let sent_at = holder.client.scheduler.uptime();
             if holder.valid_for().is_zero() {
                 return Err(holder.lost_error());
             }
-            let renewal = holder.client.renew(holder.id, holder.client.deadline());
+            let renewal = holder.client.renew_by(holder.id, holder.client.within(timeout));
             match unless(holder.lost.wait(), renewal).await {
                 Ok(renewed) => holder.on_renewal(sent_at, renewed?.is_some()),
                 Err(()) => Err(holder.lost_error()),
@@ -88,18 +88,32 @@ impl Lease {
         })
     }
 
-    /// Ends the lease, and deletes its keys. It counts as lost from the start of the call. Revoking
-    /// a lease that has ended does nothing.
+    /// Ends the lease, and deletes its keys. It counts as lost from the start of the call. The call
+    /// waits no longer than the lease was still valid: a lost one is revoked in the background.
     ///
     /// **Errors**: `Timeout`, `Closed`. The lease then expires.
     pub fn revoke(&self) -> Pending<'static, ()> {
-        let holder = self.holder.clone();
-        self.holder.client.scheduler.spawn(async move { holder.revoke().await })
+        self.run(Holder::release).map(|released| released.map(drop))
     }
 
-    /// Completes when [`Lease::valid_for`] has become zero, for whatever reason.
+    /// Completes when [`Lease::valid_for`] has become zero, for whatever reason. By default the
+    /// call has no timeout.
     pub fn lost(&self) -> Pending<'static, ()> {
-        self.holder.wait_lost()
+        let holder = self.holder.clone();
+        let waiting = Pending::with_limits(move |limits| {
+            let scheduler = holder.client.scheduler.clone();
+            scheduler.spawn(async move { unless(limits.ended(), holder.lost.wait()).await })
+        });
+        waiting.without_effect().waiting_for(|| "the lease is still valid".to_string())
+    }
+
+    /// Runs a call as a task, which gets its timeout. It continues after a cancellation.
+    pub(super) fn run<T: Send + 'static, F: Future<Output = Result<T>> + Send + 'static>(
+        &self,
+        call: fn(Arc<Holder>, Option<Duration>) -> F,
+    ) -> Pending<'static, T> {
+        let (holder, scheduler) = (self.holder.clone(), self.holder.client.scheduler.clone());
+        Pending::with_limits(move |limits| scheduler.spawn(call(holder, limits.timeout())))
     }
 
     pub(super) async fn grant(
@@ -107,9 +121,10 @@ impl Lease {
         client: &Arc<Client>,
         (ttl, renewal): (Duration, Renewal),
         is_lock: bool,
+        deadline: Deadline<'_>,
     ) -> Result<Lease> {
         let ttl_ms = ttl.as_millis().try_into().unwrap_or(u64::MAX);
-        let (ttl, deadline) = (Duration::from_millis(ttl_ms), client.deadline());
+        let ttl = Duration::from_millis(ttl_ms);
         let mut pauses = Pauses::new(&client.scheduler);
         loop {
             // A lease that is granted twice has no keys, and expires.
@@ -171,25 +186,36 @@ impl Holder {
         }
     }
 
-    pub fn wait_lost(self: &Arc<Holder>) -> Pending<'static, ()> {
-        let holder = self.clone();
-        self.client.scheduler.spawn(async move {
-            holder.lost.wait().await;
-            Ok(())
-        })
-    }
-
     /// Whether a revocation has begun.
     pub fn is_revoked(&self) -> bool {
         self.is_revoked.load(Ordering::Relaxed)
     }
 
-    pub async fn revoke(&self) -> Result<()> {
+    /// Revokes the lease, and returns whether it was still valid. Once it is not, it is about to
+    /// expire anyway, so the call waits no longer.
+    pub async fn release(self: Arc<Holder>, timeout: Option<Duration>) -> Result<bool> {
+        let valid_for = self.valid_for();
+        if valid_for.is_zero() {
+            self.revoke_in_background();
+            return Ok(false);
+        }
+        self.revoke(self.client.within(timeout).at_most(valid_for)).await.map(|()| true)
+    }
+
+    pub fn revoke_in_background(self: Arc<Holder>) {
+        let unfinished = self.client.unfinished();
+        detach(&self.client.scheduler.clone(), async move {
+            // If it fails, the lease expires.
+            let _ = self.revoke(self.client.deadline()).await;
+            drop(unfinished);
+        });
+    }
+
+    pub async fn revoke(&self, deadline: Deadline<'_>) -> Result<()> {
         let _unfinished = self.client.unfinished();
         self.is_revoked.store(true, Ordering::Relaxed);
         self.give_up();
-        let (client, revoke) = (&self.client, Command::Revoke(self.id));
-        match client.write(revoke, WriteKind::Urgent, client.deadline()).await {
+        match self.client.write(Command::Revoke(self.id), WriteKind::Urgent, deadline).await {
             Err(error) if error.code != Code::LeaseLost => Err(error),
             _ => Ok(()),
         }

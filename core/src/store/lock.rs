@@ -36,14 +36,11 @@ pub struct LockOptions {
     pub ttl: Duration,
     /// What [`Store::holder`] shows to others, such as the address of an elected leader.
     pub value: Bytes,
-    /// How long [`Store::lock`] waits. By default there is no limit. With zero it takes a lock
-    /// that is free, and does not wait for another holder.
-    pub timeout: Duration,
 }
 
 impl Default for LockOptions {
     fn default() -> LockOptions {
-        LockOptions { ttl: Duration::from_secs(10), value: Bytes::new(), timeout: Duration::MAX }
+        LockOptions { ttl: Duration::from_secs(10), value: Bytes::new() }
     }
 }
 
@@ -56,11 +53,6 @@ impl LockOptions {
     /// Sets `value`.
     pub fn with_value(self, value: impl AsRef<[u8]>) -> LockOptions {
         LockOptions { value: copied(value), ..self }
-    }
-
-    /// Sets `timeout`.
-    pub fn with_timeout(self, timeout: Duration) -> LockOptions {
-        LockOptions { timeout, ..self }
     }
 }
 
@@ -116,15 +108,11 @@ impl Lock {
     }
 
     /// Releases the lock; never that of a later holder. Returns whether it was still valid when the
-    /// call began.
+    /// call began. The call waits no longer than the lock was still valid.
     ///
     /// **Errors**: `Timeout`, `Closed`. The lock then expires.
     pub fn unlock(&self) -> Pending<'static, bool> {
-        let holder = self.claim.lease.holder.clone();
-        self.claim.lease.holder.client.scheduler.spawn(async move {
-            let was_valid = !holder.valid_for().is_zero();
-            holder.revoke().await.map(|()| was_valid)
-        })
+        self.claim.lease.run(Holder::release)
     }
 }
 
@@ -138,14 +126,9 @@ impl fmt::Debug for Lock {
 
 impl Drop for Claim {
     fn drop(&mut self) {
-        let (holder, scheduler) = (self.lease.holder.clone(), &self.lease.holder.client.scheduler);
-        if !holder.is_revoked() && !scheduler.is_forked() {
-            let unfinished = holder.client.unfinished();
-            detach(scheduler, async move {
-                // If it fails, the lease expires.
-                let _ = holder.revoke().await;
-                drop(unfinished);
-            });
+        let holder = &self.lease.holder;
+        if !holder.is_revoked() && !holder.client.scheduler.is_forked() {
+            holder.clone().revoke_in_background();
         }
     }
 }
@@ -160,13 +143,13 @@ pub(super) struct Contender {
 
 impl Contender {
     /// Waits through outages, and takes a new place in the queue if it loses its own.
-    pub async fn lock(&self) -> Result<Lock> {
+    pub async fn lock(&self, timeout: Duration) -> Result<Lock> {
         self.check()?;
         let mut obstacle = UNANSWERED.to_string();
-        let acquired = match self.options.timeout {
+        let acquired = match timeout {
             Duration::ZERO => {
                 CONTENDED.clone_into(&mut obstacle);
-                Box::pin(self.try_lock()).await.transpose()
+                Box::pin(self.try_lock(None)).await.transpose()
             }
             timeout => {
                 let attempts = Box::pin(self.queue_until_acquired(&mut obstacle));
@@ -174,29 +157,29 @@ impl Contender {
             }
         };
         acquired.unwrap_or_else(|| {
-            let (name, ms) = (quoted(&self.name), self.options.timeout.as_millis());
+            let (name, ms) = (quoted(&self.name), timeout.as_millis());
             let message = format!("the lock {name} was not acquired within {ms} ms: {obstacle}");
             Err(Error::rejected(Code::Timeout, message))
         })
     }
 
-    pub async fn try_lock(&self) -> Result<Option<Lock>> {
+    pub async fn try_lock(&self, timeout: Option<Duration>) -> Result<Option<Lock>> {
         self.check()?;
         // The caller has no lease yet that it could have lost, and may simply try again.
-        self.try_once().await.map_err(|error| match error.code {
+        self.try_once(self.client.within(timeout)).await.map_err(|error| match error.code {
             Code::LeaseLost => Error::rejected(Code::Timeout, INTERRUPTED),
             _ => error,
         })
     }
 
-    async fn try_once(&self) -> Result<Option<Lock>> {
-        if holder(&self.client, &self.name).await?.is_some() {
+    async fn try_once(&self, deadline: Deadline<'_>) -> Result<Option<Lock>> {
+        if holder(&self.client, &self.name, deadline).await?.is_some() {
             return Ok(None);
         }
-        let lock = self.enqueue().await?;
-        if self.predecessor(&lock).await?.is_some() {
+        let lock = self.enqueue(deadline).await?;
+        if self.predecessor(&lock, deadline).await?.is_some() {
             // If that fails, the claim expires.
-            let _ = lock.claim.lease.holder.revoke().await;
+            let _ = lock.claim.lease.holder.revoke(deadline).await;
             return Ok(None);
         }
         Ok(Some(lock))
@@ -221,10 +204,12 @@ impl Contender {
     }
 
     async fn queue(&self, obstacle: &mut String) -> Result<Lock> {
-        let lock = self.enqueue().await?;
+        let lock = self.enqueue(self.client.deadline()).await?;
         let holder = &lock.claim.lease.holder;
         let waiting = async {
-            while let Some((key, revision)) = self.predecessor(&lock).await? {
+            while let Some((key, revision)) =
+                self.predecessor(&lock, self.client.deadline()).await?
+            {
                 CONTENDED.clone_into(obstacle);
                 wait_for_deletion(&self.client, key, revision).await?;
             }
@@ -235,9 +220,9 @@ impl Contender {
     }
 
     /// Returns a lock that is not acquired yet.
-    async fn enqueue(&self) -> Result<Lock> {
+    async fn enqueue(&self, deadline: Deadline<'_>) -> Result<Lock> {
         let (client, lease) = (&self.client, (self.options.ttl, Renewal::Automatic));
-        let lease = Lease::grant(self.store.clone(), client, lease, true).await?;
+        let lease = Lease::grant(self.store.clone(), client, lease, true, deadline).await?;
         let key = Bytes::from([&self.name[..], suffix(lease.id()).as_bytes()].concat());
         let claim = Claim { lease, key };
 
@@ -246,7 +231,7 @@ impl Contender {
         let put = Operation::put_with_lease(key, value, claim.lease.id());
         let txn = Txn::new().when([Compare::absent(key)]).then([put, get.clone()]).otherwise([get]);
         let command = Command::Txn { txn, applied_index: 0 };
-        let written = client.write(command, WriteKind::Repeatable, client.deadline()).await;
+        let written = client.write(command, WriteKind::Repeatable, deadline).await;
         let mut result = content!(written.map_err(without_effect), Response::Txn)?;
         let Some(OperationResult::Get(Page { items, .. })) = result.results.pop() else {
             return Err(place_lost());
@@ -259,12 +244,16 @@ impl Contender {
 
     /// The key before that of `lock`, and a revision at which it exists. `None` if the lock is
     /// acquired.
-    async fn predecessor(&self, lock: &Lock) -> Result<Option<(Bytes, Revision)>> {
+    async fn predecessor(
+        &self,
+        lock: &Lock,
+        deadline: Deadline<'_>,
+    ) -> Result<Option<(Bytes, Revision)>> {
         // Any revision since the token will do: no earlier waiter can appear after it.
         let query = Query::new(waiters(&self.name)).with_keys_only(true);
-        let mut page = self.client.range(query.clone().with_local(true)).await?;
+        let mut page = self.client.range(query.clone().with_local(true), deadline).await?;
         if page.revision < lock.token {
-            page = self.client.range(query).await?;
+            page = self.client.range(query, deadline).await?;
         }
         // The key may have been deleted during the wait (etcd #11456).
         let is_own = |item: &Item| item.key == lock.key() && item.create_revision == lock.token;
@@ -277,9 +266,13 @@ impl Contender {
     }
 }
 
-pub(super) async fn holder(client: &Client, name: &[u8]) -> Result<Option<Item>> {
+pub(super) async fn holder(
+    client: &Client,
+    name: &[u8],
+    end: Deadline<'_>,
+) -> Result<Option<Item>> {
     check_name(name)?;
-    let items = client.range(waiters(name).into()).await?.items.into_iter();
+    let items = client.range(waiters(name).into(), end).await?.items.into_iter();
     Ok(items.filter(|item| is_waiter(name, item)).min_by_key(|item| item.create_revision))
 }
 
@@ -304,7 +297,8 @@ async fn wait_for_deletion(client: &Client, key: Bytes, mut revision: Revision) 
                 continue;
             }
             Err(error) if error.code == Code::Compacted => {
-                match client.range(Query::new(range.clone()).with_keys_only(true)).await {
+                let query = Query::new(range.clone()).with_keys_only(true);
+                match client.range(query, client.deadline()).await {
                     Ok(page) if page.items.is_empty() => return Ok(()),
                     Ok(page) => revision = page.revision,
                     Err(_) => {}

@@ -50,13 +50,13 @@ mod txn;
 pub(crate) mod waiting;
 
 pub use command::{Command, Response};
-pub use handle::{Canceller, Store};
+pub use handle::Store;
 pub use item::{Changes, Event, EventKind, Item, LeaseId, Page, Revision};
 pub use lease::{Lease, Renewal};
 pub use lock::{Lock, LockOptions};
 pub use member::{StoreMachine, StoreSnapshot};
 pub use range::{KeyRange, Query, KEY_BYTES_MAX};
-pub use status::{LeaseInfo, Limits, StoreStatus, TTL_MAX, TTL_MIN};
+pub use status::{LeaseInfo, LimitChanges, Limits, StoreStatus, TTL_MAX, TTL_MIN};
 pub use txn::{
     Compare, Operation, OperationResult, Relation, Target, Txn, TxnResult, OPERATIONS_MAX,
     RESULT_BYTES_MAX, TXN_BYTES_MAX, VALUE_BYTES_MAX,

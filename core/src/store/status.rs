@@ -50,7 +50,47 @@ impl Default for Limits {
     }
 }
 
+/// The limits to change. Those that are not given keep their values.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct LimitChanges {
+    /// The most memory that the keys, their history and the leases may take.
+    pub quota_bytes: Option<u64>,
+    /// The age at which history is compacted. 0 means never by age.
+    pub history_ms: Option<u64>,
+    /// How long an idempotency key is kept.
+    pub idempotency_window_ms: Option<u64>,
+    /// The most memory that idempotency keys and their results may take.
+    pub idempotency_bytes_max: Option<u64>,
+    /// The longest TTL of a lock.
+    pub lock_ttl_ms_max: Option<u64>,
+}
+
+/// Replaces all limits.
+impl From<Limits> for LimitChanges {
+    fn from(limits: Limits) -> LimitChanges {
+        LimitChanges {
+            quota_bytes: Some(limits.quota_bytes),
+            history_ms: Some(limits.history_ms),
+            idempotency_window_ms: Some(limits.idempotency_window_ms),
+            idempotency_bytes_max: Some(limits.idempotency_bytes_max),
+            lock_ttl_ms_max: Some(limits.lock_ttl_ms_max),
+        }
+    }
+}
+
 impl Limits {
+    /// These limits, with the changes applied.
+    pub fn with(self, new: LimitChanges) -> Limits {
+        Limits {
+            quota_bytes: new.quota_bytes.unwrap_or(self.quota_bytes),
+            history_ms: new.history_ms.unwrap_or(self.history_ms),
+            idempotency_window_ms: new.idempotency_window_ms.unwrap_or(self.idempotency_window_ms),
+            idempotency_bytes_max: new.idempotency_bytes_max.unwrap_or(self.idempotency_bytes_max),
+            lock_ttl_ms_max: new.lock_ttl_ms_max.unwrap_or(self.lock_ttl_ms_max),
+        }
+    }
+
     pub(super) fn check(&self) -> Result<()> {
         check_range("`quota_bytes`", self.quota_bytes, 1 << 12..=1 << 46)?;
         check_range("`history_ms`", self.history_ms, 0..=YEAR_MS)?;

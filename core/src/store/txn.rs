@@ -119,7 +119,7 @@ pub struct TxnResult {
 
 /// The result of the [`Operation`] of the same name.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
+#[cfg_attr(not(feature = "internals"), non_exhaustive)]
 pub enum OperationResult {
     /// The items.
     Get(Page),

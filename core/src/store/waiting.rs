@@ -7,7 +7,6 @@ use std::collections::BTreeMap;
 use std::future::{poll_fn, Future};
 use std::pin::{pin, Pin};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 use std::time::{Duration, Instant};
 
@@ -19,7 +18,7 @@ const FOREVER: Duration = Duration::from_secs(100 * 365 * 86_400);
 
 /// Something that happens once, and that any number of tasks can wait for.
 #[derive(Default)]
-pub(crate) struct Latch {
+pub struct Latch {
     is_set: AtomicBool,
     waiting: Mutex<Wakers>,
 }
@@ -43,16 +42,6 @@ impl Latch {
 
     pub fn wait(&self) -> impl Future<Output = ()> + Unpin + '_ {
         LatchWait { latch: self, number: None }
-    }
-
-    /// Never completes if there are none.
-    pub async fn wait_for_any(latches: &[Arc<Latch>]) {
-        let mut waits: Vec<_> = latches.iter().map(|latch| latch.wait()).collect();
-        poll_fn(|context| match waits.iter_mut().any(|it| Pin::new(it).poll(context).is_ready()) {
-            true => Poll::Ready(()),
-            false => Poll::Pending,
-        })
-        .await
     }
 }
 

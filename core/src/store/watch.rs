@@ -8,8 +8,8 @@ use std::task::{ready, Context, Poll};
 use std::time::Duration;
 
 use super::waiting::Deadline;
-use super::{Canceller, Changes, Event, KeyRange, Revision, Store};
-use crate::{InFlight, Result};
+use super::{Changes, Event, KeyRange, Revision, Store};
+use crate::{Canceller, InFlight, Result};
 
 /// The changes of a range, in order, each exactly once. It is a blocking [`Iterator`] and a
 /// [`Stream`](futures_core::Stream).
@@ -24,7 +24,6 @@ pub struct Watch {
     received: Revision,
     events: VecDeque<Event>,
     /// The call in flight, the process that made it, and what ends it when the watch is dropped.
-    /// A canceller works only in its own process, so each call has one.
     waiting: Option<(InFlight<Changes>, u32, Canceller)>,
     has_ended: bool,
 }
@@ -64,8 +63,8 @@ impl Watch {
             inherited => {
                 // In a forked child it would never complete.
                 std::mem::forget(inherited);
-                let (store, canceller) = self.store.cancellable();
-                let changes = store.changes(self.range.clone(), self.received, Duration::MAX);
+                let changes = self.store.changes(self.range.clone(), self.received, Duration::MAX);
+                let (changes, canceller) = changes.cancellable();
                 (changes.submit()?, process_id, canceller)
             }
         };
@@ -73,10 +72,22 @@ impl Watch {
     }
 
     fn receive(&mut self, changes: Result<Changes>) -> Result<()> {
-        self.waiting = None;
+        self.cancel_wait();
         let changes = changes.inspect_err(|error| self.has_ended = !error.retriable())?;
         (self.events, self.received) = (changes.events.into(), changes.revision);
         Ok(())
+    }
+
+    fn cancel_wait(&mut self) {
+        if let Some((.., canceller)) = self.waiting.take() {
+            canceller.cancel();
+        }
+    }
+}
+
+impl Drop for Watch {
+    fn drop(&mut self) {
+        self.cancel_wait();
     }
 }
 

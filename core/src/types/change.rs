@@ -1,9 +1,11 @@
 //! The steps of a membership change.
 
+use serde::{Deserialize, Serialize};
+
 use crate::types::ids::{NodeId, Uuid};
 
 /// What one step of a membership change does. The numbers are the same in every language.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[repr(i32)]
 #[cfg_attr(not(feature = "internals"), non_exhaustive)]
 pub enum ChangeKind {
@@ -68,7 +70,7 @@ impl ChangeKind {
 /// # Ok(())
 /// # }
 /// ```
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(not(feature = "internals"), non_exhaustive)]
 pub struct Change {
     /// What the step does.

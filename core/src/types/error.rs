@@ -15,7 +15,7 @@ use crate::types::ids::NodeId;
 /// The cause of an error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[repr(i32)]
-#[non_exhaustive]
+#[cfg_attr(not(feature = "internals"), non_exhaustive)]
 pub enum Code {
     // 1xx: the call itself is wrong; the same call will fail again.
     /// An argument is missing, out of range, or contradicts another.
@@ -144,6 +144,8 @@ pub enum Code {
     Closed = 701,
     /// The group is stopped, or was stopped while the call was pending.
     Stopped = 702,
+    /// The program cancelled the call. The outcome says whether it may still take effect.
+    Cancelled = 703,
 
     // 8xx: the store.
     /// The revision was compacted. Read the current state, and continue from its revision.
@@ -196,8 +198,8 @@ pub enum ErrorKind {
     /// The call may have taken effect, or may still do so. Check the state before you repeat it,
     /// unless it is idempotent.
     OutcomeUnknown = 4,
-    /// The node is closed, or the group was stopped or removed on this node. The call had no
-    /// effect. Use another member.
+    /// The node is closed, the group was stopped or removed on this node, or the call was
+    /// cancelled. The call had no effect. Use another member.
     Closed = 5,
     /// The program's state machine failed. Correct it, and restart the group if it has stopped.
     /// `outcome` says whether the call may have taken effect.
@@ -403,6 +405,7 @@ impl Code {
         Code::HandshakeRefused,
         Code::Closed,
         Code::Stopped,
+        Code::Cancelled,
         Code::Compacted,
         Code::FutureRevision,
         Code::QuotaExceeded,
@@ -457,7 +460,7 @@ impl Code {
             | Code::QuotaExceeded => ErrorKind::Unavailable,
             Code::NotLeader | Code::Overwritten => ErrorKind::NotLeader,
             Code::OutcomeLost => ErrorKind::OutcomeUnknown,
-            Code::Removed | Code::Closed | Code::Stopped => ErrorKind::Closed,
+            Code::Removed | Code::Closed | Code::Stopped | Code::Cancelled => ErrorKind::Closed,
             Code::ApplyFailed
             | Code::OpenFailed
             | Code::MachineAhead

@@ -47,8 +47,7 @@ pub enum GroupEvent {
     StateDiffers { node_id: NodeId, index: Index } = 12,
 }
 
-/// The fields of events, with their documentation. Where all events share one flat struct, as in C,
-/// it has the fields in this order: add new fields at the end.
+/// The fields of events, with their documentation.
 #[allow(dead_code)] // Only the generator reads it.
 const EVENT_FIELDS: &[(&str, &str)] = &[
     ("role", "The replica's new role."),

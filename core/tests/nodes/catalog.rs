@@ -5,8 +5,8 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use libraft::catalog::{CatalogGroup, GroupFactory, GroupSpec};
-use libraft::machine::{MachineError, MachineKind, MachineResult, StateGuard};
+use libraft::catalog::{CatalogGroup, DeferredFactory, GroupSpec};
+use libraft::machine::{MachineError, MachineKind, MachineResult, Reply};
 use libraft::{
     stopped, Catalog, Change, Code, Group, GroupId, GroupOptions, InitialMember, Machine, Member,
     MemberRole, Node, NodeId, NodeOptions, NodeStatus, Outcome, Role,
@@ -47,7 +47,7 @@ struct Program {
 
 struct Factory(Arc<Program>);
 
-impl GroupFactory for Factory {
+impl Factory {
     fn start(&self, group: &CatalogGroup) -> MachineResult<(GroupOptions, Machine)> {
         self.0.starts.fetch_add(1, Ordering::SeqCst);
         drop(self.0.starting.lock());
@@ -91,13 +91,19 @@ impl GroupFactory for Factory {
         self.0.deleted.lock().unwrap().push(group.clone());
         Ok(())
     }
+}
 
-    fn delete_guarded(&self, group: &CatalogGroup, guard: StateGuard) -> MachineResult<()> {
+impl DeferredFactory for Factory {
+    fn request_start(&self, group: CatalogGroup, reply: Reply<(GroupOptions, Machine)>) {
+        reply.send(self.start(&group));
+    }
+
+    fn request_delete(&self, group: CatalogGroup, reply: Reply<()>) {
         if self.0.abandons_next_deletion.swap(false, Ordering::SeqCst) {
-            guard.fence();
-            return Err(MachineError::new("the request has timed out"));
+            std::thread::spawn(|| reply.send(Err(MachineError::new("the request has timed out"))));
+        } else {
+            reply.send(self.delete(&group));
         }
-        self.delete(group)
     }
 }
 
@@ -783,39 +789,19 @@ fn a_deletion_is_not_repeated_because_its_report_has_failed() {
 }
 
 #[test]
-fn a_fenced_id_is_deleted_but_does_not_start_again_in_this_process() {
+fn a_deletion_that_fails_asynchronously_bars_the_id_even_if_its_node_is_emptied() {
     let folder = Folder::new();
     let mut hosts = hosts(&folder, 3);
     create(&hosts[2], &[1, 2, 3]);
     hosts[2].program.abandons_next_deletion.store(true, Ordering::SeqCst);
-    hosts[2].catalog.delete_group(ROOM).wait().unwrap();
-    assert_eq!(hosts[2].deletions(), 1);
-    hosts[2].wait_healthy();
-    let line = "libraft_catalog_fenced_groups{catalog=\"1\"} 1";
+    let _deleting = hosts[2].catalog.delete_group(ROOM).submit().unwrap();
+    let problems = || hosts[2].node.health().unwrap().problems.into_iter();
+    eventually("the next attempt", || problems().find(|it| it.contains("restart the process")));
+    assert_eq!(hosts[2].deletions(), 0);
+    let line = "libraft_catalog_barred_groups{catalog=\"1\"} 1";
     let reports = hosts.iter().map(|host| host.node.metrics().unwrap().contains(line));
     assert!(reports.eq([false, false, true]));
-    hosts.pop().unwrap().close();
-    create(&hosts[0], &[1, 2, 3]);
-
-    let fenced = Host::open(&folder, 3);
-    let names_fence = |text: &String| text.contains("has left work behind");
-    eventually("a report", || fenced.node.health().unwrap().problems.into_iter().find(names_fence));
-    assert_eq!(fenced.program.starts.load(Ordering::SeqCst), 0);
-    let options = GroupOptions { group_id: ROOM, ..group_options(&[]) };
-    let started = fenced.node.start_group(options, recorder(Behaviour::default()).0);
-    assert!(started.is_err_and(|error| names_fence(&error.message)));
-    fenced.catalog.create_group(GroupSpec::new(OTHER, [3])).wait().unwrap();
-    fenced.catalog.delete_group(ROOM).wait().unwrap();
-    fenced.wait_healthy();
-}
-
-#[test]
-fn a_fence_outlasts_the_emptying_of_its_node() {
-    let folder = Folder::new();
-    let mut hosts = hosts(&folder, 3);
-    create(&hosts[2], &[1, 2, 3]);
-    hosts[2].program.abandons_next_deletion.store(true, Ordering::SeqCst);
-    hosts[2].catalog.delete_group(ROOM).wait().unwrap();
+    hosts[2].catalog.create_group(GroupSpec::new(OTHER, [3])).wait().unwrap();
     hosts.pop().unwrap().close();
     std::fs::remove_dir_all(folder.node(3)).unwrap();
 
@@ -824,7 +810,7 @@ fn a_fence_outlasts_the_emptying_of_its_node() {
     let emptied = Host::open_with(&folder, by_another_path);
     let options = GroupOptions { group_id: ROOM, ..group_options(&[]) };
     let started = emptied.node.start_group(options, recorder(Behaviour::default()).0);
-    assert!(started.is_err_and(|error| error.message.contains("has left work behind")));
+    assert!(started.is_err_and(|error| error.message.contains("restart the process")));
 }
 
 #[test]

@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use libraft::store::{Canceller, Changes, EventKind, KeyRange, Revision};
-use libraft::{Bytes, Code, Store};
+use libraft::store::{Changes, EventKind, KeyRange, Revision};
+use libraft::{Bytes, Code, Canceller};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio_stream::wrappers::ReceiverStream;
@@ -66,9 +66,15 @@ struct Cursor {
     /// The cursor's wait, and the revision after which it reads. A client may reuse the id of a
     /// watch, so the id does not identify the wait.
     wait: Option<(tokio::task::Id, Revision)>,
-    store: Store,
-    /// Ends the wait when the cursor is dropped.
-    _canceller: Canceller,
+    canceller: Option<Canceller>,
+}
+
+impl Drop for Cursor {
+    fn drop(&mut self) {
+        if let Some(canceller) = &self.canceller {
+            canceller.cancel();
+        }
+    }
 }
 
 impl Session {
@@ -115,8 +121,7 @@ impl Session {
             return self.send(WatchResponse { canceled: true, cancel_reason, ..created }).await;
         }
         let watch_id = if request.watch_id == 0 { self.unused_id() } else { request.watch_id };
-        let (store, _canceller) = self.server.store.cancellable();
-        let cursor = Cursor { request, range, sent, wait: None, store, _canceller };
+        let cursor = Cursor { request, range, sent, wait: None, canceller: None };
         self.cursors.insert(watch_id, cursor);
         self.wait(watch_id, Duration::ZERO);
         self.send(WatchResponse { watch_id, ..created }).await
@@ -154,7 +159,9 @@ impl Session {
     fn wait(&mut self, id: i64, pause: Duration) {
         let Some(cursor) = self.cursors.get_mut(&id) else { return };
         let timeout = self.server.progress_interval;
-        let changes = cursor.store.changes(cursor.range.clone(), cursor.sent, timeout);
+        let changes = self.server.store.changes(cursor.range.clone(), cursor.sent, timeout);
+        let (changes, canceller) = changes.cancellable();
+        cursor.canceller = Some(canceller);
         let task = self.waits.spawn(async move {
             if !pause.is_zero() {
                 tokio::time::sleep(pause).await;

@@ -152,13 +152,20 @@ pub(crate) struct NewMachine {
     pub(crate) kind: MachineKind,
     /// Whether `apply` may run on the event loop.
     pub(crate) quick: bool,
+    pub(crate) restores_asynchronously: bool,
     pub(crate) pool: ThreadPool,
 }
 
 impl NewMachine {
     /// Calls the program's code, so it must not run on the event loop.
     pub(crate) fn new(Machine { handler, pool }: Machine) -> NewMachine {
-        NewMachine { kind: handler.kind(), quick: handler.quick(), pool, handler }
+        NewMachine {
+            kind: handler.kind(),
+            quick: handler.quick(),
+            restores_asynchronously: handler.restores_asynchronously(),
+            pool,
+            handler,
+        }
     }
 }
 
@@ -308,7 +315,8 @@ impl Inbox {
     /// Adds proposals: one payload for each call.
     pub(crate) fn propose<'a>(
         &self,
-        group: &GroupHandle,
+        key: GroupKey,
+        timeout_ticks: u64,
         pieces: impl Iterator<Item = &'a [u8]> + Clone,
         calls: impl Iterator<Item = Call>,
     ) -> Result<()> {
@@ -322,12 +330,7 @@ impl Inbox {
         for (piece, call) in pieces.zip(calls) {
             let next_long = if Payload::is_long(piece.len()) { long.next() } else { None };
             let payload = next_long.map_or_else(|| waiting.put(piece), Submitted::Long);
-            waiting.submissions.push(Submission {
-                key: group.key,
-                timeout_ticks: group.proposal_timeout_ticks,
-                payload,
-                call,
-            });
+            waiting.submissions.push(Submission { key, timeout_ticks, payload, call });
         }
         self.filled.store(true, Ordering::Release);
         drop(waiting);

@@ -194,11 +194,12 @@ impl EventLoop {
             let code = if evicted.is_some() { Code::Busy } else { Code::GroupExists };
             return refuse(code, "runs on this node: stop it before it is forgotten");
         }
+        self.node.check_not_barred(group_id)?;
         if lingering::is_guarded(self.node.state_id(group_id)) {
             return refuse(
                 Code::Busy,
                 "has stopped, but a callback of its state machine, or an earlier `delete`, still \
-                 runs or has abandoned work: if this lasts, restart the process",
+                 runs: if this lasts, restart the process",
             );
         }
         let stopped = self.stopped_groups.get(&group_id);

@@ -96,7 +96,7 @@ impl EventLoop {
         let _ = completion_thread.join();
         for state in lingering::on_disk(self.node.state_owner) {
             let group = state.group_id;
-            let end = if lingering::is_fenced(state) { "process" } else { "last callback" };
+            let end = if lingering::is_barred(state) { "process" } else { "last callback" };
             tracing::info!(group, "the directory stays locked until the {end} has ended");
             let kept = directory.keep_locked();
             lingering::wait(state, move || drop(kept));

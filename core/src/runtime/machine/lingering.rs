@@ -7,13 +7,14 @@
 //! to the process. Other processes are kept out of the directory meanwhile.
 //!
 //! A factory's `delete` is guarded in the same way: a late one would erase the id's next group.
-//! If its end cannot be observed, it *fences* the id for the life of the process.
+//! The end of a callback that has failed asynchronously cannot be observed, so it *bars* the id:
+//! its guard is never dropped.
 
 use std::collections::BTreeMap;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::path::Path;
 
-use crate::machine::{Fence, MachineKind, StateGuard};
+use crate::machine::{Caller, MachineKind, StateGuard};
 use crate::os::lock::Mutex;
 use crate::os::process_local::ProcessLocal;
 use crate::types::error::{Code, Error, Result};
@@ -58,7 +59,7 @@ pub(in crate::runtime) struct StateId {
 struct Guarded {
     guards: usize,
     is_on_disk: bool,
-    is_fenced: bool,
+    is_barred: bool,
     waiters: Vec<(StateId, Box<dyn FnOnce() + Send>)>,
 }
 
@@ -76,13 +77,15 @@ fn entries(table: &mut Table, state: StateId) -> impl Iterator<Item = &mut Guard
 
 struct Guard(StateId);
 
-impl Fence for Guard {
-    fn fence(&self) {
+/// A request that changes the files of this state.
+impl Caller for StateId {
+    fn on_asynchronous_failure(&self) {
         let mut table = GUARDED.get().lock();
-        let Some(guarded) = table.get_mut(&self.0).filter(|it| !it.is_fenced) else { return };
-        (guarded.is_fenced, guarded.is_on_disk) = (true, true);
+        let guarded = table.entry(*self).or_default();
+        guarded.guards += 1;
+        (guarded.is_barred, guarded.is_on_disk) = (true, true);
         drop(table);
-        tracing::warn!(group = self.0.group_id, "{}", describe_fence(self.0));
+        tracing::warn!(group = self.group_id, "{}", describe_bar(*self));
     }
 }
 
@@ -92,8 +95,7 @@ impl Drop for Guard {
         // A forked child has a new table.
         let Some(guarded) = table.get_mut(&self.0) else { return };
         guarded.guards -= 1;
-        let is_free = guarded.guards == 0 && !guarded.is_fenced;
-        let released = if is_free { table.remove(&self.0) } else { None };
+        let released = if guarded.guards == 0 { table.remove(&self.0) } else { None };
         let mut ready = Vec::new();
         for (state, waiter) in released.into_iter().flat_map(|it| it.waiters) {
             match entries(&mut table, state).next() {
@@ -119,33 +121,33 @@ pub(in crate::runtime) fn is_guarded(state: StateId) -> bool {
     entries(&mut GUARDED.get().lock(), state).any(|it| it.guards > 0)
 }
 
-pub(in crate::runtime) fn is_fenced(state: StateId) -> bool {
-    entries(&mut GUARDED.get().lock(), state).any(|it| it.is_fenced)
+pub(in crate::runtime) fn is_barred(state: StateId) -> bool {
+    entries(&mut GUARDED.get().lock(), state).any(|it| it.is_barred)
 }
 
-pub(in crate::runtime) fn check_not_fenced(state: StateId) -> Result<()> {
-    if is_fenced(state) {
-        return Err(Error::rejected(Code::OpenFailed, describe_fence(state)));
+pub(in crate::runtime) fn check_not_barred(state: StateId) -> Result<()> {
+    if is_barred(state) {
+        return Err(Error::rejected(Code::OpenFailed, describe_bar(state)));
     }
     Ok(())
 }
 
-fn describe_fence(state: StateId) -> String {
+fn describe_bar(state: StateId) -> String {
     format!(
-        "a failed `delete` of group {} has left work behind, which could erase a new state: to \
-         run a group with this id on this node again, restart the process",
+        "an asynchronous callback of group {} has failed, and its work may still be changing the \
+         state: to start or delete this group on this node, restart the process",
         state.group_id
     )
 }
 
-/// The guarded states of a node's on-disk state machines, and its fenced ones.
+/// The guarded states of a node's on-disk state machines.
 pub(in crate::runtime) fn on_disk(owner: Owner) -> Vec<StateId> {
     let table = GUARDED.get().lock();
     let owned = table.iter().filter(|(state, _)| state.owner.shares_states_with(owner));
     owned.filter(|(_, it)| it.is_on_disk).map(|(state, _)| *state).collect()
 }
 
-/// Returns whether the state is guarded or fenced. If so, `waiter` is called when it is neither.
+/// Returns whether the state is guarded. If so, `waiter` is called when it no longer is.
 pub(in crate::runtime) fn wait(state: StateId, waiter: impl FnOnce() + Send + 'static) -> bool {
     let mut table = GUARDED.get().lock();
     let Some(guarded) = entries(&mut table, state).next() else { return false };

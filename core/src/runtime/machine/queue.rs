@@ -22,8 +22,8 @@ use super::threads::MachineThreads;
 use crate::diagnostics::metrics::GroupMetrics;
 use crate::machine::cancellable::Cancellable;
 use crate::machine::{
-    Apply, MachineError, MachineKind, MachineResult, Reply, Request, RequestHandler, Saved,
-    SnapshotSaver, SnapshotWriter, StateGuard, ThreadPool,
+    call_program, Apply, Caller, MachineError, MachineKind, MachineResult, Reply, Request,
+    RequestHandler, Saved, SnapshotSaver, SnapshotWriter, StateGuard, ThreadPool,
 };
 use crate::os::lock::{Mutex, MutexGuard};
 use crate::types::cancellation::Cancellation;
@@ -71,6 +71,9 @@ struct View {
 impl SnapshotSaver for Prepared {
     fn save(&mut self, writer: Box<dyn SnapshotWriter>, reply: Reply<Saved>) {
         let Some(view) = self.unsaved.take() else { return };
+        if self.queue.has_failed() {
+            return reply.send(Err(MachineError::new("the state machine has failed")));
+        }
         let own = self.view.insert(Arc::new(Mutex::new(view)));
         // A snapshot thread waits for this reply. The stop of the group fails it, and so frees the
         // thread even if the program never answers.
@@ -123,6 +126,7 @@ pub(in crate::runtime) struct MachineQueue {
     pub(in crate::runtime) kind: MachineKind,
     /// Whether `apply` may run on the event loop.
     pub(in crate::runtime) quick: bool,
+    pub(in crate::runtime) restores_asynchronously: bool,
     pub(in crate::runtime) pool: ThreadPool,
     state_id: StateId,
     /// The program has a request that it has not answered.
@@ -184,6 +188,7 @@ impl MachineQueue {
             has_open_request: AtomicBool::new(false),
             kind: machine.kind,
             quick: machine.quick,
+            restores_asynchronously: machine.restores_asynchronously,
             pool: machine.pool,
             cancellation: Cancellation::default(),
             restore_activity: Arc::default(),
@@ -367,8 +372,8 @@ impl MachineQueue {
         {
             tracing::warn!(
                 group = self.group_id,
-                "the group waits for a callback of its previous state machine, which still runs, \
-                 or has abandoned work: if this lasts, restart the process"
+                "the group waits for a callback of its previous state machine, which still runs: \
+                 if this lasts, restart the process"
             );
         } else {
             self.call(Request::Open(self.reply(MachineAnswer::Opened)));
@@ -396,12 +401,12 @@ impl MachineQueue {
     }
 
     /// Calls the program, and catches its panics: a dropped request answers itself with an error.
-    pub(in crate::runtime) fn call(&self, request: Request) {
+    pub(in crate::runtime) fn call(self: &Arc<MachineQueue>, request: Request) {
         let mut machine = self.machine.lock();
         let Some(machine) = machine.as_mut() else { return };
-        let request = request.cancelled_by(&self.cancellation);
+        let request = request.issued_by(self.clone(), &self.cancellation);
         self.has_open_request.store(true, Ordering::Relaxed);
-        if catch_unwind(AssertUnwindSafe(|| machine.handle(request))).is_err() {
+        if !call_program(self, || machine.handle(request)) {
             tracing::error!(group = self.group_id, "a state machine callback panicked");
         }
     }
@@ -448,6 +453,14 @@ impl MachineQueue {
         drop(guard);
     }
 
+    pub(in crate::runtime) fn has_failed(&self) -> bool {
+        self.state.lock().failed
+    }
+
+    pub(in crate::runtime) fn is_stopped(&self) -> bool {
+        self.cancellation.is_cancelled()
+    }
+
     /// Frees the buffer of a group that sleeps.
     pub(in crate::runtime) fn shrink(&self) {
         self.state.lock().waiting.shrink_to_fit();
@@ -477,6 +490,15 @@ impl MachineQueue {
         state.has_thread = true;
         drop(state);
         self.threads.schedule(self.clone());
+    }
+}
+
+impl Caller for MachineQueue {
+    fn on_asynchronous_failure(&self) {
+        self.state.lock().failed = true;
+        if self.kind == MachineKind::OnDisk {
+            self.state_id.on_asynchronous_failure();
+        }
     }
 }
 

@@ -37,7 +37,7 @@ use crate::diagnostics::overview::Overview;
 use crate::directory::Identity;
 use crate::disk::Disk;
 use crate::log::FinishedMaintenance;
-use crate::machine::{Machine, MachineKind, StateGuard};
+use crate::machine::{Caller, Machine, MachineKind, StateGuard};
 use crate::options::{GroupOptions, NodeOptions};
 use crate::os::fork::fork_generation;
 use crate::os::lock::{Condvar, Mutex};
@@ -315,7 +315,7 @@ impl NodeHandle {
         mandate: Option<Mandate>,
         machine: Machine,
     ) -> Result<Arc<GroupHandle>> {
-        self.check_not_fenced(options.group_id)?;
+        self.check_not_barred(options.group_id)?;
         self.check_state_deleted(options.group_id)?;
         let key = self.next_key.fetch_add(1, Ordering::Relaxed);
         let group = GroupHandle::new(key, options, self.options.tick_ms);
@@ -596,15 +596,20 @@ impl NodeHandle {
         lingering::guard(self.state_id(group_id), MachineKind::OnDisk)
     }
 
-    /// See [`StateGuard::fence`].
-    pub(crate) fn check_not_fenced(&self, group_id: GroupId) -> Result<()> {
-        lingering::check_not_fenced(self.state_id(group_id))
+    /// What bars the id if a request to change those files fails asynchronously.
+    pub(crate) fn caller_for_files(&self, group_id: GroupId) -> Arc<impl Caller + 'static> {
+        Arc::new(self.state_id(group_id))
     }
 
-    pub(crate) fn count_fenced_groups(&self) -> usize {
+    /// See [the contract](crate::machine#the-contract).
+    pub(crate) fn check_not_barred(&self, group_id: GroupId) -> Result<()> {
+        lingering::check_not_barred(self.state_id(group_id))
+    }
+
+    pub(crate) fn count_barred_groups(&self) -> usize {
         let states = lingering::on_disk(self.state_owner).into_iter();
-        let fenced = states.filter(|state| lingering::is_fenced(*state));
-        fenced.map(|state| state.group_id).collect::<BTreeSet<GroupId>>().len()
+        let barred = states.filter(|state| lingering::is_barred(*state));
+        barred.map(|state| state.group_id).collect::<BTreeSet<GroupId>>().len()
     }
 
     pub(in crate::runtime) fn state_id(&self, group_id: GroupId) -> StateId {

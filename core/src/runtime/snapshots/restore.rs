@@ -3,19 +3,22 @@
 use std::io::{self, Read};
 use std::sync::atomic::Ordering;
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::super::calls::inbox::MachineAnswer;
 use super::super::machine::queue::{describe, MachineQueue, Work};
-use super::super::machine::restore_activity::RestoreActivity;
 use super::MachineSnapshots;
 use crate::machine::lent::Lent;
 use crate::machine::{MachineResult, Reply, Request, SnapshotInfo, SnapshotReader};
 use crate::snapshot::{BlockReader, SnapshotPoint};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::Uuid;
+use crate::types::shortage::retry_delay;
 
 /// A local snapshot counts as lost after this many failed restores, which take about 13 s.
 const FAILED_READS_MAX: u32 = 16;
+/// How often a read that waits for the storage checks whether its group has stopped.
+const STOP_CHECK_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Which snapshot a state machine is restored from.
 #[derive(Clone, Copy)]
@@ -26,17 +29,44 @@ pub(in crate::runtime) enum Restore {
     Installed(Uuid),
 }
 
-/// Counts the bytes that are read.
-struct Counted<R> {
-    reader: R,
-    activity: Arc<RestoreActivity>,
+/// What the program reads from. For an asynchronous restore, it waits through outages.
+struct ProgramReader {
+    reader: Box<Lent<BlockReader>>,
+    snapshots: Arc<MachineSnapshots>,
+    queue: Arc<MachineQueue>,
 }
 
-impl<R: Read> Read for Counted<R> {
+impl Read for ProgramReader {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let count = self.reader.read(buffer)?;
-        self.activity.advance(count as u64);
-        Ok(count)
+        let mut failures = 0;
+        loop {
+            let read = self.reader.read(buffer);
+            // A failed attempt counts too, since the program is not to blame for the wait.
+            self.queue.restore_activity.advance(*read.as_ref().unwrap_or(&1) as u64);
+            failures += 1;
+            if read.is_ok() || !self.queue.restores_asynchronously || !self.pause(failures) {
+                return read;
+            }
+        }
+    }
+}
+
+impl ProgramReader {
+    /// Waits before the next attempt. Returns false if there must be none.
+    fn pause(&self, failures: u32) -> bool {
+        let Some(Some(error)) = self.reader.inspect(|it| it.failure().cloned()) else {
+            return false;
+        };
+        if self.snapshots.is_lost(&error, failures) {
+            return false;
+        }
+        self.queue.notify_event_loop(MachineAnswer::RestoreDelayed(error));
+        let system = &self.snapshots.system;
+        let end = system.now() + retry_delay(failures);
+        while system.now() < end && !self.queue.is_stopped() {
+            system.sleep(STOP_CHECK_INTERVAL);
+        }
+        !self.queue.is_stopped()
     }
 }
 
@@ -63,9 +93,6 @@ impl MachineSnapshots {
     }
 
     /// Restores an in-memory state machine when its group starts.
-    ///
-    /// If the log is complete, the state can be rebuilt from it, but not once the state machine has
-    /// read part of the snapshot. So all blocks are read first.
     fn restore_newest(
         self: &Arc<MachineSnapshots>,
         queue: &Arc<MachineQueue>,
@@ -75,18 +102,12 @@ impl MachineSnapshots {
             let snapshot = newest.map(|newest| newest.point.snapshot);
             snapshot.map(|snapshot| self.store.open_reader(queue.group_id, snapshot)).transpose()
         });
-        let mut reader = match opened {
+        let reader = match opened {
             Ok(Some(reader)) => reader,
             Ok(None) => return queue.answered(Some(MachineAnswer::RestoredNewest(Ok(0)))),
             Err(error) => return queue.answered(Some(state_lost(error, false))),
         };
         let restore = Restore::Newest { has_whole_log };
-        if has_whole_log {
-            if let Err(error) = reader.verify() {
-                let SnapshotPoint { snapshot, .. } = reader.manifest().point;
-                return self.not_read(queue, snapshot, restore, error, false);
-            }
-        }
         let index = reader.manifest().point.index;
         let answer =
             move |result: Result<()>| MachineAnswer::RestoredNewest(result.map(|()| index));
@@ -97,23 +118,37 @@ impl MachineSnapshots {
     fn read_into_machine(
         self: &Arc<MachineSnapshots>,
         queue: &Arc<MachineQueue>,
-        reader: BlockReader,
+        mut reader: BlockReader,
         restore: Restore,
         answer: impl FnOnce(Result<()>) -> MachineAnswer + Send + 'static,
     ) {
         let manifest = reader.manifest().clone();
         let SnapshotPoint { index, term, snapshot, .. } = manifest.point;
         let info = SnapshotInfo { index, term, bytes: manifest.stream_bytes };
+        // Damage must be found before the program has read anything, if the state could be rebuilt
+        // from the log instead, or if the restore cannot be repeated.
+        let has_whole_log = matches!(restore, Restore::Newest { has_whole_log: true });
+        if has_whole_log || queue.restores_asynchronously {
+            let verified = reader.verify(|| queue.is_stopped());
+            if queue.is_stopped() {
+                return queue.answered(None);
+            }
+            if let Err(error) = verified {
+                return self.not_read(queue, snapshot, restore, error, false);
+            }
+        }
         let reader = Lent::new(reader);
-        let counted = Counted { reader: reader.share(), activity: queue.restore_activity.clone() };
-        let for_program = SnapshotReader::new(info, counted);
+        let stream =
+            ProgramReader { reader: reader.share(), snapshots: self.clone(), queue: queue.clone() };
+        let for_program = SnapshotReader::new(info, stream);
         let (snapshots, queue_of_reply) = (self.clone(), queue.clone());
         let reply = Reply::new(move |restored: MachineResult<()>| {
             let queue = queue_of_reply;
             queue.restore_activity.end();
             let failure = reader.take_back().ok().and_then(|reader| reader.failure().cloned());
-            // Whatever the program reports, it has not seen the whole state.
-            if let Some(error) = failure {
+            // Whatever the program reports, it has not seen the whole state. But after an
+            // asynchronous failure, a second attempt could overlap with what is left of this one.
+            if let (Some(error), false) = (failure, queue.has_failed()) {
                 return snapshots.not_read(&queue, snapshot, restore, error, true);
             }
             queue.failed_restores.store(0, Ordering::Relaxed);
@@ -138,13 +173,7 @@ impl MachineSnapshots {
         is_begun: bool,
     ) {
         let failures = queue.failed_restores.fetch_add(1, Ordering::Relaxed).saturating_add(1);
-        let is_lost = match error.code {
-            Code::Corrupted => true,
-            // A lasting local I/O error means a bad sector. The program's storage may recover.
-            Code::Io => !self.is_storage_of_program && failures >= FAILED_READS_MAX,
-            _ => false,
-        };
-        if is_lost {
+        if self.is_lost(&error, failures) {
             queue.failed_restores.store(0, Ordering::Relaxed);
             self.store.damaged(queue.group_id, snapshot, error.clone());
             return queue.answered(Some(state_lost(error, is_begun)));
@@ -157,6 +186,15 @@ impl MachineSnapshots {
         );
         queue.notify_event_loop(MachineAnswer::RestoreDelayed(error));
         self.restore_later(queue, restore, failures);
+    }
+
+    fn is_lost(&self, error: &Error, failures: u32) -> bool {
+        match error.code {
+            Code::Corrupted => true,
+            // A lasting local I/O error means a bad sector. The program's storage may recover.
+            Code::Io => !self.is_storage_of_program && failures >= FAILED_READS_MAX,
+            _ => false,
+        }
     }
 }
 

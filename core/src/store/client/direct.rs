@@ -4,7 +4,7 @@
 //! timer would cost them more than their consensus does. Every other case continues in a task.
 
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use super::{closed, decode_write, Client};
 use crate::os::lock::Mutex;
@@ -21,6 +21,7 @@ struct Write<T: Send + 'static> {
     client: Arc<Client>,
     command: Bytes,
     began: Instant,
+    timeout: Duration,
     extract: Extract<T>,
     /// Taken by the completion of the proposal, or else after its refusal.
     completer: Mutex<Option<Completer<T>>>,
@@ -31,6 +32,7 @@ impl Client {
     pub fn write_once<T: Send + 'static>(
         self: Arc<Client>,
         txn: Txn,
+        timeout: Option<Duration>,
         extract: Extract<T>,
         completer: Completer<T>,
     ) {
@@ -43,11 +45,11 @@ impl Client {
             }
         };
         let (member, began) = (self.route.member(), self.scheduler.now());
-        let completer = Mutex::new(Some(completer));
-        let write = Arc::new(Write { client: self, command, began, extract, completer });
+        let (completer, timeout) = (Mutex::new(Some(completer)), timeout.unwrap_or(self.timeout));
+        let write = Arc::new(Write { client: self, command, began, timeout, extract, completer });
         let proposed = write.clone();
         let on_completion = move |result| proposed.on_completion(result);
-        if !member.is_some_and(|member| member.propose_at_once(&write.command, on_completion)) {
+        if !member.is_some_and(|it| it.propose_at_once(&write.command, timeout, on_completion)) {
             write.continue_in_task(None);
         }
     }
@@ -65,7 +67,7 @@ impl<T: Send + 'static> Write<T> {
         detach(&self.client.scheduler.clone(), async move {
             let (client, scheduler) = (&self.client, &self.client.scheduler);
             let elapsed = scheduler.now().saturating_duration_since(self.began);
-            let deadline = Deadline::after(scheduler, client.timeout.saturating_sub(elapsed));
+            let deadline = Deadline::after(scheduler, self.timeout.saturating_sub(elapsed));
             let request = Request::Write { command: self.command.clone(), kind: WriteKind::Once };
             self.complete(client.repeat(&request, failure, deadline, decode_write).await);
         });

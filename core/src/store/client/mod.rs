@@ -37,7 +37,7 @@ const RELEASE_TIMEOUT: Duration = Duration::from_secs(1);
 
 pub(super) struct Client {
     pub scheduler: Scheduler,
-    /// That of a call, including its retries.
+    /// The default for a call, including its retries.
     pub timeout: Duration,
     /// Once it is set, calls are refused, waits end, and leases are lost.
     pub closing: Latch,
@@ -112,12 +112,17 @@ impl Client {
     }
 
     pub fn deadline(&self) -> Deadline<'_> {
-        Deadline::after(&self.scheduler, self.timeout)
+        self.within(None)
+    }
+
+    /// The deadline of a call that begins now, and may have a timeout of its own.
+    pub fn within(&self, timeout: Option<Duration>) -> Deadline<'_> {
+        Deadline::after(&self.scheduler, timeout.unwrap_or(self.timeout))
     }
 
     /// For a transaction that has an idempotency key, or is read-only.
-    pub async fn repeatable_txn(&self, txn: Txn) -> Result<TxnResult> {
-        let (deadline, mut applied_index) = (self.deadline(), 0);
+    pub async fn repeatable_txn(&self, txn: Txn, deadline: Deadline<'_>) -> Result<TxnResult> {
+        let mut applied_index = 0;
         if txn.idempotency_key.is_some() {
             txn.check()?;
             let freshness = Freshness::BeforeWrite { bytes: encoded_bytes(&txn) as u64 };
@@ -128,12 +133,12 @@ impl Client {
         content!(self.write(command, WriteKind::Repeatable, deadline).await, Response::Txn)
     }
 
-    pub async fn range(&self, query: Query) -> Result<Page> {
+    pub async fn range(&self, query: Query, deadline: Deadline<'_>) -> Result<Page> {
         query.range.check()?;
-        let (deadline, request) = (self.deadline(), Request::Range(query.clone()));
+        let request = Request::Range(query.clone());
         loop {
             let mut page = content!(self.call(&request, deadline).await, Answer::Range)?;
-            match self.read_rest(&query, &mut page).await {
+            match self.read_rest(&query, &mut page, deadline).await {
                 // The caller has named no revision, so a later one will do.
                 Err(error) if error.code == Code::Compacted && query.revision == 0 => {}
                 read => return read.map(|()| page),
@@ -146,7 +151,12 @@ impl Client {
     }
 
     /// Completes a page that has only the first part of its items.
-    async fn read_rest(&self, query: &Query, page: &mut Page) -> Result<()> {
+    async fn read_rest(
+        &self,
+        query: &Query,
+        page: &mut Page,
+        deadline: Deadline<'_>,
+    ) -> Result<()> {
         let wanted = if query.limit == 0 { page.count } else { page.count.min(query.limit) };
         while let Some(last) = page.items.last().filter(|_| (page.items.len() as u64) < wanted) {
             // The limit ends it where the range does.
@@ -156,7 +166,7 @@ impl Client {
                 limit: wanted - page.items.len() as u64,
                 ..query.clone()
             };
-            let part = self.call(&Request::RestOfRange(rest), self.deadline()).await;
+            let part = self.call(&Request::RestOfRange(rest), deadline).await;
             let items = content!(part, Answer::Range)?.items;
             if items.is_empty() {
                 return Err(unexpected_answer());
@@ -235,6 +245,7 @@ impl Client {
         decode: impl Fn(Answer) -> Result<T>,
     ) -> Result<T> {
         let (mut pauses, mut may_have_effect) = (Pauses::new(&self.scheduler), false);
+        let mut first_timeout = None;
         let mut error = loop {
             let answer = match failure.take() {
                 Some(error) => Err(error),
@@ -253,8 +264,15 @@ impl Client {
             // A watcher is told that its member is cut off, so that it can move to another.
             let is_cut_off =
                 matches!((request, error.code), (Request::Changes { .. }, Code::NoLeader));
-            if !is_safe || is_cut_off || !is_transient(&error) || !pauses.next(deadline).await {
+            if !is_safe || is_cut_off || !is_transient(&error) {
                 break error;
+            }
+            if !pauses.next(deadline).await {
+                // The last attempt may have had too little time to learn why it waited.
+                break first_timeout.unwrap_or(error);
+            }
+            if error.code == Code::Timeout {
+                first_timeout.get_or_insert(error);
             }
         };
         // An attempt whose outcome is unknown may still be applied after one that was refused.

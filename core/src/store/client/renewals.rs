@@ -10,7 +10,7 @@ use crate::os::lock::Mutex;
 use crate::store::request::{content, Answer, Request, WriteKind};
 use crate::store::waiting::{detach, Deadline};
 use crate::store::{Command, LeaseId, Response};
-use crate::Result;
+use crate::{Code, Error, Result};
 
 /// So that a batch fits into the smallest `proposal_bytes_max` of a store.
 const BATCH_MAX: usize = 400;
@@ -31,6 +31,13 @@ impl Client {
                 renewed => return renewed,
             }
         }
+    }
+
+    /// Like [`Client::renew`], but does not wait for an attempt beyond `deadline`.
+    pub async fn renew_by(self: &Arc<Client>, id: LeaseId, deadline: Deadline<'_>) -> Renewed {
+        let late = "the renewal was not committed in time: the group may have no quorum";
+        let renewed = deadline.limit(Box::pin(self.renew(id, deadline))).await?;
+        renewed.unwrap_or_else(|| Err(Error::unknown(Code::Timeout, late)))
     }
 
     async fn renew_once(self: &Arc<Client>, id: LeaseId) -> Renewed {

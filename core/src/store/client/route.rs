@@ -11,8 +11,9 @@ use crate::store::request::{Answer, Request};
 use crate::store::waiting::Deadline;
 use crate::{Code, ControlClient, Error, Result, Scheduler};
 
-/// How much longer than its own timeout the process that runs the node may take to answer.
-const ANSWER_MARGIN: Duration = Duration::from_secs(1);
+/// The process that runs the node gives up earlier than its client, so that its reason arrives in
+/// time: by a quarter of the timeout, up to this.
+const ANSWER_MARGIN_MAX: Duration = Duration::from_secs(1);
 
 #[derive(Clone)]
 pub(super) enum Backend {
@@ -83,8 +84,9 @@ pub(super) async fn call(
     request: &Request,
     timeout: Duration,
 ) -> Result<Answer> {
-    let sent = control.call(&encode(&(request, timeout))).submit()?;
-    let patience = timeout.saturating_add(request.wait()).saturating_add(ANSWER_MARGIN);
+    let margin = (timeout / 4).min(ANSWER_MARGIN_MAX);
+    let sent = control.call(&encode(&(request, timeout - margin))).submit()?;
+    let patience = timeout.saturating_add(request.wait());
     let silent = "the process that runs the node has not answered: it may be stopped or overloaded";
     match Deadline::after(scheduler, patience).limit(sent).await {
         Ok(Some(Ok(answer))) => decode(&answer).ok_or_else(unexpected_answer),

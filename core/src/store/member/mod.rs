@@ -129,11 +129,12 @@ impl Member {
         }
     }
 
-    /// Proposes a write that need not wait for anything, with the group's own timeout. Returns
-    /// false if it has not: then `on_completion` is never called.
+    /// Proposes a write that need not wait for anything. Returns false if it has not: then
+    /// `on_completion` is never called.
     pub fn propose_at_once(
         &self,
         command: &[u8],
+        timeout: Duration,
         on_completion: impl FnOnce(Result<Bytes>) + Send + 'static,
     ) -> bool {
         let admit = || self.admission.try_admit(command.len() as u64);
@@ -141,7 +142,8 @@ impl Member {
         else {
             return false;
         };
-        let proposed = self.group.propose(command).on_complete_quick(move |completion| {
+        let proposal = self.group.propose(command).timeout(timeout);
+        let proposed = proposal.on_complete_quick(move |completion| {
             drop(permit);
             on_completion(completion.map(|completion| completion.result));
         });
@@ -257,7 +259,8 @@ impl Member {
         let (permit, mut may_wait) = (permit.map(Arc::new), true);
         let completed = loop {
             let ((sender, completed), permit) = (oneshot::channel(), permit.clone());
-            let proposed = self.group.propose(command).on_complete_quick(move |completion| {
+            let proposal = self.group.propose(command).timeout(self.timeout.max(end.left()));
+            let proposed = proposal.on_complete_quick(move |completion| {
                 drop(permit);
                 // The call may have timed out.
                 let _ = sender.send(completion);
@@ -306,7 +309,7 @@ impl Member {
     }
 
     async fn read_index(&self, deadline: Deadline<'_>) -> Result<()> {
-        self.group.read_index_within(deadline.left()).await.map(drop)
+        self.group.read_index().timeout(deadline.left()).await.map(drop)
     }
 
     /// A linearizable read, after which the store serves under the group's formation.

@@ -138,7 +138,7 @@ impl State {
             }
             Command::ExpireKeys(index) => self.idempotency.expire_through(index),
             Command::Compact(revision) => self.keyspace.compact(revision)?,
-            Command::SetLimits(limits) => self.limits = limits,
+            Command::SetLimits(changes) => self.limits = self.limits.with(changes),
             Command::Form { formation, has_predecessor, unix_time_us } => {
                 self.form(formation, has_predecessor, unix_time_us.min(UNIX_TIME_US_MAX));
             }

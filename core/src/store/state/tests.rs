@@ -126,7 +126,7 @@ fn members_answer_alike_however_they_have_swept_and_restored() {
     for seed in 1..=6 {
         let (mut random, mut logs) = (Random(seed), [(); 3].map(|()| Log::default()));
         let limits = Limits { quota_bytes: 9000, idempotency_bytes_max: 1024, ..Limits::default() };
-        logs.iter_mut().for_each(|log| drop(log.apply(Command::SetLimits(limits))));
+        logs.iter_mut().for_each(|log| drop(log.apply(Command::SetLimits(limits.into()))));
         let (mut past, mut pinned, mut refusals) = (BTreeMap::new(), None, Vec::new());
         for step in 0..700 {
             let Ok(data) = random.command(&logs[0]).encode() else { continue };
@@ -278,7 +278,7 @@ fn an_attempt_that_outlives_its_idempotency_key_has_no_effect() {
 fn a_full_table_refuses_new_idempotency_keys_and_evicts_none() {
     let mut log = Log::default();
     let limits = Limits { idempotency_bytes_max: 1024, ..Limits::default() };
-    log.apply(Command::SetLimits(limits)).unwrap();
+    log.apply(Command::SetLimits(limits.into())).unwrap();
     let add = |key: u8| Txn::from(Operation::increment("n", 1)).with_idempotency_key([key]);
     let results: Vec<_> = (0..8).map(|key| log.txn(add(key)).map_err(|error| error.code)).collect();
     assert_eq!(results[6..], [Err(Code::QuotaExceeded), Err(Code::QuotaExceeded)]);
@@ -309,7 +309,8 @@ fn a_full_store_accepts_a_transaction_that_deletes_more_than_it_puts() {
     let mut log = Log::default();
     log.txn(Operation::put("mail", [0; 5000])).unwrap();
     log.txn(Operation::put("note", "")).unwrap();
-    log.apply(Command::SetLimits(Limits { quota_bytes: 4096, ..Limits::default() })).unwrap();
+    log.apply(Command::SetLimits(Limits { quota_bytes: 4096, ..Limits::default() }.into()))
+        .unwrap();
     let replace = |key, bytes| {
         Txn::new().then([Operation::delete(key), Operation::put("sent", vec![0; bytes])])
     };

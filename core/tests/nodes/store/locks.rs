@@ -49,24 +49,24 @@ fn a_lock_is_an_election_and_its_name_does_not_nest() {
     let holder = store.holder("a").wait().unwrap().unwrap();
     assert_eq!((holder.value, holder.create_revision), ("me".into(), lock.token()));
     drop(lock);
-    store.lock("a", options().with_timeout(TIMEOUT / 2)).wait().unwrap().unlock().wait().unwrap();
+    store.lock("a", options()).timeout(TIMEOUT / 2).wait().unwrap().unlock().wait().unwrap();
 }
 
 #[test]
 fn a_call_that_times_out_or_is_cancelled_leaves_the_queue() {
     let folder = Folder::new();
     let store = alone(&folder);
-    let at_once = || store.lock("job", options().with_timeout(Duration::ZERO)).wait();
+    let at_once = || store.lock("job", options()).timeout(Duration::ZERO).wait();
     let _held = at_once().unwrap();
     let refusal = at_once().unwrap_err();
     assert!(refusal.code == Code::Timeout && refusal.message.contains("another holder"));
-    let (cancellable, canceller) = store.cancellable();
-    let cancelled = cancellable.lock("job", options()).submit().unwrap();
+    let (cancellable, canceller) = store.lock("job", options()).cancellable();
+    let cancelled = cancellable.submit().unwrap();
     wait_for_keys(&store, 2);
-    let brief = options().with_timeout(Duration::from_millis(200));
-    assert_eq!(store.lock("job", brief).wait().unwrap_err().code, Code::Timeout);
-    drop(canceller);
-    assert_eq!(cancelled.wait().unwrap_err().code, Code::Stopped);
+    let brief = Duration::from_millis(200);
+    assert_eq!(store.lock("job", options()).timeout(brief).wait().unwrap_err().code, Code::Timeout);
+    canceller.cancel();
+    assert_eq!(cancelled.wait().unwrap_err().code, Code::Cancelled);
     wait_for_keys(&store, 1);
 }
 
@@ -155,8 +155,8 @@ fn calls_work_on_a_thread_with_a_small_stack() {
 fn a_wait_that_times_out_without_a_quorum_does_not_blame_a_holder() {
     let folder = Folder::new();
     let store = open(&folder, 1, 3);
-    let brief = options().with_timeout(Duration::from_millis(50));
-    let error = store.lock("job", brief).wait().unwrap_err();
+    let brief = Duration::from_millis(50);
+    let error = store.lock("job", options()).timeout(brief).wait().unwrap_err();
     assert!(error.code == Code::Timeout && error.message.contains("quorum"), "{error}");
 }
 

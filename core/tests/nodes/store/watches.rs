@@ -142,12 +142,12 @@ fn a_member_that_catches_up_by_snapshot_has_the_history() {
 fn cancelling_and_closing_end_a_wait() {
     let folder = Folder::new();
     let store = alone(&folder);
-    let (cancellable, canceller) = store.cancellable();
-    let wait = |store: &Store| store.changes(KeyRange::all(), 1, Duration::MAX).submit().unwrap();
-    let (cancelled, closed) = (wait(&cancellable), wait(&store));
+    let wait = || store.changes(KeyRange::all(), 1, Duration::MAX);
+    let (cancellable, canceller) = wait().cancellable();
+    let (cancelled, closed) = (cancellable.submit().unwrap(), wait().submit().unwrap());
     wait_for_watchers(&store, 2);
     canceller.cancel();
-    assert_eq!(cancelled.wait().unwrap_err().code, Code::Stopped);
+    assert_eq!(cancelled.wait().unwrap_err().code, Code::Cancelled);
     wait_for_watchers(&store, 1);
     store.close().wait().unwrap();
     assert_eq!(closed.wait().unwrap_err().code, Code::Closed);

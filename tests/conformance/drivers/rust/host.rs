@@ -170,7 +170,7 @@ impl Host {
         });
         refused(&id, || {
             let data = request.bytes("data")?;
-            Ok(self.started(&request)?.group.propose(&data).on_complete(callback)?)
+            Ok(request.limit(self.started(&request)?.group.propose(&data)).on_complete(callback)?)
         });
     }
 
@@ -223,7 +223,7 @@ impl Host {
             let group = self.started(&request)?.group;
             let accepted = match request.command.as_str() {
                 "read_index" => group.read_index().on_complete(callback),
-                "take_snapshot" => group.take_snapshot().on_complete(callback),
+                "take_snapshot" => request.limit(group.take_snapshot()).on_complete(callback),
                 "transfer_leadership" => {
                     group.transfer_leadership(request.number("to")?).on_complete(callback)
                 }

@@ -3,7 +3,7 @@
 use std::io::Write;
 use std::sync::Mutex;
 
-use libraft::{Error, Outcome};
+use libraft::{Error, Outcome, Pending};
 use libraft_conformance::words::{hex, unhex, Words};
 
 /// What a command returns: the named values of its answer, or why it failed.
@@ -49,6 +49,14 @@ impl Request {
 
     pub fn text(&self, name: &str) -> Result<&str, String> {
         self.get(name).ok_or_else(|| format!("{} needs {name}=", self.command))
+    }
+
+    /// Gives a call the request's `timeout_ms`, if it has one.
+    pub fn limit<'a, T: Send + 'static>(&self, call: Pending<'a, T>) -> Pending<'a, T> {
+        match self.number("timeout_ms") {
+            Ok(timeout_ms) => call.timeout(std::time::Duration::from_millis(timeout_ms)),
+            Err(_) => call,
+        }
     }
 
     pub fn number(&self, name: &str) -> Result<u64, String> {

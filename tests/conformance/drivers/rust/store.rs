@@ -57,13 +57,12 @@ impl Stores {
             "store_close" => store.close().wait()?,
             "store_compact" => store.compact(request.number("revision")?).wait()?,
             "store_set_quota" => {
-                store.revision().wait()?;
-                let mut limits = store.status().wait()?.limits;
-                request.set("quota_bytes", &mut limits.quota_bytes)?;
+                let mut limits = libraft::store::LimitChanges::default();
+                limits.quota_bytes = Some(request.number("quota_bytes")?);
                 store.set_limits(limits).wait()?;
             }
             "store_get" => {
-                return match store.get(key()?).wait()? {
+                return match request.limit(store.get(key()?)).wait()? {
                     Some(found) => words([("found", &1), ("item", &item(&found))]),
                     None => words([("found", &0)]),
                 }
@@ -106,7 +105,7 @@ impl Stores {
         let execute = |mut txn: Txn| -> Result<TxnResult, Failure> {
             txn.idempotency_key =
                 request.get("idempotency_key").map(unhex).transpose()?.map(Into::into);
-            Ok(store.txn(txn).wait()?)
+            Ok(request.limit(store.txn(txn)).wait()?)
         };
         if request.command == "store_put" {
             let lease = request.get("lease").map_or(Ok(0), number)?;
@@ -154,7 +153,8 @@ impl Stores {
                 (words([("id", &lease.id())]), Object::Lease(lease))
             }
             "store_lock" => {
-                of_lock(store.lock(request.bytes("lock")?, lock_options(request)?).wait()?)
+                let locking = store.lock(request.bytes("lock")?, lock_options(request)?);
+                of_lock(request.limit(locking).wait()?)
             }
             "store_try_lock" => {
                 match store.try_lock(request.bytes("lock")?, lock_options(request)?).wait()? {
@@ -234,7 +234,6 @@ fn group_options(request: &Request) -> Result<GroupOptions, String> {
 fn lock_options(request: &Request) -> Result<LockOptions, String> {
     let mut options = LockOptions::default();
     options.ttl = milliseconds(request, "ttl_ms").unwrap_or(options.ttl);
-    options.timeout = milliseconds(request, "timeout_ms").unwrap_or(options.timeout);
     Ok(options.with_value(unhex(request.get("value").unwrap_or("-"))?))
 }
 

@@ -109,6 +109,8 @@ impl RegisterMachine {
 
     /// Answers a request, now or later.
     fn answer<T: Send + 'static>(&self, reply: Reply<T>, result: MachineResult<T>) {
+        // The work is done; only the answer is late.
+        let result = result.map_err(MachineError::synchronous);
         match self.behaviour.answers_after(&self.run) {
             Some(delay) => self.run.later(delay, move || reply.send(result)),
             None => reply.send(result),
@@ -177,6 +179,10 @@ impl RequestHandler for RegisterMachine {
 
     fn quick(&self) -> bool {
         self.shape.quick
+    }
+
+    fn restores_asynchronously(&self) -> bool {
+        false
     }
 
     fn handle(&mut self, request: Request) {

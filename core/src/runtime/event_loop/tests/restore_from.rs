@@ -165,7 +165,7 @@ impl Member {
         let group = stepped.program.start_group(options, machine)?;
         let mut member = Member { stepped, group, text };
         let (ready, is_ready) = callback();
-        member.group.read_index_within(Duration::from_secs(60)).on_complete(ready)?;
+        member.group.read_index().timeout(Duration::from_secs(60)).on_complete(ready)?;
         member.stepped.result(&is_ready)?;
         Ok(member)
     }

@@ -64,6 +64,10 @@ impl RequestHandler for Watched {
         self.machine.quick()
     }
 
+    fn restores_asynchronously(&self) -> bool {
+        false
+    }
+
     fn handle(&mut self, request: Request) {
         self.machine.handle(request);
     }

@@ -158,7 +158,7 @@ impl World {
             let length = Duration::from_micros(timeout);
             let call = match for_room {
                 true => group.wait_for_room(length),
-                false => group.read_index_within(length),
+                false => group.read_index().timeout(length),
             };
             self.caller.submit(call, finish)
         };

@@ -61,7 +61,7 @@ impl StoreClients {
         if random.once_in(3) {
             self.call(member, Request::Other("try_lock"), store.try_lock(name, options), receive);
         } else {
-            let acquired = store.lock(name, options.with_timeout(timeout));
+            let acquired = store.lock(name, options).timeout(timeout);
             self.call(member, Request::Other("lock"), acquired, move |lock| receive(Some(lock)));
         }
     }

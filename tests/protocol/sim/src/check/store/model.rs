@@ -157,7 +157,7 @@ impl Model {
             Command::Compact(to) if to <= compacted => return Err(Code::Compacted),
             Command::Compact(to) if to > revision => return Err(Code::FutureRevision),
             Command::Compact(to) => self.keys.compacted = to,
-            Command::SetLimits(limits) => self.limits = limits,
+            Command::SetLimits(changes) => self.limits = self.limits.with(changes),
             // What expires because of it is judged by the time of the world.
             Command::Tick { .. } => {}
             Command::Form { formation, has_predecessor, .. } => {

@@ -1,0 +1,123 @@
+//! What ends a call before its result: its timeout, or its cancellation.
+
+use std::fmt;
+use std::future::poll_fn;
+use std::sync::Arc;
+use std::task::{Poll, Waker};
+use std::time::{Duration, Instant};
+
+use crate::os::fork::fork_generation;
+use crate::os::lock::Mutex;
+use crate::runtime::Alarm;
+use crate::types::error::{Code, Error, Outcome, Result};
+
+/// Cancels one call: see [`Pending::cancellable`](crate::Pending::cancellable). Dropping it does
+/// nothing.
+#[derive(Clone)]
+pub struct Canceller {
+    state: Arc<Mutex<State>>,
+    fork_generation: u64,
+}
+
+#[derive(Default)]
+struct State {
+    error: Option<Error>,
+    /// Completes the call. Set once the call has been accepted.
+    fail: Option<Box<dyn FnOnce(Error) + Send>>,
+    task: Option<Waker>,
+}
+
+/// The timeout and the cancellation of a call, as its implementation sees them: see
+/// [`Pending::with_limits`](crate::Pending::with_limits).
+#[derive(Debug, Default)]
+pub struct CallLimits {
+    pub(super) timeout: Option<Duration>,
+    pub(super) canceller: Option<Canceller>,
+}
+
+/// Says what a call was waiting for when it timed out.
+pub(super) type Reason = Box<dyn FnOnce() -> String + Send>;
+
+impl Canceller {
+    pub(super) fn new() -> Canceller {
+        Canceller { state: Arc::default(), fork_generation: fork_generation() }
+    }
+
+    /// Fails the call with `Cancelled`, unless it has completed. Its callback runs on this thread.
+    /// A write may still take effect, so its outcome is unknown. A lock that it acquires is
+    /// released. In a forked child, this does nothing.
+    pub fn cancel(&self) {
+        if self.fork_generation == fork_generation() {
+            self.end(Error::unknown(Code::Cancelled, "the call was cancelled"));
+        }
+    }
+
+    /// Fails the call after `timeout`, unless the result is dropped first.
+    pub(super) fn expire_after(&self, timeout: Duration, reason: Reason) -> Result<Option<Alarm>> {
+        let Some(at) = Instant::now().checked_add(timeout) else { return Ok(None) };
+        let canceller = self.clone();
+        let expire = move || {
+            let (ms, reason) = (timeout.as_millis(), reason());
+            let message = format!("the call has not completed within {ms} ms: {reason}");
+            canceller.end(Error::unknown(Code::Timeout, message));
+        };
+        Alarm::set(at, Box::new(expire)).map(Some)
+    }
+
+    /// Refuses a call that was cancelled before it was submitted.
+    pub(super) fn check(&self) -> Result<()> {
+        match self.state.lock().error.clone() {
+            Some(error) => Err(Error { outcome: Outcome::Rejected, ..error }),
+            None => Ok(()),
+        }
+    }
+
+    /// Calls `fail` when the call is ended, or at once if that has happened.
+    pub(super) fn on_end(&self, fail: Box<dyn FnOnce(Error) + Send>) {
+        let mut state = self.state.lock();
+        let Some(error) = state.error.clone() else { return state.fail = Some(fail) };
+        drop(state);
+        fail(error);
+    }
+
+    fn end(&self, error: Error) {
+        let mut state = self.state.lock();
+        let error = state.error.get_or_insert(error).clone();
+        let (fail, task) = (state.fail.take(), state.task.take());
+        drop(state);
+        // First the task, so that it has begun its clean-up when the caller continues.
+        if let Some(task) = task {
+            task.wake();
+        }
+        if let Some(fail) = fail {
+            fail(error);
+        }
+    }
+}
+
+impl CallLimits {
+    /// `None` if the call has its default timeout.
+    pub fn timeout(&self) -> Option<Duration> {
+        self.timeout
+    }
+
+    /// Completes, with the error of the call, once its caller has stopped waiting for it.
+    pub async fn ended(self) -> Error {
+        poll_fn(|context| {
+            let Some(canceller) = &self.canceller else { return Poll::Pending };
+            let mut state = canceller.state.lock();
+            if let Some(error) = &state.error {
+                return Poll::Ready(error.clone());
+            }
+            state.task = Some(context.waker().clone());
+            Poll::Pending
+        })
+        .await
+    }
+}
+
+impl fmt::Debug for Canceller {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Canceller").finish_non_exhaustive()
+    }
+}
