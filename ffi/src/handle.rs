@@ -14,7 +14,7 @@
 use std::sync::Arc;
 
 use libraft::{Code, Error, Result};
-use libraft_delivery::{KEY_BITS, SLOTS_MAX};
+use libraft_shared::{KEY_BITS, SLOTS_MAX};
 
 use crate::fork;
 
@@ -22,7 +22,7 @@ const EPOCH_SHIFT: u32 = KEY_BITS;
 const KIND_SHIFT: u32 = EPOCH_SHIFT + 8;
 
 /// The objects of one kind. A call that has looked one up keeps it alive.
-pub type Table<T> = libraft_delivery::Table<Arc<T>>;
+pub type Table<T> = libraft_shared::Table<Arc<T>>;
 
 /// A C type that is a handle, and the Rust object that it stands for.
 pub trait Handle: Sized + 'static {

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use libraft::lock::Mutex;
 use libraft::{Code, Completion, Error, Result};
-use libraft_delivery::{EventFd, Queue};
+use libraft_shared::{EventFd, Queue};
 
 use crate::boundary::{self, Out, SizeFirst};
 use crate::callback::{self, UserPointer};

@@ -1,28 +1,78 @@
-//! The interface that all languages are generated from: options, statuses, codes and events.
+//! The interface that all languages are generated from.
 
-use crate::text::Text;
+use std::collections::BTreeSet;
 
-/// Everything that `core/src/options` and `core/src/types` declare.
+use crate::text::{camel_case, Text};
+
+/// The names that error messages use, besides those of calls and fields.
+const OTHER_NAMES: &[&str] = &[
+    "prepare_snapshot",
+    "release_snapshot",
+    "restore_snapshot",
+    "save_snapshot",
+    "start_group",
+    "timeout",
+];
+
+/// The calls of `bindings/shared/src/calls`, and all types that they use.
+#[derive(Default)]
 pub struct Interface {
-    /// `NodeOptions` and `GroupOptions`.
+    pub classes: Vec<Class>,
+    /// The calls that belong to no class.
+    pub functions: Vec<Call>,
+    /// The structs that calls take.
     pub options: Vec<Struct>,
-    /// `NodeStatus` and `GroupStatus`.
-    pub statuses: Vec<Struct>,
-    /// `InitialMember`, `Leader` and `Member`.
-    pub parts: Vec<Struct>,
-    /// `Role` and `MemberRole`.
+    /// The structs that calls return. Each comes after those that it contains.
+    pub records: Vec<Struct>,
+    /// Including `Code` and `Outcome`.
     pub enums: Vec<Enum>,
-    pub codes: Enum,
-    pub outcomes: Enum,
     pub error_kinds: Vec<ErrorKind>,
-    pub events: Events,
+}
+
+/// The part of the interface that a type belongs to.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Part {
+    Core,
+    Store,
+    Experimental,
+}
+
+pub struct Class {
+    pub name: String,
+    pub text: Text,
+    pub part: Part,
+    /// Its values are bytes that the program only passes on. Otherwise they are references.
+    pub is_encoded: bool,
+    pub calls: Vec<Call>,
+}
+
+pub struct Call {
+    /// Empty for a function.
+    pub class: String,
+    /// In snake_case.
+    pub name: String,
+    pub text: Text,
+    /// Whether it has a receiver, which is not among its parameters.
+    pub is_method: bool,
+    /// They have no texts. Optional ones at the end, and options, are not required.
+    pub parameters: Vec<Field>,
+    pub result: Type,
+    /// It returns a `Pending`.
+    pub takes_time: bool,
+    /// It returns a `Result`.
+    pub may_fail: bool,
+    pub is_property: bool,
+    /// Each binding wraps it by hand.
+    pub is_hidden: bool,
 }
 
 pub struct Struct {
     /// In CamelCase, as every language has it: `NodeOptions`.
     pub name: String,
+    /// Its path within `bindings/shared`: `libraft::NodeOptions`.
+    pub path: String,
     pub text: Text,
-    /// In the order of the ABI.
+    pub part: Part,
     pub fields: Vec<Field>,
 }
 
@@ -30,47 +80,52 @@ pub struct Field {
     /// In snake_case: `listen_address`.
     pub name: String,
     pub text: Text,
-    pub kind: Kind,
-    /// The default of an option.
+    pub ty: Type,
+    /// The default of an option, if its struct writes out `impl Default`.
     pub default: Option<Value>,
     /// The smallest and the largest value of an option that is a number.
     pub range: Option<(u64, u64)>,
-    /// Whether every program must set this option.
+    /// Whether every program must give this option or argument.
     pub is_required: bool,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Kind {
-    /// An id, an index or a term: up to 2^62, which is more than a double can represent exactly.
-    Id,
-    /// An id that may be missing.
-    OptionalId,
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Type {
+    Nothing,
+    Flag,
     /// A number of things, bytes or milliseconds.
     Number,
-    SignedNumber,
-    Flag,
+    /// An id, an index, a term or a revision: more than a double can represent exactly.
+    Id,
+    /// A signed integer of 64 bits.
+    Signed,
+    Duration,
     Text,
-    /// A list of texts.
-    Texts,
+    /// As an argument, also text.
+    Bytes,
     Path,
-    OptionalPath,
     Uuid,
-    Role,
-    MemberRole,
-    /// A leader that may not be known.
-    Leader,
-    /// An optional error.
-    Failure,
-    /// The code of an error.
-    Code,
-    /// The list of `InitialMember`.
+    Error,
+    Optional(Box<Type>),
+    List(Box<Type>),
+    Class(String),
+    Options(String),
+    Record(String),
+    Enum(String),
+
+    // Each language has its own form of these arguments.
+    KeyRange,
+    Relation,
+    /// A lease, a lock, or the id of a lease.
+    AnyLease,
     InitialMembers,
-    /// A storage that the program implements.
     Storage,
-    /// A checkpoint store that the program implements. Only C and C++ have it.
+    /// Only C and C++ have it.
     CheckpointStore,
-    /// A connector that the program implements.
+    /// Only C, C++ and Python have it.
     Connector,
+    /// A map of options that `bindings/shared` reads by hand. Only hidden calls take one.
+    MixedOptions,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -84,15 +139,19 @@ pub enum Value {
 
 pub struct Enum {
     pub name: String,
+    /// Its path within `bindings/shared`.
+    pub path: String,
     pub text: Text,
-    pub values: Vec<EnumValue>,
+    pub part: Part,
+    pub variants: Vec<Variant>,
 }
 
-pub struct EnumValue {
+pub struct Variant {
     /// In CamelCase: `PreCandidate`.
     pub name: String,
     pub number: i32,
     pub text: Text,
+    pub fields: Vec<Field>,
 }
 
 /// A variant of the core's `ErrorKind`. It becomes an exception class.
@@ -106,61 +165,73 @@ pub struct ErrorKind {
     pub depends_on_outcome: bool,
 }
 
-pub struct Events {
-    pub text: Text,
-    pub kinds: Vec<EventKind>,
-    /// The fields of all kinds, each listed once, in the order of the ABI.
-    pub fields: Vec<Field>,
-}
-
-pub struct EventKind {
-    /// In CamelCase: `SnapshotTaken`.
-    pub name: String,
-    pub number: i32,
-    pub text: Text,
-    /// The position of each field in `Events::fields`, and the field's type in this kind.
-    pub fields: Vec<(usize, Kind)>,
-}
-
 impl Interface {
-    /// The interface of a language that lacks the options of this kind.
-    pub fn without(mut self, kind: Kind) -> Interface {
-        for structure in &mut self.options {
-            structure.fields.retain(|field| field.kind != kind);
-        }
-        self
+    pub fn calls(&self) -> impl Iterator<Item = &Call> {
+        self.functions.iter().chain(self.classes.iter().flat_map(|class| &class.calls))
     }
 
-    pub fn part(&self, name: &str) -> &Struct {
-        find(&self.parts, name)
+    pub fn class(&self, name: &str) -> &Class {
+        self.classes.iter().find(|class| class.name == name).expect(name)
+    }
+
+    /// Options or a record.
+    pub fn structure(&self, name: &str) -> &Struct {
+        self.options.iter().chain(&self.records).find(|found| found.name == name).expect(name)
     }
 
     pub fn enumeration(&self, name: &str) -> &Enum {
-        self.enums.iter().find(|found| found.name == name).expect("the reader has checked it")
+        self.enums.iter().find(|found| found.name == name).expect(name)
+    }
+
+    /// The names of all calls, parameters, fields and callbacks.
+    pub fn names(&self) -> BTreeSet<&str> {
+        let names = self.fields().map(|it| &it.name).chain(self.calls().map(|it| &it.name));
+        names.map(String::as_str).chain(OTHER_NAMES.iter().copied()).collect()
+    }
+
+    /// In Node.js a duration is a number, so its name has the unit.
+    pub fn node_name(&self, name: &str) -> String {
+        let properties = self.calls().filter(|it| it.is_property).map(|it| (&it.name, &it.result));
+        let mut all = self.fields().map(|it| (&it.name, &it.ty)).chain(properties);
+        let is_duration = all.any(|(it, ty)| it == name && ty.is(&Type::Duration));
+        camel_case(name) + if is_duration || name == "timeout" { "Ms" } else { "" }
+    }
+
+    /// In Java a number of milliseconds is a `Duration`, so its name has no unit.
+    pub fn java_name(&self, name: &str) -> String {
+        camel_case(&name.replace("_ms", ""))
+    }
+
+    fn fields(&self) -> impl Iterator<Item = &Field> {
+        let of_structs = self.options.iter().chain(&self.records).flat_map(|it| &it.fields);
+        let of_enums = self.enums.iter().flat_map(|it| &it.variants).flat_map(|it| &it.fields);
+        of_structs.chain(of_enums).chain(self.calls().flat_map(|it| &it.parameters))
     }
 }
 
-fn find<'a>(structs: &'a [Struct], name: &str) -> &'a Struct {
-    structs.iter().find(|found| found.name == name).expect("the reader has checked it")
-}
-
-impl EventKind {
-    /// Which fields this kind has, as a sentence: "See `index` and `bytes`." Empty if it has none.
-    pub fn see(&self, events: &Events, quote: &str) -> String {
-        let name = |(at, _): &(usize, Kind)| format!("{quote}{}{quote}", events.fields[*at].name);
-        let names: Vec<String> = self.fields.iter().map(name).collect();
-        match names.split_last() {
-            None => String::new(),
-            Some((last, [])) => format!("See {last}."),
-            Some((last, others)) => format!("See {} and {last}.", others.join(", ")),
-        }
+impl Call {
+    /// What a binding passes to `bindings/shared`: `Store.put`.
+    pub fn key(&self) -> String {
+        format!("{}.{}", self.class, self.name).trim_start_matches('.').to_string()
     }
 }
 
-impl Struct {
-    /// Whether the program may give a storage of its own.
-    pub fn takes(&self, kind: Kind) -> bool {
-        self.fields.iter().any(|field| field.kind == kind)
+impl Type {
+    /// Whether it is `other`, or an optional one.
+    pub fn is(&self, other: &Type) -> bool {
+        self == other || matches!(self, Type::Optional(inner) if **inner == *other)
+    }
+}
+
+impl Enum {
+    pub fn has_fields(&self) -> bool {
+        self.variants.iter().any(|variant| !variant.fields.is_empty())
+    }
+
+    /// For a flat struct: the fields of all variants, each as it first appears.
+    pub fn all_fields(&self) -> Vec<&Field> {
+        let mut seen = BTreeSet::new();
+        self.variants.iter().flat_map(|it| &it.fields).filter(|it| seen.insert(&it.name)).collect()
     }
 }
 
@@ -169,21 +240,15 @@ impl Field {
     fn unit(&self) -> &'static str {
         let words: Vec<&str> = self.name.split('_').collect();
         match () {
-            () if words.last() == Some(&"ms") => "ms",
+            () if words.contains(&"ms") => "ms",
             () if words.contains(&"bytes") => "bytes",
             () => "",
         }
     }
 
-    /// Whether the field is a duration, for languages that have a type for durations.
-    pub fn is_duration(&self) -> bool {
+    /// Whether the field is a number of milliseconds, which some languages show as a duration.
+    pub fn is_milliseconds(&self) -> bool {
         self.unit() == "ms"
-    }
-
-    /// The name without its unit, for languages that have a type for durations: `tick` for
-    /// `tick_ms`.
-    pub fn name_without_unit(&self) -> &str {
-        self.name.strip_suffix("_ms").unwrap_or(&self.name)
     }
 
     /// Default and range, as a sentence for people: "By default 64 MiB; from 1 MiB to 1 GiB."
@@ -264,7 +329,7 @@ mod tests {
         let field = Field {
             name: name.to_string(),
             text: Text::parse("x"),
-            kind: Kind::Number,
+            ty: Type::Number,
             default: Some(Value::Number(default)),
             range,
             is_required: false,

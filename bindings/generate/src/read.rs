@@ -1,4 +1,4 @@
-//! Reads the plain Rust of the core.
+//! Reads the plain Rust of the calls, and of the types that they use.
 
 use std::collections::HashMap;
 use std::fs;
@@ -6,62 +6,268 @@ use std::path::Path;
 
 use syn::parse::{Parse, ParseStream};
 use syn::punctuated::Punctuated;
-use syn::{Attribute, Expr, Fields, File, Ident, ImplItem, Item, Lit, Pat, Token, Type};
+use syn::{Attribute, Expr, Fields, File, FnArg, Ident, ImplItem, Item, Lit, Pat, Token};
+use syn::{ReturnType, Signature, Visibility};
 
 use crate::model::{
-    Enum, EnumValue, ErrorKind, EventKind, Events, Field, Interface, Kind, Struct, Value,
+    Call, Class, Enum, ErrorKind, Field, Interface, Part, Struct, Type, Value, Variant,
 };
 use crate::text::Text;
 
 /// The error text says what is wrong with the source, for the person who changed it.
 pub type Result<T> = std::result::Result<T, String>;
 
-/// Reads `core/src/options` and `core/src/types` below `root`.
+const CALLS: &str = "crate::calls";
+
+/// The files to read, each with the module that exports its types. Of two types with one name, the
+/// first counts.
+const SOURCES: &[(&str, &str, Part)] = &[
+    ("bindings/shared/src/calls/runtime.rs", CALLS, Part::Core),
+    ("bindings/shared/src/calls/node.rs", CALLS, Part::Core),
+    ("bindings/shared/src/calls/group.rs", CALLS, Part::Core),
+    ("bindings/shared/src/calls/backup.rs", CALLS, Part::Core),
+    ("bindings/shared/src/calls/store.rs", CALLS, Part::Store),
+    ("bindings/shared/src/calls/txn.rs", CALLS, Part::Store),
+    ("bindings/shared/src/calls/lease.rs", CALLS, Part::Store),
+    ("bindings/shared/src/calls/catalog.rs", CALLS, Part::Experimental),
+    ("bindings/shared/src/calls/testing.rs", CALLS, Part::Core),
+    ("core/src/options/mod.rs", "libraft", Part::Core),
+    ("core/src/types/error.rs", "libraft", Part::Core),
+    ("core/src/types/event.rs", "libraft", Part::Core),
+    ("core/src/types/status.rs", "libraft", Part::Core),
+    ("core/src/backup/mod.rs", "libraft::backup", Part::Core),
+    ("core/src/backup/upkeep.rs", "libraft::backup", Part::Core),
+    ("core/src/store/item.rs", "libraft::store", Part::Store),
+    ("core/src/store/lock.rs", "libraft::store", Part::Store),
+    ("core/src/store/status.rs", "libraft::store", Part::Store),
+    ("core/src/catalog/group.rs", "libraft::catalog", Part::Experimental),
+];
+
 pub fn read(root: &Path) -> Result<Interface> {
-    let options = Source::read(root, "options")?;
-    let error = Source::read(root, "error")?;
-    let status = Source::read(root, "status")?;
-    let event = Source::read(root, "event")?;
-    Ok(Interface {
-        options: vec![options.structure("NodeOptions")?, options.structure("GroupOptions")?],
-        statuses: vec![status.structure("NodeStatus")?, status.structure("GroupStatus")?],
-        parts: vec![
-            options.structure("InitialMember")?,
-            error.structure("Leader")?,
-            status.structure("Member")?,
-        ],
-        enums: vec![status.enumeration("Role")?, status.enumeration("MemberRole")?],
-        codes: error.enumeration("Code")?,
-        outcomes: error.enumeration("Outcome")?,
-        error_kinds: error.error_kinds()?,
-        events: event.events()?,
-    })
+    let sources: Result<Vec<_>> = SOURCES.iter().map(|it| Source::read(root, *it)).collect();
+    let mut reader = Reader { sources: &sources?, interface: Interface::default() };
+    for source in reader.sources.iter().filter(|source| source.module == CALLS) {
+        reader.calls(source)?;
+    }
+    reader.resolve("Outcome", Direction::Out)?;
+    let (source, Item::Enum(kinds)) = reader.find("ErrorKind")? else {
+        return Err("ErrorKind must be an enum".into());
+    };
+    let kinds = reader.enumeration(source, kinds)?;
+    let error_kinds = source.error_kinds(kinds, reader.interface.enumeration("Code"))?;
+    Ok(Interface { error_kinds, ..reader.interface })
 }
 
-/// The path of a source file, from the root of the repository.
-pub fn path_of(name: &str) -> String {
-    match name {
-        "options" => "core/src/options/mod.rs".to_owned(),
-        _ => format!("core/src/types/{name}.rs"),
+/// Whether a type is that of an argument, or of a result.
+#[derive(Clone, Copy, PartialEq)]
+enum Direction {
+    In,
+    Out,
+}
+
+/// Adds each type to the interface when a call first uses it.
+struct Reader<'a> {
+    sources: &'a [Source],
+    interface: Interface,
+}
+
+impl<'a> Reader<'a> {
+    fn calls(&mut self, source: &Source) -> Result<()> {
+        for item in &source.file.items {
+            match item {
+                Item::Fn(function) if is_public(&function.vis) => {
+                    let call = self.call(source, "", &function.sig, &function.attrs)?;
+                    self.interface.functions.push(call);
+                }
+                Item::Struct(found) if !source.methods(&found.ident).is_empty() => {
+                    let name = found.ident.to_string();
+                    let methods = source.methods(&found.ident).into_iter();
+                    let calls = methods.map(|it| self.call(source, &name, &it.sig, &it.attrs));
+                    let class = Class {
+                        calls: calls.collect::<Result<_>>()?,
+                        text: source.text(&found.attrs, &name)?,
+                        part: source.part,
+                        is_encoded: matches!(found.fields, Fields::Unnamed(_)),
+                        name,
+                    };
+                    self.interface.classes.push(class);
+                }
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+
+    fn call(
+        &mut self,
+        source: &Source,
+        class: &str,
+        signature: &Signature,
+        attributes: &[Attribute],
+    ) -> Result<Call> {
+        let (name, mut parameters) = (signature.ident.to_string(), Vec::new());
+        let mut is_required = false;
+        for input in signature.inputs.iter().rev() {
+            let FnArg::Typed(input) = input else { continue };
+            let Pat::Ident(pattern) = &*input.pat else {
+                return Err(source.missing(&format!("each parameter of {name} needs a name")));
+            };
+            let ty = self.resolve(&written(&input.ty), Direction::In)?;
+            is_required |= match &ty {
+                Type::Options(of) => {
+                    self.interface.structure(of).fields.iter().any(|it| it.is_required)
+                }
+                other => !matches!(other, Type::Optional(_)),
+            };
+            let (name, text) = (pattern.ident.to_string(), Text::default());
+            parameters.insert(0, Field { name, text, ty, default: None, range: None, is_required });
+        }
+        let result = match &signature.output {
+            ReturnType::Type(_, result) => written(result),
+            ReturnType::Default => "()".to_string(),
+        };
+        let (later, fallible) = (inside(&result, "Pending"), inside(&result, "Result"));
+        Ok(Call {
+            class: class.to_string(),
+            text: source.text(attributes, &name)?,
+            name,
+            is_method: signature.receiver().is_some(),
+            parameters,
+            result: self.resolve(later.or(fallible).unwrap_or(&result), Direction::Out)?,
+            takes_time: later.is_some(),
+            may_fail: fallible.is_some(),
+            is_property: has_mark(attributes, "property"),
+            is_hidden: has_mark(attributes, "hidden"),
+        })
+    }
+
+    fn resolve(&mut self, written: &str, direction: Direction) -> Result<Type> {
+        Ok(match written {
+            "()" => Type::Nothing,
+            "bool" => Type::Flag,
+            "u64" => Type::Number,
+            "NodeId" | "GroupId" | "RawRaftId" | "LeaseId" => Type::Id,
+            "Index" | "Term" | "Revision" => Type::Id,
+            "i64" => Type::Signed,
+            "Duration" => Type::Duration,
+            "String" => Type::Text,
+            "Bytes" => Type::Bytes,
+            "PathBuf" => Type::Path,
+            "Uuid" => Type::Uuid,
+            "Error" => Type::Error,
+            "KeyRange" => Type::KeyRange,
+            "Relation" => Type::Relation,
+            "AnyLease" => Type::AnyLease,
+            "Vec<InitialMember>" => Type::InitialMembers,
+            "Storage" | "Arc<dyn Storage>" => Type::Storage,
+            "Arc<dyn CheckpointStore>" => Type::CheckpointStore,
+            "Arc<dyn Connector>" => Type::Connector,
+            "StoreOptions" | "ClusterOptions" => Type::MixedOptions,
+            _ => match (inside(written, "Option"), inside(written, "Vec")) {
+                (Some(inner), _) => Type::Optional(self.resolve(inner, direction)?.into()),
+                (_, Some(item)) => Type::List(self.resolve(item, direction)?.into()),
+                _ => self.declared(written.to_string(), direction)?,
+            },
+        })
+    }
+
+    fn declared(&mut self, name: String, direction: Direction) -> Result<Type> {
+        match self.find(&name)? {
+            (source, Item::Enum(found)) if direction == Direction::Out => {
+                let found = self.enumeration(source, found)?;
+                if self.interface.enums.iter().all(|known| known.name != name) {
+                    self.interface.enums.push(found);
+                }
+                Ok(Type::Enum(name))
+            }
+            (source, Item::Struct(found)) if source.methods(&found.ident).is_empty() => {
+                let fields = self.fields(source, &name, &found.fields, direction)?;
+                let (list, ty) = match direction {
+                    Direction::In => (&mut self.interface.options, Type::Options(name.clone())),
+                    Direction::Out => (&mut self.interface.records, Type::Record(name.clone())),
+                };
+                if list.iter().all(|known| known.name != name) {
+                    let (text, path) = (source.text(&found.attrs, &name)?, source.path(&name));
+                    list.push(Struct { name, path, text, part: source.part, fields });
+                }
+                Ok(ty)
+            }
+            (_, Item::Struct(_)) => Ok(Type::Class(name)),
+            (source, _) => Err(source.missing(&format!("the enum {name} cannot be an argument"))),
+        }
+    }
+
+    fn find(&self, name: &str) -> Result<(&'a Source, &'a Item)> {
+        let mut items =
+            self.sources.iter().flat_map(|it| it.file.items.iter().map(move |item| (it, item)));
+        let found = items.find(|(_, item)| match item {
+            Item::Struct(found) => found.ident == name,
+            Item::Enum(found) => found.ident == name,
+            _ => false,
+        });
+        found.ok_or_else(|| format!("no file of SOURCES declares the type {name}"))
+    }
+
+    fn enumeration(&mut self, source: &Source, found: &syn::ItemEnum) -> Result<Enum> {
+        let (name, mut variants) = (found.ident.to_string(), Vec::new());
+        for variant in &found.variants {
+            let place = format!("{name}::{}", variant.ident);
+            variants.push(Variant {
+                name: variant.ident.to_string(),
+                number: source.discriminant(variant, &place)?,
+                text: source.text(&variant.attrs, &place)?,
+                fields: self.fields(source, &place, &variant.fields, Direction::Out)?,
+            });
+        }
+        let (text, path) = (source.text(&found.attrs, &name)?, source.path(&name));
+        Ok(Enum { name, path, text, part: source.part, variants })
+    }
+
+    fn fields(
+        &mut self,
+        source: &Source,
+        owner: &str,
+        fields: &Fields,
+        direction: Direction,
+    ) -> Result<Vec<Field>> {
+        let (defaults, ranges) = (source.defaults(owner), source.ranges(owner)?);
+        let read = |field: &syn::Field| {
+            let name = field.ident.as_ref().map(Ident::to_string).unwrap_or_default();
+            let own_text = source.text(&field.attrs, &format!("{owner}.{name}"));
+            Ok(Field {
+                text: own_text.or_else(|missing| source.common_text(&name).ok_or(missing))?,
+                ty: self.resolve(&written(&field.ty), direction)?,
+                default: defaults.get(&name).cloned(),
+                range: ranges.iter().find(|(of, _)| *of == name).map(|(_, range)| *range),
+                is_required: direction == Direction::In && source.required().contains(&name),
+                name,
+            })
+        };
+        fields.iter().map(read).collect()
     }
 }
 
-/// One file of the core.
+/// One file.
 struct Source {
-    name: String,
+    name: &'static str,
+    module: &'static str,
+    part: Part,
     file: File,
     /// Its constants that are numbers.
     constants: HashMap<String, i128>,
 }
 
 impl Source {
-    fn read(root: &Path, name: &str) -> Result<Source> {
-        let path = root.join(path_of(name));
+    fn read(
+        root: &Path,
+        (name, module, part): (&'static str, &'static str, Part),
+    ) -> Result<Source> {
+        let path = root.join(name);
         let text =
             fs::read_to_string(&path).map_err(|error| format!("{}: {error}", path.display()))?;
         let file =
             syn::parse_file(&text).map_err(|error| format!("{}: {error}", path.display()))?;
-        let mut source = Source { name: path_of(name), file, constants: HashMap::new() };
+        let mut source = Source { name, module, part, file, constants: HashMap::new() };
         // A constant may use others that are declared after it, so repeat until no more are found.
         for _ in 0..source.file.items.len() {
             let before = source.constants.len();
@@ -83,59 +289,22 @@ impl Source {
         format!("{}: {what}", self.name)
     }
 
-    fn structure(&self, name: &str) -> Result<Struct> {
-        let found = self.file.items.iter().find_map(|item| match item {
-            Item::Struct(found) if found.ident == name => Some(found),
-            _ => None,
-        });
-        let found = found.ok_or_else(|| self.missing(&format!("there is no struct {name}")))?;
-        let defaults = self.defaults(name);
-        let ranges = self.ranges(name)?;
-        let required = self.required();
-        let mut fields = Vec::new();
-        for field in &found.fields {
-            let field_name = field.ident.as_ref().map(Ident::to_string).unwrap_or_default();
-            let place = format!("{name}.{field_name}");
-            let kind = self.kind(&field.ty, &place)?;
-            let default = defaults.get(&field_name).cloned();
-            self.check_default(kind, default.as_ref(), &place)?;
-            fields.push(Field {
-                text: self.text(&field.attrs, &place)?,
-                kind,
-                default,
-                range: ranges.iter().find(|(of, _)| *of == field_name).map(|(_, range)| *range),
-                is_required: required.contains(&field_name),
-                name: field_name,
-            });
-        }
-        if let Some((stray, _)) =
-            ranges.iter().find(|(of, _)| fields.iter().all(|field| field.name != *of))
-        {
-            return Err(self.missing(&format!("{name} has a range for {stray}, but no such field")));
-        }
-        Ok(Struct { name: name.to_string(), text: self.text(&found.attrs, name)?, fields })
+    fn path(&self, name: &str) -> String {
+        format!("{}::{name}", self.module)
     }
 
-    fn enumeration(&self, name: &str) -> Result<Enum> {
-        let found = self.found_enum(name)?;
-        let mut values = Vec::new();
-        for variant in &found.variants {
-            let place = format!("{name}::{}", variant.ident);
-            values.push(EnumValue {
-                name: variant.ident.to_string(),
-                number: self.discriminant(variant, &place)?,
-                text: self.text(&variant.attrs, &place)?,
-            });
-        }
-        Ok(Enum { name: name.to_string(), text: self.text(&found.attrs, name)?, values })
-    }
-
-    fn found_enum(&self, name: &str) -> Result<&syn::ItemEnum> {
-        let found = self.file.items.iter().find_map(|item| match item {
-            Item::Enum(found) if found.ident == name => Some(found),
+    /// The calls of a class. Any other type has none.
+    fn methods(&self, class: &Ident) -> Vec<&syn::ImplItemFn> {
+        let members = self.file.items.iter().flat_map(|item| match item {
+            Item::Impl(block) if has_mark(&block.attrs, "hidden") || self.module != CALLS => &[],
+            Item::Impl(block) if *class == written(&block.self_ty) => block.items.as_slice(),
+            _ => &[],
+        });
+        let methods = members.filter_map(|member| match member {
+            ImplItem::Fn(method) if is_public(&method.vis) => Some(method),
             _ => None,
         });
-        found.ok_or_else(|| self.missing(&format!("there is no enum {name}")))
+        methods.collect()
     }
 
     fn discriminant(&self, variant: &syn::Variant, place: &str) -> Result<i32> {
@@ -145,12 +314,12 @@ impl Source {
     }
 
     /// The variants of `ErrorKind`, each with the codes that `Code::kind` maps to it.
-    fn error_kinds(&self) -> Result<Vec<ErrorKind>> {
+    fn error_kinds(&self, kinds: Enum, codes: &Enum) -> Result<Vec<ErrorKind>> {
         let arms = self.match_arms("Code", "kind");
         let arms = arms.ok_or_else(|| self.missing("Code::kind must be a single `match`"))?;
         let failures = self.constant_array("FAILURE_KINDS");
         let failures = failures.ok_or_else(|| self.missing("there is no FAILURE_KINDS"))?;
-        let kinds = self.enumeration("ErrorKind")?.values.into_iter().map(|kind| {
+        let kinds = kinds.variants.into_iter().map(|kind| {
             let own = arms.iter().filter(|arm| is_variant(&arm.body, &kind.name));
             let is_failure = failures.iter().any(|failure| is_variant(failure, &kind.name));
             ErrorKind {
@@ -161,7 +330,7 @@ impl Source {
             }
         });
         let kinds: Vec<ErrorKind> = kinds.collect();
-        for code in self.enumeration("Code")?.values {
+        for code in &codes.variants {
             if !kinds.iter().any(|kind| kind.codes.contains(&code.name)) {
                 return Err(self.missing(&format!("Code::kind does not name {}", code.name)));
             }
@@ -186,66 +355,14 @@ impl Source {
         })
     }
 
-    fn events(&self) -> Result<Events> {
-        let found = self.found_enum("GroupEvent")?;
-        let mut fields = self.event_fields()?;
-        let mut kinds = Vec::new();
-        for variant in &found.variants {
-            let place = format!("GroupEvent::{}", variant.ident);
-            let mut own = Vec::new();
-            if let Fields::Named(named) = &variant.fields {
-                for field in &named.named {
-                    let name = field.ident.as_ref().map(Ident::to_string).unwrap_or_default();
-                    let position = fields.iter().position(|(known, _, _)| *known == name);
-                    let position = position.ok_or_else(|| {
-                        self.missing(&format!("EVENT_FIELDS does not have {name} of {place}"))
-                    })?;
-                    let kind = self.kind(&field.ty, &format!("{place}.{name}"))?;
-                    // A field that is optional in one kind is optional in the flat struct.
-                    if fields[position].2 != Some(Kind::OptionalId) {
-                        fields[position].2 = Some(kind);
-                    }
-                    own.push((position, kind));
-                }
-            }
-            kinds.push(EventKind {
-                name: variant.ident.to_string(),
-                number: self.discriminant(variant, &place)?,
-                text: self.text(&variant.attrs, &place)?,
-                fields: own,
-            });
-        }
-        let mut described = Vec::new();
-        for (name, text, kind) in fields {
-            let kind =
-                kind.ok_or_else(|| self.missing(&format!("no event has {name} of EVENT_FIELDS")))?;
-            let text = Text::parse(&text);
-            described.push(Field {
-                name,
-                text,
-                kind,
-                default: None,
-                range: None,
-                is_required: false,
-            });
-        }
-        Ok(Events { text: self.text(&found.attrs, "GroupEvent")?, kinds, fields: described })
-    }
-
-    /// Names and texts of `EVENT_FIELDS`.
-    fn event_fields(&self) -> Result<Vec<(String, String, Option<Kind>)>> {
-        let rows = self.constant_array("EVENT_FIELDS");
-        let rows = rows.ok_or_else(|| self.missing("there is no EVENT_FIELDS"))?;
-        let read = |row: &Expr| match row {
-            Expr::Tuple(pair) if pair.elems.len() == 2 => {
-                Some((literal_text(&pair.elems[0])?, literal_text(&pair.elems[1])?, None))
+    /// The text of a field that several variants share, from `EVENT_FIELDS`.
+    fn common_text(&self, name: &str) -> Option<Text> {
+        self.constant_array("EVENT_FIELDS")?.into_iter().find_map(|row| match row {
+            Expr::Tuple(pair) if literal_text(pair.elems.first()?)? == name => {
+                Some(Text::parse(&literal_text(pair.elems.last()?)?))
             }
             _ => None,
-        };
-        rows.into_iter()
-            .map(read)
-            .collect::<Option<Vec<_>>>()
-            .ok_or_else(|| self.missing("EVENT_FIELDS must be pairs of a name and a text"))
+        })
     }
 
     /// The names in `REQUIRED`.
@@ -311,24 +428,6 @@ impl Source {
         }
     }
 
-    /// Returns an error if some language cannot support the default of an option.
-    fn check_default(&self, kind: Kind, default: Option<&Value>, place: &str) -> Result<()> {
-        let why = match (kind, default) {
-            (_, None) => return Ok(()),
-            (Kind::Flag, Some(Value::Flag(true))) => {
-                "is yes by default: name it so that no is, since that is what older programs in C say"
-            }
-            (Kind::Id, Some(default)) if *default != Value::Number(0) => {
-                "is an id with a default: an id is chosen by the user"
-            }
-            (Kind::Number | Kind::SignedNumber | Kind::Flag, Some(Value::Nothing)) => {
-                "has a default that is not made of literals and constants of its file"
-            }
-            _ => return Ok(()),
-        };
-        Err(self.missing(&format!("{place} {why}")))
-    }
-
     /// The ranges in `ranges!(name { ... })`.
     fn ranges(&self, name: &str) -> Result<Vec<(String, (u64, u64))>> {
         for item in &self.file.items {
@@ -387,49 +486,20 @@ impl Source {
         }
     }
 
-    fn kind(&self, ty: &Type, place: &str) -> Result<Kind> {
-        let written = written(ty);
-        Ok(match written.as_str() {
-            "NodeId" | "GroupId" | "RawRaftId" | "Index" | "Term" => Kind::Id,
-            "Option<NodeId>" => Kind::OptionalId,
-            "u64" => Kind::Number,
-            "i64" => Kind::SignedNumber,
-            "bool" => Kind::Flag,
-            "String" => Kind::Text,
-            "Vec<String>" => Kind::Texts,
-            "PathBuf" => Kind::Path,
-            "Option<PathBuf>" => Kind::OptionalPath,
-            "Uuid" => Kind::Uuid,
-            "Role" => Kind::Role,
-            "MemberRole" => Kind::MemberRole,
-            "Option<Leader>" => Kind::Leader,
-            "Option<Error>" => Kind::Failure,
-            "Code" => Kind::Code,
-            "Vec<InitialMember>" => Kind::InitialMembers,
-            "Option<Arc<dyn Storage>>" => Kind::Storage,
-            "Option<Arc<dyn CheckpointStore>>" => Kind::CheckpointStore,
-            "Option<Arc<dyn Connector>>" => Kind::Connector,
-            _ => {
-                let message = format!("{place} is a {written}, which `Kind` does not know");
-                return Err(self.missing(&message));
-            }
-        })
-    }
-
-    /// The doc comment as one line. Everything that programs see must have one.
+    /// The doc comment. Everything that programs see must have one.
     fn text(&self, attributes: &[Attribute], place: &str) -> Result<Text> {
         let mut comment = String::new();
         for attribute in attributes.iter().filter(|attribute| attribute.path().is_ident("doc")) {
             if let syn::Meta::NameValue(pair) = &attribute.meta {
                 if let Some(line) = literal_text(&pair.value) {
                     comment.push_str(line.trim());
-                    comment.push(' ');
+                    comment.push(if line.is_empty() { '\n' } else { ' ' });
                 }
             }
         }
         match comment.trim() {
             "" => Err(self.missing(&format!("{place} has no doc comment: editors show it"))),
-            comment => Ok(Text::parse(comment)),
+            comment => Ok(Text::parse(&comment.replace(" \n", "\n\n"))),
         }
     }
 }
@@ -494,13 +564,28 @@ fn variants(pattern: &Pat) -> Vec<String> {
     }
 }
 
-fn is_type(ty: &Type, name: &str) -> bool {
+fn is_public(visibility: &Visibility) -> bool {
+    matches!(visibility, Visibility::Public(_))
+}
+
+/// Whether there is a `#[doc(...)]` with this word.
+fn has_mark(attributes: &[Attribute], word: &str) -> bool {
+    let mut lists = attributes.iter().filter_map(|attribute| attribute.meta.require_list().ok());
+    lists.any(|list| list.path.is_ident("doc") && list.tokens.to_string().contains(word))
+}
+
+/// The `T` of `generic<T>`.
+fn inside<'a>(written: &'a str, generic: &str) -> Option<&'a str> {
+    written.strip_prefix(generic)?.strip_prefix('<')?.strip_suffix('>')
+}
+
+fn is_type(ty: &syn::Type, name: &str) -> bool {
     written(ty) == name
 }
 
 /// A type as it is written, without spaces.
-fn written(ty: &Type) -> String {
-    if let Type::TraitObject(object) = ty {
+fn written(ty: &syn::Type) -> String {
+    if let syn::Type::TraitObject(object) = ty {
         let bounds = object.bounds.iter().filter_map(|bound| match bound {
             syn::TypeParamBound::Trait(bound) => bound.path.segments.last(),
             _ => None,
@@ -508,13 +593,13 @@ fn written(ty: &Type) -> String {
         let names: Vec<String> = bounds.map(|segment| segment.ident.to_string()).collect();
         return format!("dyn {}", names.join("+"));
     }
-    let Type::Path(path) = ty else { return "type that is no path".to_string() };
+    let syn::Type::Path(path) = ty else { return "()".to_string() };
     let Some(last) = path.path.segments.last() else { return String::new() };
     let mut text = last.ident.to_string();
     if let syn::PathArguments::AngleBracketed(arguments) = &last.arguments {
-        let inner = arguments.args.iter().map(|argument| match argument {
-            syn::GenericArgument::Type(ty) => written(ty),
-            _ => String::new(),
+        let inner = arguments.args.iter().filter_map(|argument| match argument {
+            syn::GenericArgument::Type(ty) => Some(written(ty)),
+            _ => None,
         });
         text = format!("{text}<{}>", inner.collect::<Vec<_>>().join(","));
     }

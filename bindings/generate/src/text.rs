@@ -3,10 +3,10 @@
 //! A doc comment of the core may name options, fields and callbacks in backticks, and codes as
 //! links: ``[`Code::Busy`]``. Each language spells both in its own way.
 
-use crate::model::{ErrorKind, Interface};
+use crate::model::ErrorKind;
 
-/// The text of a doc comment.
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// The text of a doc comment. Each paragraph is one line, and empty lines separate them.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Text(Vec<Piece>);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -29,37 +29,32 @@ pub trait Spelling {
 
 impl Text {
     pub fn parse(comment: &str) -> Text {
-        let mut pieces = Vec::new();
-        for (position, part) in comment.split('`').enumerate() {
-            let is_code = part.starts_with("Code::");
-            match position % 2 {
-                0 => pieces.push(Piece::Plain(part.to_string())),
-                _ if is_code => pieces.push(Piece::Code(part["Code::".len()..].to_string())),
-                _ => pieces.push(Piece::Name(part.to_string())),
-            }
-        }
-        Text(pieces)
+        let piece = |(position, part): (usize, &str)| match part.strip_prefix("Code::") {
+            _ if position % 2 == 0 => Piece::Plain(without_link(part).to_string()),
+            Some(code) => Piece::Code(code.to_string()),
+            None => Piece::Name(part.rsplit("::").next().unwrap_or(part).to_string()),
+        };
+        Text(comment.split('`').enumerate().map(piece).collect())
     }
 
-    /// The text as one line, with the names as a language spells them.
+    /// The text with the names as a language spells them.
     pub fn spelled(&self, spelling: &dyn Spelling) -> String {
-        let mut line = String::new();
-        for (position, piece) in self.0.iter().enumerate() {
-            match piece {
-                Piece::Plain(text) => {
-                    // Remove the brackets of a link to a code.
-                    let after = position > 0 && matches!(self.0[position - 1], Piece::Code(_));
-                    let before = matches!(self.0.get(position + 1), Some(Piece::Code(_)));
-                    let text = if after { text.strip_prefix(']').unwrap_or(text) } else { text };
-                    let text = if before { text.strip_suffix('[').unwrap_or(text) } else { text };
-                    line.push_str(text);
-                }
-                Piece::Name(name) => line.push_str(&spelling.name(name)),
-                Piece::Code(code) => line.push_str(&spelling.code(code)),
-            }
-        }
-        line
+        let spell = |piece: &Piece| match piece {
+            Piece::Plain(text) => text.clone(),
+            Piece::Name(name) => spelling.name(name),
+            Piece::Code(code) => spelling.code(code),
+        };
+        self.0.iter().map(spell).collect()
     }
+}
+
+/// The text between two names, without the brackets and the targets of their links.
+fn without_link(text: &str) -> &str {
+    let text = match text.strip_prefix("](").and_then(|target| target.split_once(')')) {
+        Some((_, rest)) => rest,
+        None => text.trim_start_matches(']'),
+    };
+    text.trim_end_matches('[')
 }
 
 /// The documentation of an exception class: what to do, and the codes that it may have.
@@ -74,39 +69,13 @@ pub fn exception_text(kind: &ErrorKind, spelling: &dyn Spelling) -> String {
     format!("{} Codes: {}{others}.", kind.text.spelled(spelling), codes.join(", "))
 }
 
-/// The callbacks and methods that error messages name, besides the options.
-const CALLS: [&str; 7] = [
-    "forget_group",
-    "prepare_snapshot",
-    "save_snapshot",
-    "restore_snapshot",
-    "release_snapshot",
-    "wait_ready",
-    "wait_for_room",
-];
-
-/// Writes a Rust function that translates the names in error messages to those of a language.
-pub fn spelling_function(interface: &Interface, spell: impl Fn(&str) -> String) -> String {
-    let options = interface.options.iter().flat_map(|structure| &structure.fields);
-    let names = options.map(|field| field.name.as_str()).chain(CALLS);
-    let mut out = "/// What this language calls an option or a callback that a message names.\n\
-        pub fn spelled(name: &str) -> Option<&'static str> {\nSome(match name {\n"
-        .to_string();
-    for name in names {
-        let spelled = spell(name);
-        if spelled != name {
-            out += &format!("\"{name}\" => \"{spelled}\",\n");
-        }
-    }
-    out + "_ => return None,\n})\n}\n\n"
-}
-
 /// Breaks a text into lines of at most `width` characters, each with `prefix` before it.
 pub fn wrap(text: &str, prefix: &str, width: usize) -> String {
-    wrap_hanging(text, [prefix, prefix], width)
+    let paragraphs = text.split("\n\n").map(|it| wrap_hanging(it, [prefix, prefix], width));
+    paragraphs.collect::<Vec<_>>().join(&format!("{}\n", prefix.trim_end()))
 }
 
-/// As [`wrap`], with one prefix for the first line and one for all others.
+/// As [`wrap`] for one paragraph, with one prefix for the first line and one for all others.
 pub fn wrap_hanging(text: &str, [first, others]: [&str; 2], width: usize) -> String {
     let (mut lines, mut line) = (String::new(), String::new());
     let prefix = |lines: &String| if lines.is_empty() { first } else { others };

@@ -9,7 +9,7 @@ use libraft::logging::LogLevel;
 use libraft::machine::{AnyReply, MachineError, Opened};
 use libraft::os::socket::duplicate;
 use libraft::{Code, Error, Node, Store};
-use libraft_delivery::{LogQueue, Requests};
+use libraft_shared::{LogQueue, Requests};
 use napi::bindgen_prelude::{BigInt, Function, Object};
 use napi::{Env, Result};
 use napi_derive::napi;

@@ -9,7 +9,7 @@ use libraft::catalog::CatalogGroup;
 use libraft::lock::Mutex;
 use libraft::machine::StateGuard;
 use libraft::{Backup, Completion, Error, GroupEvent, NodeId, Pending, Result};
-use libraft_delivery::{Queue, Wake};
+use libraft_shared::{Queue, Wake};
 use napi::bindgen_prelude::{Object, ToNapiValue};
 use napi::Env;
 

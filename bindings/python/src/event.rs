@@ -4,7 +4,7 @@ use std::sync::{Arc, Weak};
 
 use libraft::lock::Mutex;
 use libraft::GroupEvent;
-use libraft_delivery::{Queue, Wake};
+use libraft_shared::{Queue, Wake};
 use pyo3::prelude::*;
 
 use crate::call::{Call, Value};

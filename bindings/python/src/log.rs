@@ -11,7 +11,7 @@ use libraft::lock::Mutex;
 use libraft::logging::LogLevel;
 use libraft::os::process::{with_signals_blocked, SignalMask};
 use libraft::process_local::ProcessLocal;
-use libraft_delivery::LogQueue;
+use libraft_shared::LogQueue;
 use pyo3::prelude::*;
 use pyo3::sync::PyOnceLock;
 use pyo3::types::PyTuple;

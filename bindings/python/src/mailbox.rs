@@ -7,7 +7,7 @@ use std::cell::RefCell;
 use std::io;
 use std::sync::Arc;
 
-use libraft_delivery::{EventFd, Queue};
+use libraft_shared::{EventFd, Queue};
 use pyo3::prelude::*;
 use pyo3::sync::PyOnceLock;
 use pyo3::types::{PyList, PyTuple, PyWeakrefMethods, PyWeakrefReference};

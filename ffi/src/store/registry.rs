@@ -13,7 +13,7 @@ use std::sync::Arc;
 use libraft::lock::{Mutex, MutexGuard};
 use libraft::store::Canceller;
 use libraft::{Code, Error, Result, Store};
-use libraft_delivery::SLOTS_MAX;
+use libraft_shared::SLOTS_MAX;
 
 use super::libraft_store;
 use crate::handle;

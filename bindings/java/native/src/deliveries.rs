@@ -13,7 +13,7 @@ use jni::objects::{JByteBuffer, JClass};
 use jni::EnvUnowned;
 use libraft::lock::Mutex;
 use libraft::{Backup, Code, Completion, Error, Pending, Result};
-use libraft_delivery::Queue;
+use libraft_shared::Queue;
 
 use crate::backups;
 use crate::boundary;

@@ -11,7 +11,7 @@ use jni::objects::{JByteArray, JClass};
 use jni::EnvUnowned;
 use libraft::logging::LogLevel;
 use libraft::{Code, Error};
-use libraft_delivery::LogQueue;
+use libraft_shared::LogQueue;
 
 use crate::boundary::{self, answer};
 use crate::flat::Writer;

@@ -7,7 +7,7 @@ use jni::objects::{JByteArray, JClass, JObject, JObjectArray};
 use jni::EnvUnowned;
 use libraft::logging::with_log_origin;
 use libraft::{Code, Credentials, Error, Health, Node};
-use libraft_delivery::LogQueue;
+use libraft_shared::LogQueue;
 
 use crate::boundary::{self, answer};
 use crate::catalog::write_ids;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use jni::objects::{JByteArray, JClass};
 use jni::EnvUnowned;
 use libraft::machine::{AnyReply, MachineError, MachineResult, Opened, SnapshotSaver};
-use libraft_delivery::Requests;
+use libraft_shared::Requests;
 
 use crate::boundary;
 use crate::flat::Reader;

@@ -14,7 +14,7 @@ use libraft::lock::Mutex;
 use libraft::logging::with_log_origin;
 use libraft::store::Canceller;
 use libraft::{GroupOptions, Result, Store};
-use libraft_delivery::LogQueue;
+use libraft_shared::LogQueue;
 
 use crate::boundary::{self, answer};
 use crate::connector::JavaConnector;

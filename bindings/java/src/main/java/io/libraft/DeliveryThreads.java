@@ -266,7 +266,7 @@ final class DeliveryThreads {
         volatile int depth;
 
         Worker(Runnable body) {
-            super(body, "libraft-delivery-" + name);
+            super(body, "libraft-shared-" + name);
             setDaemon(true);
         }
 

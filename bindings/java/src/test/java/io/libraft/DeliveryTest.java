@@ -50,7 +50,7 @@ class DeliveryTest {
     @Test
     void futuresAreCompletedOnTheDeliveryThread() throws Exception {
         try (OneNode one = new OneNode(new Ledger()).ready()) {
-            assertEquals(Set.of("libraft-delivery-1"), threadsOf(one.group));
+            assertEquals(Set.of("libraft-shared-1"), threadsOf(one.group));
         }
     }
 
@@ -76,7 +76,7 @@ class DeliveryTest {
                 };
         try (Node node = Node.open(OneNode.options(OneNode.folder()), refusing)) {
             Group group = node.startGroup(OneNode.groupOptions(), new Ledger());
-            assertEquals(Set.of("libraft-delivery-1"), threadsOf(group));
+            assertEquals(Set.of("libraft-shared-1"), threadsOf(group));
         }
         assertTrue(refused.get() > 0);
     }

@@ -327,7 +327,7 @@ class StoreExitTest {
         /** A delivery that ended after the heap was filled would leave room too. */
         private static void awaitIdleDelivery() {
             for (Thread thread : Thread.getAllStackTraces().keySet()) {
-                while (thread.getName().startsWith("libraft-delivery")
+                while (thread.getName().startsWith("libraft-shared")
                         && !thread.getStackTrace()[0].getMethodName().equals("take")) {
                     Thread.yield();
                 }

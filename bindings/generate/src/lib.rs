@@ -1,11 +1,11 @@
-//! Writes the options, statuses, errors and events of all languages from one source.
+//! Writes the calls, records, options and errors of all languages from one source.
 //!
-//! The source is plain Rust in `core/src/options` and `core/src/types`: its names, doc comments,
-//! defaults and ranges. `docs/interface.md` explains what is generated from it, and the rules.
+//! The source is plain Rust: `bindings/shared/src/calls`, and the types that those calls use.
+//! `docs/interface.md` has the rules. Each program in `src/bin` writes one language:
 //!
 //! ```text
-//! generate [--root FOLDER]            writes the files
-//! generate [--root FOLDER] --check    says which files differ from what would be written
+//! generate-LANGUAGE [--root FOLDER]            writes the files
+//! generate-LANGUAGE [--root FOLDER] --check    says which files differ from what would be written
 //! ```
 
 use std::env;
@@ -14,16 +14,12 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode, Stdio};
 
-mod c;
-mod cpp;
-mod java;
-mod model;
-mod node;
-mod python;
+pub mod model;
 mod read;
-mod text;
+pub mod text;
 
-use read::Result;
+use model::Interface;
+pub use read::Result;
 
 /// A file to write. `path` is relative to the root of the repository.
 pub struct Written {
@@ -31,8 +27,21 @@ pub struct Written {
     pub content: String,
 }
 
-fn main() -> ExitCode {
-    match run(env::args().skip(1).collect()) {
+impl Written {
+    /// A file that says that it is generated. `comment` begins a comment in its language.
+    pub fn new(path: impl Into<String>, comment: &str, content: &str) -> Written {
+        let notice = "Generated from Rust by `make generate`. Do not edit: see docs/interface.md.";
+        let content = format!("{comment} {notice}\n\n{}\n", content.trim_end());
+        Written { path: path.into(), content }
+    }
+}
+
+/// Returns the files of a language. It also gets the root of the repository.
+pub type Language = fn(&Interface, &Path) -> Result<Vec<Written>>;
+
+/// The `main` of a generator.
+pub fn run(language: Language) -> ExitCode {
+    match generate(language, env::args().skip(1).collect()) {
         Ok(code) => code,
         Err(message) => {
             eprintln!("generate: {message}");
@@ -41,7 +50,7 @@ fn main() -> ExitCode {
     }
 }
 
-fn run(arguments: Vec<String>) -> Result<ExitCode> {
+fn generate(language: Language, arguments: Vec<String>) -> Result<ExitCode> {
     let (mut root, mut only_check) = (PathBuf::from("."), false);
     let mut arguments = arguments.into_iter();
     while let Some(argument) = arguments.next() {
@@ -51,15 +60,7 @@ fn run(arguments: Vec<String>) -> Result<ExitCode> {
             other => return Err(format!("there is no argument {other}")),
         }
     }
-    let interface = read::read(&root)?;
-    let mut files = c::files(&interface);
-    files.extend(cpp::files(&interface));
-    let interface = interface.without(model::Kind::CheckpointStore);
-    files.extend(python::files(&interface));
-    files.push(python::stub(&root, &interface)?);
-    for language in [node::files, java::files] {
-        files.extend(language(&interface));
-    }
+    let mut files = language(&read::read(&root)?, &root)?;
     for file in &mut files {
         if file.path.ends_with(".rs") {
             file.content = format_rust(&root, &file.content)?;
@@ -78,7 +79,7 @@ fn run(arguments: Vec<String>) -> Result<ExitCode> {
         }
     }
     if only_check && differing > 0 {
-        return Err("these files differ from what the core says: run `make generate`".to_string());
+        return Err("these files differ from their source: run `make generate`".to_string());
     }
     Ok(ExitCode::SUCCESS)
 }

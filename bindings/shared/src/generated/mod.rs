@@ -1,0 +1,6 @@
+//! What `make generate` derives from [`calls`](crate::calls).
+
+pub mod dispatch;
+pub mod names;
+mod options;
+mod records;

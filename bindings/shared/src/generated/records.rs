@@ -1,0 +1,877 @@
+//! Generated from Rust by `make generate`. Do not edit: see docs/interface.md.
+
+use crate::{Shape, Value};
+
+impl From<libraft::Health> for Value {
+    fn from(value: libraft::Health) -> Value {
+        const SHAPE: Shape =
+            Shape::new(1, "Health").with_fields(&["healthy", "can_stop", "problems"]);
+        Value::Record(
+            &SHAPE,
+            vec![
+                Value::Flag(value.healthy),
+                Value::Flag(value.can_stop),
+                Value::List(value.problems.into_iter().map(Value::Text).collect()),
+            ],
+        )
+    }
+}
+
+impl From<libraft::NodeStatus> for Value {
+    fn from(value: libraft::NodeStatus) -> Value {
+        const SHAPE: Shape = Shape::new(2, "NodeStatus").with_fields(&[
+            "cluster",
+            "node_id",
+            "incarnation",
+            "boot_counter",
+            "address",
+            "groups",
+            "connected_peers",
+            "refused_frames",
+            "refused_connections",
+            "journal_bytes",
+            "checkpoint_bytes",
+            "segments",
+            "full",
+            "failure",
+            "free_bytes",
+            "free_bytes_min",
+            "snapshot_bytes",
+            "disk_wait_ms",
+            "certificate_expires_seconds",
+            "sending_snapshots",
+            "waiting_snapshots",
+            "sleeping_groups",
+            "led_groups",
+            "drained",
+        ]);
+        Value::Record(
+            &SHAPE,
+            vec![
+                Value::Text(value.cluster),
+                Value::Id(value.node_id.into()),
+                Value::Text(value.incarnation.to_string()),
+                Value::Number(value.boot_counter.into()),
+                Value::Text(value.address),
+                Value::Number(value.groups.into()),
+                Value::Number(value.connected_peers.into()),
+                Value::Number(value.refused_frames.into()),
+                Value::Number(value.refused_connections.into()),
+                Value::Number(value.journal_bytes.into()),
+                Value::Number(value.checkpoint_bytes.into()),
+                Value::Number(value.segments.into()),
+                Value::Flag(value.full),
+                value.failure.map_or(Value::Nothing, |it| Value::Error(it.into())),
+                Value::Number(value.free_bytes.into()),
+                Value::Number(value.free_bytes_min.into()),
+                Value::Number(value.snapshot_bytes.into()),
+                Value::Number(value.disk_wait_ms.into()),
+                Value::Number(value.certificate_expires_seconds.into()),
+                Value::Number(value.sending_snapshots.into()),
+                Value::Number(value.waiting_snapshots.into()),
+                Value::Number(value.sleeping_groups.into()),
+                Value::Number(value.led_groups.into()),
+                Value::Flag(value.drained),
+            ],
+        )
+    }
+}
+
+impl From<libraft::backup::Backup> for Value {
+    fn from(value: libraft::backup::Backup) -> Value {
+        const SHAPE: Shape = Shape::new(3, "Backup").with_fields(&[
+            "group_id",
+            "index",
+            "term",
+            "bytes",
+            "written_bytes",
+        ]);
+        Value::Record(
+            &SHAPE,
+            vec![
+                Value::Id(value.group_id.into()),
+                Value::Id(value.index.into()),
+                Value::Id(value.term.into()),
+                Value::Number(value.bytes.into()),
+                Value::Number(value.written_bytes.into()),
+            ],
+        )
+    }
+}
+
+impl From<libraft::Leader> for Value {
+    fn from(value: libraft::Leader) -> Value {
+        const SHAPE: Shape = Shape::new(4, "Leader").with_fields(&["node_id", "address"]);
+        Value::Record(&SHAPE, vec![Value::Id(value.node_id.into()), Value::Text(value.address)])
+    }
+}
+
+impl From<libraft::GroupStatus> for Value {
+    fn from(value: libraft::GroupStatus) -> Value {
+        const SHAPE: Shape = Shape::new(5, "GroupStatus").with_fields(&[
+            "group_id",
+            "raft_id",
+            "formation",
+            "term",
+            "first_index",
+            "last_index",
+            "commit_index",
+            "applied_index",
+            "snapshot_index",
+            "pending_proposals",
+            "pending_bytes",
+            "leader",
+            "role",
+            "failure",
+            "warning",
+            "received_snapshot_bytes",
+            "received_snapshot_total_bytes",
+            "compared_index",
+            "machine_version",
+            "feature_level",
+            "failures_tolerated",
+            "healthy",
+            "can_stop",
+            "pending_change",
+            "backup_index",
+            "backup_age_ms",
+            "backup_failure",
+            "has_predecessor",
+        ]);
+        Value::Record(
+            &SHAPE,
+            vec![
+                Value::Id(value.group_id.into()),
+                Value::Id(value.raft_id.into()),
+                Value::Text(value.formation.to_string()),
+                Value::Id(value.term.into()),
+                Value::Id(value.first_index.into()),
+                Value::Id(value.last_index.into()),
+                Value::Id(value.commit_index.into()),
+                Value::Id(value.applied_index.into()),
+                Value::Id(value.snapshot_index.into()),
+                Value::Number(value.pending_proposals.into()),
+                Value::Number(value.pending_bytes.into()),
+                value.leader.map_or(Value::Nothing, Value::from),
+                Value::from(value.role),
+                value.failure.map_or(Value::Nothing, |it| Value::Error(it.into())),
+                value.warning.map_or(Value::Nothing, |it| Value::Error(it.into())),
+                Value::Number(value.received_snapshot_bytes.into()),
+                Value::Number(value.received_snapshot_total_bytes.into()),
+                Value::Id(value.compared_index.into()),
+                Value::Number(value.machine_version.into()),
+                Value::Number(value.feature_level.into()),
+                Value::Number(value.failures_tolerated.into()),
+                Value::Flag(value.healthy),
+                Value::Flag(value.can_stop),
+                Value::Text(value.pending_change),
+                Value::Id(value.backup_index.into()),
+                Value::Number(value.backup_age_ms.into()),
+                value.backup_failure.map_or(Value::Nothing, |it| Value::Error(it.into())),
+                Value::Flag(value.has_predecessor),
+            ],
+        )
+    }
+}
+
+impl From<libraft::Member> for Value {
+    fn from(value: libraft::Member) -> Value {
+        const SHAPE: Shape = Shape::new(6, "Member").with_fields(&[
+            "raft_id",
+            "node_id",
+            "incarnation",
+            "address",
+            "role",
+            "match_index",
+            "applied_index",
+            "last_contact_ms",
+            "sent_snapshot_bytes",
+            "sent_snapshot_total_bytes",
+            "different_at_index",
+            "text",
+            "machine_version",
+            "feature_level",
+            "problem",
+        ]);
+        Value::Record(
+            &SHAPE,
+            vec![
+                Value::Id(value.raft_id.into()),
+                Value::Id(value.node_id.into()),
+                Value::Text(value.incarnation.to_string()),
+                Value::Text(value.address),
+                Value::from(value.role),
+                Value::Id(value.match_index.into()),
+                Value::Id(value.applied_index.into()),
+                Value::Number(value.last_contact_ms.into()),
+                Value::Number(value.sent_snapshot_bytes.into()),
+                Value::Number(value.sent_snapshot_total_bytes.into()),
+                Value::Id(value.different_at_index.into()),
+                Value::Text(value.text),
+                Value::Number(value.machine_version.into()),
+                Value::Number(value.feature_level.into()),
+                Value::Text(value.problem),
+            ],
+        )
+    }
+}
+
+impl From<libraft::backup::ArchivedBackup> for Value {
+    fn from(value: libraft::backup::ArchivedBackup) -> Value {
+        const SHAPE: Shape = Shape::new(7, "ArchivedBackup").with_fields(&[
+            "cluster",
+            "formation",
+            "made_at_seconds",
+            "backup",
+        ]);
+        Value::Record(
+            &SHAPE,
+            vec![
+                Value::Text(value.cluster),
+                Value::Text(value.formation.to_string()),
+                Value::Number(value.made_at_seconds.into()),
+                Value::from(value.backup),
+            ],
+        )
+    }
+}
+
+impl From<crate::calls::BackupList> for Value {
+    fn from(value: crate::calls::BackupList) -> Value {
+        const SHAPE: Shape = Shape::new(8, "BackupList").with_fields(&["backups", "problems"]);
+        Value::Record(
+            &SHAPE,
+            vec![
+                Value::List(value.backups.into_iter().map(Value::from).collect()),
+                Value::List(value.problems.into_iter().map(Value::Text).collect()),
+            ],
+        )
+    }
+}
+
+impl From<libraft::store::Item> for Value {
+    fn from(value: libraft::store::Item) -> Value {
+        const SHAPE: Shape = Shape::new(9, "Item").with_fields(&[
+            "key",
+            "value",
+            "create_revision",
+            "mod_revision",
+            "version",
+            "lease",
+        ]);
+        Value::Record(
+            &SHAPE,
+            vec![
+                Value::Bytes(value.key),
+                Value::Bytes(value.value),
+                Value::Id(value.create_revision.into()),
+                Value::Id(value.mod_revision.into()),
+                Value::Number(value.version.into()),
+                Value::Id(value.lease.into()),
+            ],
+        )
+    }
+}
+
+impl From<libraft::store::Page> for Value {
+    fn from(value: libraft::store::Page) -> Value {
+        const SHAPE: Shape =
+            Shape::new(10, "Page").with_fields(&["items", "count", "more", "revision"]);
+        Value::Record(
+            &SHAPE,
+            vec![
+                Value::List(value.items.into_iter().map(Value::from).collect()),
+                Value::Number(value.count.into()),
+                Value::Flag(value.more),
+                Value::Id(value.revision.into()),
+            ],
+        )
+    }
+}
+
+impl From<crate::calls::TxnResult> for Value {
+    fn from(value: crate::calls::TxnResult) -> Value {
+        const SHAPE: Shape =
+            Shape::new(11, "TxnResult").with_fields(&["succeeded", "results", "revision"]);
+        Value::Record(
+            &SHAPE,
+            vec![
+                Value::Flag(value.succeeded),
+                Value::List(value.results.into_iter().map(Value::from).collect()),
+                Value::Id(value.revision.into()),
+            ],
+        )
+    }
+}
+
+impl From<libraft::store::Event> for Value {
+    fn from(value: libraft::store::Event) -> Value {
+        const SHAPE: Shape = Shape::new(12, "Event").with_fields(&["kind", "item", "previous"]);
+        Value::Record(
+            &SHAPE,
+            vec![
+                Value::from(value.kind),
+                Value::from(value.item),
+                value.previous.map_or(Value::Nothing, Value::from),
+            ],
+        )
+    }
+}
+
+impl From<libraft::store::Changes> for Value {
+    fn from(value: libraft::store::Changes) -> Value {
+        const SHAPE: Shape = Shape::new(13, "Changes").with_fields(&["events", "revision"]);
+        Value::Record(
+            &SHAPE,
+            vec![
+                Value::List(value.events.into_iter().map(Value::from).collect()),
+                Value::Id(value.revision.into()),
+            ],
+        )
+    }
+}
+
+impl From<libraft::store::LeaseInfo> for Value {
+    fn from(value: libraft::store::LeaseInfo) -> Value {
+        const SHAPE: Shape =
+            Shape::new(14, "LeaseInfo").with_fields(&["id", "ttl", "remaining", "keys"]);
+        Value::Record(
+            &SHAPE,
+            vec![
+                Value::Id(value.id.into()),
+                Value::Duration(value.ttl),
+                Value::Duration(value.remaining),
+                Value::List(value.keys.into_iter().map(Value::Bytes).collect()),
+            ],
+        )
+    }
+}
+
+impl From<libraft::store::Limits> for Value {
+    fn from(value: libraft::store::Limits) -> Value {
+        const SHAPE: Shape = Shape::new(15, "Limits").with_fields(&[
+            "quota_bytes",
+            "history_ms",
+            "idempotency_window_ms",
+            "idempotency_bytes_max",
+            "lock_ttl_ms_max",
+        ]);
+        Value::Record(
+            &SHAPE,
+            vec![
+                Value::Number(value.quota_bytes.into()),
+                Value::Number(value.history_ms.into()),
+                Value::Number(value.idempotency_window_ms.into()),
+                Value::Number(value.idempotency_bytes_max.into()),
+                Value::Number(value.lock_ttl_ms_max.into()),
+            ],
+        )
+    }
+}
+
+impl From<libraft::store::StoreStatus> for Value {
+    fn from(value: libraft::store::StoreStatus) -> Value {
+        const SHAPE: Shape = Shape::new(16, "StoreStatus").with_fields(&[
+            "revision",
+            "compacted_revision",
+            "applied_index",
+            "keys",
+            "used_bytes",
+            "history_bytes",
+            "leases",
+            "watchers",
+            "idempotency_keys",
+            "idempotency_bytes",
+            "limits",
+        ]);
+        Value::Record(
+            &SHAPE,
+            vec![
+                Value::Id(value.revision.into()),
+                Value::Id(value.compacted_revision.into()),
+                Value::Id(value.applied_index.into()),
+                Value::Number(value.keys.into()),
+                Value::Number(value.used_bytes.into()),
+                Value::Number(value.history_bytes.into()),
+                Value::Number(value.leases.into()),
+                Value::Number(value.watchers.into()),
+                Value::Number(value.idempotency_keys.into()),
+                Value::Number(value.idempotency_bytes.into()),
+                Value::from(value.limits),
+            ],
+        )
+    }
+}
+
+impl From<libraft::catalog::CatalogGroup> for Value {
+    fn from(value: libraft::catalog::CatalogGroup) -> Value {
+        const SHAPE: Shape = Shape::new(17, "CatalogGroup").with_fields(&[
+            "group_id",
+            "generation",
+            "members",
+            "leaving",
+            "settled",
+            "problem",
+            "data",
+        ]);
+        Value::Record(
+            &SHAPE,
+            vec![
+                Value::Id(value.group_id.into()),
+                Value::Number(value.generation.into()),
+                Value::List(value.members.into_iter().map(|it| Value::Id(it.into())).collect()),
+                Value::List(value.leaving.into_iter().map(|it| Value::Id(it.into())).collect()),
+                Value::Flag(value.settled),
+                Value::Text(value.problem),
+                Value::Bytes(value.data),
+            ],
+        )
+    }
+}
+
+impl From<libraft::Role> for Value {
+    fn from(value: libraft::Role) -> Value {
+        use libraft::Role;
+        match value {
+            Role::Forming => {
+                Value::Record(&const { Shape::new(18, "Role").constant("Forming", 0) }, Vec::new())
+            }
+            Role::Follower => {
+                Value::Record(&const { Shape::new(19, "Role").constant("Follower", 1) }, Vec::new())
+            }
+            Role::PreCandidate => Value::Record(
+                &const { Shape::new(20, "Role").constant("PreCandidate", 2) },
+                Vec::new(),
+            ),
+            Role::Candidate => Value::Record(
+                &const { Shape::new(21, "Role").constant("Candidate", 3) },
+                Vec::new(),
+            ),
+            Role::Leader => {
+                Value::Record(&const { Shape::new(22, "Role").constant("Leader", 4) }, Vec::new())
+            }
+            Role::Learner => {
+                Value::Record(&const { Shape::new(23, "Role").constant("Learner", 5) }, Vec::new())
+            }
+            Role::Stopped => {
+                Value::Record(&const { Shape::new(24, "Role").constant("Stopped", 6) }, Vec::new())
+            }
+        }
+    }
+}
+
+impl From<libraft::MemberRole> for Value {
+    fn from(value: libraft::MemberRole) -> Value {
+        use libraft::MemberRole;
+        match value {
+            MemberRole::Voter => Value::Record(
+                &const { Shape::new(25, "MemberRole").constant("Voter", 0) },
+                Vec::new(),
+            ),
+            MemberRole::Learner => Value::Record(
+                &const { Shape::new(26, "MemberRole").constant("Learner", 1) },
+                Vec::new(),
+            ),
+            MemberRole::Outgoing => Value::Record(
+                &const { Shape::new(27, "MemberRole").constant("Outgoing", 2) },
+                Vec::new(),
+            ),
+        }
+    }
+}
+
+impl From<libraft::Code> for Value {
+    fn from(value: libraft::Code) -> Value {
+        use libraft::Code;
+        match value {
+            Code::InvalidArgument => Value::Record(
+                &const { Shape::new(28, "Code").constant("InvalidArgument", 101) },
+                Vec::new(),
+            ),
+            Code::InvalidHandle => Value::Record(
+                &const { Shape::new(29, "Code").constant("InvalidHandle", 102) },
+                Vec::new(),
+            ),
+            Code::InvalidSize => Value::Record(
+                &const { Shape::new(30, "Code").constant("InvalidSize", 103) },
+                Vec::new(),
+            ),
+            Code::InvalidUtf8 => Value::Record(
+                &const { Shape::new(31, "Code").constant("InvalidUtf8", 104) },
+                Vec::new(),
+            ),
+            Code::EmptyProposal => Value::Record(
+                &const { Shape::new(32, "Code").constant("EmptyProposal", 105) },
+                Vec::new(),
+            ),
+            Code::TooLarge => Value::Record(
+                &const { Shape::new(33, "Code").constant("TooLarge", 106) },
+                Vec::new(),
+            ),
+            Code::WouldDeadlock => Value::Record(
+                &const { Shape::new(34, "Code").constant("WouldDeadlock", 107) },
+                Vec::new(),
+            ),
+            Code::Forked => {
+                Value::Record(&const { Shape::new(35, "Code").constant("Forked", 108) }, Vec::new())
+            }
+            Code::InsecureAddress => Value::Record(
+                &const { Shape::new(36, "Code").constant("InsecureAddress", 109) },
+                Vec::new(),
+            ),
+            Code::Unsupported => Value::Record(
+                &const { Shape::new(37, "Code").constant("Unsupported", 110) },
+                Vec::new(),
+            ),
+            Code::NotLeader => Value::Record(
+                &const { Shape::new(38, "Code").constant("NotLeader", 201) },
+                Vec::new(),
+            ),
+            Code::NoLeader => Value::Record(
+                &const { Shape::new(39, "Code").constant("NoLeader", 202) },
+                Vec::new(),
+            ),
+            Code::Busy => {
+                Value::Record(&const { Shape::new(40, "Code").constant("Busy", 203) }, Vec::new())
+            }
+            Code::Timeout => Value::Record(
+                &const { Shape::new(41, "Code").constant("Timeout", 204) },
+                Vec::new(),
+            ),
+            Code::Overwritten => Value::Record(
+                &const { Shape::new(42, "Code").constant("Overwritten", 205) },
+                Vec::new(),
+            ),
+            Code::OutcomeLost => Value::Record(
+                &const { Shape::new(43, "Code").constant("OutcomeLost", 206) },
+                Vec::new(),
+            ),
+            Code::Forming => Value::Record(
+                &const { Shape::new(44, "Code").constant("Forming", 207) },
+                Vec::new(),
+            ),
+            Code::GroupNotFound => Value::Record(
+                &const { Shape::new(45, "Code").constant("GroupNotFound", 301) },
+                Vec::new(),
+            ),
+            Code::GroupExists => Value::Record(
+                &const { Shape::new(46, "Code").constant("GroupExists", 302) },
+                Vec::new(),
+            ),
+            Code::MembershipInvalid => Value::Record(
+                &const { Shape::new(47, "Code").constant("MembershipInvalid", 303) },
+                Vec::new(),
+            ),
+            Code::MembershipBusy => Value::Record(
+                &const { Shape::new(48, "Code").constant("MembershipBusy", 304) },
+                Vec::new(),
+            ),
+            Code::UnknownMember => Value::Record(
+                &const { Shape::new(49, "Code").constant("UnknownMember", 305) },
+                Vec::new(),
+            ),
+            Code::InitialMembersConflict => Value::Record(
+                &const { Shape::new(50, "Code").constant("InitialMembersConflict", 306) },
+                Vec::new(),
+            ),
+            Code::Removed => Value::Record(
+                &const { Shape::new(51, "Code").constant("Removed", 307) },
+                Vec::new(),
+            ),
+            Code::Io => {
+                Value::Record(&const { Shape::new(52, "Code").constant("Io", 401) }, Vec::new())
+            }
+            Code::NoSpace => Value::Record(
+                &const { Shape::new(53, "Code").constant("NoSpace", 402) },
+                Vec::new(),
+            ),
+            Code::Corrupted => Value::Record(
+                &const { Shape::new(54, "Code").constant("Corrupted", 403) },
+                Vec::new(),
+            ),
+            Code::DirectoryInUse => Value::Record(
+                &const { Shape::new(55, "Code").constant("DirectoryInUse", 404) },
+                Vec::new(),
+            ),
+            Code::WrongIdentity => Value::Record(
+                &const { Shape::new(56, "Code").constant("WrongIdentity", 405) },
+                Vec::new(),
+            ),
+            Code::NewerFormat => Value::Record(
+                &const { Shape::new(57, "Code").constant("NewerFormat", 406) },
+                Vec::new(),
+            ),
+            Code::PermissionDenied => Value::Record(
+                &const { Shape::new(58, "Code").constant("PermissionDenied", 407) },
+                Vec::new(),
+            ),
+            Code::StorageFailed => Value::Record(
+                &const { Shape::new(59, "Code").constant("StorageFailed", 408) },
+                Vec::new(),
+            ),
+            Code::NotFound => Value::Record(
+                &const { Shape::new(60, "Code").constant("NotFound", 409) },
+                Vec::new(),
+            ),
+            Code::ResourceExhausted => Value::Record(
+                &const { Shape::new(61, "Code").constant("ResourceExhausted", 410) },
+                Vec::new(),
+            ),
+            Code::ApplyFailed => Value::Record(
+                &const { Shape::new(62, "Code").constant("ApplyFailed", 501) },
+                Vec::new(),
+            ),
+            Code::OpenFailed => Value::Record(
+                &const { Shape::new(63, "Code").constant("OpenFailed", 502) },
+                Vec::new(),
+            ),
+            Code::MachineAhead => Value::Record(
+                &const { Shape::new(64, "Code").constant("MachineAhead", 503) },
+                Vec::new(),
+            ),
+            Code::SaveFailed => Value::Record(
+                &const { Shape::new(65, "Code").constant("SaveFailed", 504) },
+                Vec::new(),
+            ),
+            Code::RestoreFailed => Value::Record(
+                &const { Shape::new(66, "Code").constant("RestoreFailed", 505) },
+                Vec::new(),
+            ),
+            Code::SyncFailed => Value::Record(
+                &const { Shape::new(67, "Code").constant("SyncFailed", 506) },
+                Vec::new(),
+            ),
+            Code::AddressInUse => Value::Record(
+                &const { Shape::new(68, "Code").constant("AddressInUse", 601) },
+                Vec::new(),
+            ),
+            Code::AddressInvalid => Value::Record(
+                &const { Shape::new(69, "Code").constant("AddressInvalid", 602) },
+                Vec::new(),
+            ),
+            Code::Unreachable => Value::Record(
+                &const { Shape::new(70, "Code").constant("Unreachable", 603) },
+                Vec::new(),
+            ),
+            Code::HandshakeRefused => Value::Record(
+                &const { Shape::new(71, "Code").constant("HandshakeRefused", 604) },
+                Vec::new(),
+            ),
+            Code::Closed => {
+                Value::Record(&const { Shape::new(72, "Code").constant("Closed", 701) }, Vec::new())
+            }
+            Code::Stopped => Value::Record(
+                &const { Shape::new(73, "Code").constant("Stopped", 702) },
+                Vec::new(),
+            ),
+            Code::Cancelled => Value::Record(
+                &const { Shape::new(74, "Code").constant("Cancelled", 703) },
+                Vec::new(),
+            ),
+            Code::Compacted => Value::Record(
+                &const { Shape::new(75, "Code").constant("Compacted", 801) },
+                Vec::new(),
+            ),
+            Code::FutureRevision => Value::Record(
+                &const { Shape::new(76, "Code").constant("FutureRevision", 802) },
+                Vec::new(),
+            ),
+            Code::QuotaExceeded => Value::Record(
+                &const { Shape::new(77, "Code").constant("QuotaExceeded", 803) },
+                Vec::new(),
+            ),
+            Code::LeaseLost => Value::Record(
+                &const { Shape::new(78, "Code").constant("LeaseLost", 804) },
+                Vec::new(),
+            ),
+            Code::IdempotencyConflict => Value::Record(
+                &const { Shape::new(79, "Code").constant("IdempotencyConflict", 805) },
+                Vec::new(),
+            ),
+            Code::Panicked => Value::Record(
+                &const { Shape::new(80, "Code").constant("Panicked", 901) },
+                Vec::new(),
+            ),
+            Code::Internal => Value::Record(
+                &const { Shape::new(81, "Code").constant("Internal", 902) },
+                Vec::new(),
+            ),
+        }
+    }
+}
+
+impl From<libraft::GroupEvent> for Value {
+    fn from(value: libraft::GroupEvent) -> Value {
+        use libraft::GroupEvent;
+        match value {
+            GroupEvent::Role { role, term } => {
+                const SHAPE: Shape =
+                    Shape::new(82, "GroupEvent").variant("Role", 1).with_fields(&["role", "term"]);
+                Value::Record(&SHAPE, vec![Value::from(role), Value::Id(term.into())])
+            }
+            GroupEvent::Leader { node_id, term } => {
+                const SHAPE: Shape = Shape::new(83, "GroupEvent")
+                    .variant("Leader", 2)
+                    .with_fields(&["node_id", "term"]);
+                Value::Record(
+                    &SHAPE,
+                    vec![
+                        node_id.map_or(Value::Nothing, |it| Value::Id(it.into())),
+                        Value::Id(term.into()),
+                    ],
+                )
+            }
+            GroupEvent::Membership { index } => {
+                const SHAPE: Shape =
+                    Shape::new(84, "GroupEvent").variant("Membership", 3).with_fields(&["index"]);
+                Value::Record(&SHAPE, vec![Value::Id(index.into())])
+            }
+            GroupEvent::SnapshotTaken { index, bytes } => {
+                const SHAPE: Shape = Shape::new(85, "GroupEvent")
+                    .variant("SnapshotTaken", 4)
+                    .with_fields(&["index", "bytes"]);
+                Value::Record(&SHAPE, vec![Value::Id(index.into()), Value::Number(bytes.into())])
+            }
+            GroupEvent::SnapshotInstalled { index } => {
+                const SHAPE: Shape = Shape::new(86, "GroupEvent")
+                    .variant("SnapshotInstalled", 5)
+                    .with_fields(&["index"]);
+                Value::Record(&SHAPE, vec![Value::Id(index.into())])
+            }
+            GroupEvent::Failed => Value::Record(
+                &const { Shape::new(87, "GroupEvent").variant("Failed", 6) },
+                Vec::new(),
+            ),
+            GroupEvent::SnapshotSending { node_id, index, bytes, total_bytes } => {
+                const SHAPE: Shape = Shape::new(88, "GroupEvent")
+                    .variant("SnapshotSending", 7)
+                    .with_fields(&["node_id", "index", "bytes", "total_bytes"]);
+                Value::Record(
+                    &SHAPE,
+                    vec![
+                        Value::Id(node_id.into()),
+                        Value::Id(index.into()),
+                        Value::Number(bytes.into()),
+                        Value::Number(total_bytes.into()),
+                    ],
+                )
+            }
+            GroupEvent::SnapshotReceiving { node_id, index, bytes, total_bytes } => {
+                const SHAPE: Shape = Shape::new(89, "GroupEvent")
+                    .variant("SnapshotReceiving", 8)
+                    .with_fields(&["node_id", "index", "bytes", "total_bytes"]);
+                Value::Record(
+                    &SHAPE,
+                    vec![
+                        Value::Id(node_id.into()),
+                        Value::Id(index.into()),
+                        Value::Number(bytes.into()),
+                        Value::Number(total_bytes.into()),
+                    ],
+                )
+            }
+            GroupEvent::Warning => Value::Record(
+                &const { Shape::new(90, "GroupEvent").variant("Warning", 9) },
+                Vec::new(),
+            ),
+            GroupEvent::SnapshotStalled { node_id, index, bytes, total_bytes } => {
+                const SHAPE: Shape = Shape::new(91, "GroupEvent")
+                    .variant("SnapshotStalled", 10)
+                    .with_fields(&["node_id", "index", "bytes", "total_bytes"]);
+                Value::Record(
+                    &SHAPE,
+                    vec![
+                        Value::Id(node_id.into()),
+                        Value::Id(index.into()),
+                        Value::Number(bytes.into()),
+                        Value::Number(total_bytes.into()),
+                    ],
+                )
+            }
+            GroupEvent::SnapshotInterrupted { node_id, index, bytes, total_bytes, code } => {
+                const SHAPE: Shape = Shape::new(92, "GroupEvent")
+                    .variant("SnapshotInterrupted", 11)
+                    .with_fields(&["node_id", "index", "bytes", "total_bytes", "code"]);
+                Value::Record(
+                    &SHAPE,
+                    vec![
+                        Value::Id(node_id.into()),
+                        Value::Id(index.into()),
+                        Value::Number(bytes.into()),
+                        Value::Number(total_bytes.into()),
+                        Value::from(code),
+                    ],
+                )
+            }
+            GroupEvent::StateDiffers { node_id, index } => {
+                const SHAPE: Shape = Shape::new(93, "GroupEvent")
+                    .variant("StateDiffers", 12)
+                    .with_fields(&["node_id", "index"]);
+                Value::Record(&SHAPE, vec![Value::Id(node_id.into()), Value::Id(index.into())])
+            }
+        }
+    }
+}
+
+impl From<crate::calls::OperationResult> for Value {
+    fn from(value: crate::calls::OperationResult) -> Value {
+        use crate::calls::OperationResult;
+        match value {
+            OperationResult::Get { page } => {
+                const SHAPE: Shape =
+                    Shape::new(94, "OperationResult").variant("Get", 1).with_fields(&["page"]);
+                Value::Record(&SHAPE, vec![Value::from(page)])
+            }
+            OperationResult::Put => Value::Record(
+                &const { Shape::new(95, "OperationResult").variant("Put", 2) },
+                Vec::new(),
+            ),
+            OperationResult::Delete { count } => {
+                const SHAPE: Shape =
+                    Shape::new(96, "OperationResult").variant("Delete", 3).with_fields(&["count"]);
+                Value::Record(&SHAPE, vec![Value::Number(count.into())])
+            }
+            OperationResult::Increment { value } => {
+                const SHAPE: Shape = Shape::new(97, "OperationResult")
+                    .variant("Increment", 4)
+                    .with_fields(&["value"]);
+                Value::Record(&SHAPE, vec![Value::Id(value.into())])
+            }
+        }
+    }
+}
+
+impl From<libraft::store::EventKind> for Value {
+    fn from(value: libraft::store::EventKind) -> Value {
+        use libraft::store::EventKind;
+        match value {
+            EventKind::Put => {
+                Value::Record(&const { Shape::new(98, "EventKind").constant("Put", 1) }, Vec::new())
+            }
+            EventKind::Delete => Value::Record(
+                &const { Shape::new(99, "EventKind").constant("Delete", 2) },
+                Vec::new(),
+            ),
+        }
+    }
+}
+
+impl From<libraft::Outcome> for Value {
+    fn from(value: libraft::Outcome) -> Value {
+        use libraft::Outcome;
+        match value {
+            Outcome::Applied => Value::Record(
+                &const { Shape::new(100, "Outcome").constant("Applied", 0) },
+                Vec::new(),
+            ),
+            Outcome::Rejected => Value::Record(
+                &const { Shape::new(101, "Outcome").constant("Rejected", 1) },
+                Vec::new(),
+            ),
+            Outcome::Unknown => Value::Record(
+                &const { Shape::new(102, "Outcome").constant("Unknown", 2) },
+                Vec::new(),
+            ),
+        }
+    }
+}
