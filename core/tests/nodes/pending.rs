@@ -11,8 +11,9 @@ use crate::support::{
 };
 use bytes::Bytes;
 use libraft::machine::{
-    AppliedEntry, Apply, Machine, MachineKind, MachineResult, Opened, PreparedSnapshot, Reply,
-    Request, RequestHandler, Saved, SnapshotReader, SnapshotSaver, SnapshotWriter, StateMachine,
+    AppliedEntry, Apply, Machine, MachineError, MachineKind, MachineResult, Opened,
+    PreparedSnapshot, Reply, Request, RequestHandler, Saved, SnapshotReader, SnapshotSaver,
+    SnapshotWriter, StateMachine,
 };
 use libraft::{Code, DirectoryStorage, Group, GroupOptions, InitialMember, Node, Outcome};
 
@@ -33,7 +34,7 @@ impl RequestHandler for Deferring {
     }
 }
 
-fn deferring(kind: MachineKind) -> (Machine, mpsc::Receiver<Request>) {
+pub fn deferring(kind: MachineKind) -> (Machine, mpsc::Receiver<Request>) {
     let (requests, receiver) = mpsc::channel();
     (Machine::deferred(Deferring { kind, requests }), receiver)
 }
@@ -82,7 +83,7 @@ fn name(request: &Request) -> &'static str {
     }
 }
 
-fn answer(request: Request, state: &mut Vec<Bytes>, applied_index: u64) {
+pub fn answer(request: Request, state: &mut Vec<Bytes>, applied_index: u64) {
     match request {
         Request::Open(reply) => reply.send(Ok(Opened { applied_index })),
         Request::Apply(request) => {
@@ -533,4 +534,50 @@ fn an_answer_from_another_thread_is_not_overtaken_by_that_of_the_next_request() 
     let results: Vec<_> = results.into_iter().map(|result| result.unwrap().result).collect();
     assert_eq!(results, ["2", "3", "4"]);
     node.close().wait().unwrap();
+}
+
+#[test]
+fn an_asynchronous_failure_bars_a_state_on_disk_also_after_its_group_has_stopped() {
+    let folder = Folder::new();
+    let (node, members) = open(&folder);
+    let error = || MachineError::new("the query has timed out");
+    for (group_id, kind, error, is_barred) in [
+        (1, MachineKind::InMemory, error(), false),
+        (2, MachineKind::OnDisk, error().synchronous(), false),
+        (3, MachineKind::OnDisk, error(), true),
+    ] {
+        let (group, requests) = start(&node, &members, group_id, kind);
+        let (_, _, reply) = requests.recv().unwrap().into_parts();
+        group.stop().wait().unwrap();
+        reply.fail(error);
+        let options = GroupOptions { group_id, ..group_options(&members) };
+        let refusal = node.start_group(options, deferring(kind).0).err();
+        assert_eq!(refusal.map(|it| it.code), is_barred.then_some(Code::OpenFailed), "{group_id}");
+    }
+    assert_eq!(node.forget_group(3).wait().unwrap_err().code, Code::OpenFailed);
+}
+
+#[test]
+fn a_replica_whose_state_machine_has_failed_keeps_voting() {
+    for failing in ["open", "apply"] {
+        let folder = Folder::new();
+        folder.expect_elections();
+        let nodes = [1, 2].map(|node_id| Node::open(node_options(&folder, node_id)).unwrap());
+        let members = members_of(&nodes);
+        let (healthy, requests) = start(&nodes[0], &members, 1, MachineKind::OnDisk);
+        let _program = Program::start(requests, Vec::new(), 0);
+        let (forming, requests) = start(&nodes[1], &members, 1, MachineKind::OnDisk);
+        let _earlier = Program::start(requests, Vec::new(), 0);
+        propose(&forming, "first").unwrap();
+        forming.stop().wait().unwrap();
+        let (failed, requests) = start(&nodes[1], &members, 1, MachineKind::OnDisk);
+        // The failing request is dropped.
+        for request in requests.iter().take_while(|request| name(request) != failing) {
+            answer(request, &mut Vec::new(), 0);
+        }
+        eventually("the failure", || status(&failed).failure);
+        propose(&healthy, "needs both votes").unwrap();
+        failed.stop().wait().unwrap();
+        assert_eq!(requests.iter().count(), 0, "there was work after a failed `{failing}`");
+    }
 }

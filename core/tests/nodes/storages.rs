@@ -2,14 +2,15 @@
 
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::{Arc, Condvar, Mutex};
+use std::sync::{mpsc, Arc, Condvar, Mutex};
 
-use libraft::machine::MachineKind;
+use libraft::machine::{MachineKind, Request};
 use libraft::snapshot::DirectoryStorage;
 use libraft::{
-    Code, Error, GroupEvent, GroupOptions, InitialMember, Node, NodeOptions, Result, Storage,
+    Code, Error, Group, GroupEvent, GroupOptions, InitialMember, Node, NodeOptions, Result, Storage,
 };
 
+use crate::pending::{answer, deferring};
 use crate::support::{
     eventually, group_options, hear, keeping_nothing, leader, listen, members_of, node_options,
     propose, propose_many, recorder, same_texts, status, take_snapshot, transfer, Behaviour,
@@ -351,4 +352,56 @@ fn a_node_closes_although_its_storage_hangs() {
     storage.set_shut(false);
     let again = start(open(&folder, 1, &storage), &[], MachineKind::InMemory);
     eventually("the state", || (again.probe.texts() == ["kept", "in the log"]).then_some(()));
+}
+
+/// A group with a snapshot, restarted with a state machine that answers later. Its next request is
+/// the restore. `before` runs while it is stopped.
+fn restarted(node: Node, before: impl FnOnce()) -> (Node, Group, mpsc::Receiver<Request>) {
+    let members = members_of(std::slice::from_ref(&node));
+    let Member { node, group, .. } = start(node, &members, MachineKind::InMemory);
+    propose_many(&group, "entry", 10);
+    take_snapshot(&group).unwrap();
+    eventually("the compaction", || (status(&group).first_index > 5).then_some(()));
+    group.stop().wait().unwrap();
+    before();
+    let (machine, requests) = deferring(MachineKind::InMemory);
+    let group = node.start_group(group_options(&members), machine).unwrap();
+    answer(requests.recv().unwrap(), &mut Vec::new(), 0);
+    (node, group, requests)
+}
+
+#[test]
+fn an_asynchronous_restore_sees_no_outage_of_the_storage() {
+    let folder = Folder::new();
+    let storage = Gate::new(&folder);
+    let set_out_of_order = |is_out| storage.is_out_of_order.store(is_out, Ordering::Relaxed);
+    let wait_for_failures = || {
+        storage.failures.store(0, Ordering::Relaxed);
+        eventually("retries", || (storage.failures.load(Ordering::Relaxed) >= 2).then_some(()));
+    };
+    let (_node, group, requests) = restarted(open(&folder, 1, &storage), || set_out_of_order(true));
+    wait_for_failures();
+    assert!(requests.try_recv().is_err(), "the restore began before the snapshot was verified");
+    set_out_of_order(false);
+
+    let restore = requests.recv().unwrap();
+    set_out_of_order(true);
+    std::thread::spawn(|| answer(restore, &mut Vec::new(), 0));
+    wait_for_failures();
+    set_out_of_order(false);
+    group.wait_ready(TIMEOUT).wait().unwrap();
+    eventually("the end of the warning", || status(&group).warning.is_none().then_some(()));
+}
+
+#[test]
+fn an_asynchronous_restore_that_fails_is_not_repeated() {
+    let folder = Folder::new();
+    let storage = Gate::new(&folder);
+    let (_node, group, requests) = restarted(open(&folder, 1, &storage), || ());
+    let restore = requests.recv().unwrap();
+    storage.is_forgetful.store(true, Ordering::Relaxed);
+    answer(restore, &mut Vec::new(), 0);
+    assert_eq!(group.wait_ready(TIMEOUT).wait().unwrap_err().code, Code::RestoreFailed);
+    group.stop().wait().unwrap();
+    assert_eq!(requests.iter().count(), 0);
 }

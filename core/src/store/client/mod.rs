@@ -245,8 +245,8 @@ impl Client {
         decode: impl Fn(Answer) -> Result<T>,
     ) -> Result<T> {
         let (mut pauses, mut may_have_effect) = (Pauses::new(&self.scheduler), false);
-        let mut first_timeout = None;
         let mut error = loop {
+            let allowed = deadline.left();
             let answer = match failure.take() {
                 Some(error) => Err(error),
                 None => self.route.send(&self.scheduler, request, deadline).await,
@@ -264,15 +264,12 @@ impl Client {
             // A watcher is told that its member is cut off, so that it can move to another.
             let is_cut_off =
                 matches!((request, error.code), (Request::Changes { .. }, Code::NoLeader));
-            if !is_safe || is_cut_off || !is_transient(&error) {
+            // A hurried last attempt would only lose this one's reason, and its certain outcome.
+            let is_out_of_time = (error.code, error.outcome) == (Code::Timeout, Outcome::Rejected)
+                && deadline.left() < allowed / 2;
+            let is_final = !is_safe || is_cut_off || is_out_of_time || !is_transient(&error);
+            if is_final || !pauses.next(deadline).await {
                 break error;
-            }
-            if !pauses.next(deadline).await {
-                // The last attempt may have had too little time to learn why it waited.
-                break first_timeout.unwrap_or(error);
-            }
-            if error.code == Code::Timeout {
-                first_timeout.get_or_insert(error);
             }
         };
         // An attempt whose outcome is unknown may still be applied after one that was refused.

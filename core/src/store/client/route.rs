@@ -87,7 +87,8 @@ pub(super) async fn call(
     let margin = (timeout / 4).min(ANSWER_MARGIN_MAX);
     let sent = control.call(&encode(&(request, timeout - margin))).submit()?;
     let patience = timeout.saturating_add(request.wait());
-    let silent = "the process that runs the node has not answered: it may be stopped or overloaded";
+    let silent = "the process that runs the node has not answered in time: it may lack a \
+                  quorum, or be stopped or overloaded";
     match Deadline::after(scheduler, patience).limit(sent).await {
         Ok(Some(Ok(answer))) => decode(&answer).ok_or_else(unexpected_answer),
         Ok(Some(Err(mut error))) => {

@@ -238,3 +238,15 @@ fn the_status_right_after_a_restart_is_not_that_of_an_empty_store() {
         store.close().wait().unwrap();
     }
 }
+
+#[test]
+fn concurrent_changes_of_different_limits_both_take_effect() {
+    let folder = Folder::new();
+    let store = alone(&folder);
+    let (mut quota, mut history) = (LimitChanges::default(), LimitChanges::default());
+    (quota.quota_bytes, history.history_ms) = (Some(1 << 20), Some(7));
+    let calls = [quota, history].map(|changes| store.set_limits(changes).submit().unwrap());
+    calls.into_iter().for_each(|call| call.wait().unwrap());
+    let limits = store.status().wait().unwrap().limits;
+    assert_eq!((limits.quota_bytes, limits.history_ms), (1 << 20, 7));
+}
