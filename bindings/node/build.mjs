@@ -37,7 +37,7 @@ await writeJsBinding({
   packageName,
   version: packageJson.version,
   // The loader exports the whole addon, but is only written if there is a named export.
-  idents: ['version'],
+  idents: ['Bridge'],
 });
 if (argument !== '--no-addon') buildAddon(argument ?? process.env.LIBRAFT_PROFILE ?? 'release');
 

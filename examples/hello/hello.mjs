@@ -3,7 +3,7 @@ import * as libraft from 'libraft';
 let counter = 0;
 
 const node = await libraft.Node.open({ cluster: 'hello', nodeId: 1, directory: 'hello-data' });
-const group = await node.startGroup(
+const group = node.startGroup(
   { groupId: 1, initialMembers: [{ nodeId: 1, address: '127.0.0.1:0' }] },
   {
     apply(entries) {

@@ -4,6 +4,7 @@
  */
 
 import { jsonOf } from './json';
+import type { Rows } from './native';
 
 /**
  * All entries of one `apply` in one block of memory, which is faster to read if there are many.
@@ -36,8 +37,7 @@ export class Columns implements EntryBatch {
   readonly #block: ArrayBuffer;
   readonly #dataAt: number;
 
-  constructor(rows: { count: number; data: ArrayBuffer }) {
-    const { count, data } = rows;
+  constructor([count, data]: Rows) {
     const offsetsAt = count * 16;
     const callsAt = offsetsAt + (count + 1) * 4;
     this.count = count;

@@ -1,19 +1,18 @@
 /** Errors: one class for all of them, with a `code` that says the cause. */
 
-import { NUMBERS, type Code, type Leader, type Outcome } from './interface/error';
+import { inspect } from 'node:util';
+import { isNativeError } from 'node:util/types';
+import type { Leader, Outcome } from './generated';
+import { NUMBERS, type Code } from './generated/codes';
 import { jsonOf, withJson } from './json';
-import type { NativeError } from './native';
 
 /** A failed call of this library. Every promise rejects with one, and every method throws one. */
 export class LibraftError extends Error {
   /** `'AbortError'` if the call was ended by its `signal`. */
   override readonly name: 'LibraftError' | 'AbortError';
-  /**
-   * The cause, such as `'NOT_LEADER'`. {@link Code} explains each. An aborted call has
-   * `'ABORT_ERR'`, as in Node.js itself.
-   */
-  readonly code: Code | 'ABORT_ERR';
-  /** The number of the code, which logs of other languages show; 0 for `'ABORT_ERR'`. */
+  /** The cause, such as `'NOT_LEADER'`. {@link Code} explains each. */
+  readonly code: Code;
+  /** The number of the code, which logs of other languages show. */
   readonly number: number;
   /**
    * The outcome of the call. `'rejected'`: it had no effect, and never will. `'unknown'`: it may
@@ -26,15 +25,11 @@ export class LibraftError extends Error {
   readonly leader: Leader | undefined;
 
   /** @internal */
-  constructor(
-    code: Code | 'ABORT_ERR',
-    message: string,
-    details: Partial<NativeError> & { cause?: unknown } = {},
-  ) {
+  constructor(code: Code, message: string, details: Partial<LibraftError> = {}) {
     super(message, details.cause === undefined ? undefined : { cause: details.cause });
-    this.name = code === 'ABORT_ERR' ? 'AbortError' : 'LibraftError';
+    this.name = code === 'CANCELLED' ? 'AbortError' : 'LibraftError';
     this.code = code;
-    this.number = code === 'ABORT_ERR' ? 0 : NUMBERS[code];
+    this.number = NUMBERS[code];
     this.outcome = details.outcome ?? 'rejected';
     this.retriable = details.retriable ?? false;
     this.leader = details.leader && withJson(details.leader);
@@ -46,9 +41,22 @@ export class LibraftError extends Error {
   }
 }
 
-/** @internal The error that the native half describes; `cause` is what a callback threw. */
-export function fromNative(error: NativeError, cause?: unknown): LibraftError {
-  return new LibraftError(error.code, error.message, { ...error, cause });
+const CAUSES_MAX = 16;
+const CAUSE_CHARACTERS_MAX = 16_384;
+
+/** The latest errors of callbacks, newest first. Only their texts travel through the library. */
+const causes: { text: string; error: Error }[] = [];
+
+/** The text of what a callback has thrown, with its stack. */
+export function describeCause(error: unknown): string {
+  const text = inspect(error).slice(0, CAUSE_CHARACTERS_MAX);
+  if (isNativeError(error) && causes.unshift({ text, error }) > CAUSES_MAX) causes.pop();
+  return text;
+}
+
+/** The error of a callback that a message quotes, if it is a recent one. */
+export function causeOf(message: string): Error | undefined {
+  return causes.find(({ text }) => message.includes(text))?.error;
 }
 
 /**
@@ -66,12 +74,15 @@ export function asResult(error: LibraftError): LibraftError {
   }) as LibraftError;
 }
 
-/** @internal */
-export function isNativeError(answer: object): answer is NativeError {
-  return 'retriable' in answer;
-}
-
-/** @internal */
 export function invalidArgument(message: string): LibraftError {
   return new LibraftError('INVALID_ARGUMENT', message);
+}
+
+/** Describes a value in an error message that says what was expected. */
+export function kindOf(value: unknown): string {
+  if (value === null || value === undefined) return String(value);
+  if (typeof value === 'object') return `an object of class ${value.constructor?.name ?? 'null'}`;
+  // Messages end up in logs, so they must not contain secrets.
+  if (typeof value === 'string' && /libraft-key-|PRIVATE KEY/.test(value)) return 'a string';
+  return `the ${typeof value} ${inspect(value, { maxStringLength: 40 })}`;
 }

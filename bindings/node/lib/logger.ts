@@ -1,9 +1,9 @@
 /** The library's log. */
 
-import { bridge, setRecordListener } from './bridge';
-import { fromNative, invalidArgument } from './error';
-import { kindOf } from './results';
-import { warn } from './warning';
+import { bridge, setLogListener } from './bridge';
+import { notify } from './callback';
+import { invalidArgument, kindOf } from './error';
+import { unwrap } from './handle';
 
 /** The severity of a log record. The list begins with the most severe one. */
 export type LogLevel = 'error' | 'warn' | 'info' | 'debug' | 'trace';
@@ -47,13 +47,11 @@ export function setLogger(
   if (number < 1) {
     throw invalidArgument(`the level must be one of ${LEVELS.slice(1).join(', ')}`);
   }
-  const error = bridge.setLogLevel(logger === null ? 0 : number);
-  if (error !== null) throw fromNative(error);
-  setRecordListener(({ level, target, line, message, fields }) => {
-    try {
-      logger?.({ level: LEVELS[level] as LogLevel, target, line, message, fields });
-    } catch (error) {
-      warn('the logger', error);
+  unwrap(bridge.setLogLevel(logger === null ? 0 : number));
+  setLogListener(() => {
+    for (const taken of bridge.takeLog()) {
+      const record = { ...taken, level: LEVELS[taken.level] } as LogRecord;
+      void notify('the logger', () => logger?.(record));
     }
   });
 }

@@ -1,13 +1,10 @@
 /** State machines, which programs supply. */
 
 import type { Readable, Writable } from 'node:stream';
-import type { CallOptions } from './abort';
+import type { Id } from './argument';
+import type { Awaitable } from './callback';
 import type { Entry, EntryBatch } from './columns';
-import { invalidArgument } from './error';
-import { kindOf, type Results } from './results';
-
-/** A value, or a promise of it. */
-export type Awaitable<T> = T | PromiseLike<T>;
+import type { Results } from './results';
 
 /** The stream to which `saveSnapshot` writes the state. */
 export interface SnapshotWriter extends Writable {
@@ -31,9 +28,9 @@ export interface SnapshotWriter extends Writable {
    * folder may change until this resolves.
    *
    * Owners, permissions and times are not written. Symbolic links are refused. An error fails the
-   * snapshot. So does an abort, but only once a copy that has begun is complete.
+   * snapshot.
    */
-  writeFolder(path: string, options?: CallOptions): Promise<void>;
+  writeFolder(path: string): Promise<void>;
 }
 
 /** The stream from which `restoreSnapshot` reads the state. */
@@ -54,10 +51,9 @@ export interface SnapshotReader extends Readable {
    * not exist yet.
    *
    * After an error the restore fails, and is retried when the group starts again: so first delete
-   * anything that an earlier restore left. An abort fails it too, but only once a copy that has
-   * begun is complete.
+   * anything that an earlier restore left.
    */
-  readFolder(path: string, options?: CallOptions): Promise<void>;
+  readFolder(path: string): Promise<void>;
 }
 
 /** Metadata of a snapshot, available before it is read. */
@@ -94,9 +90,8 @@ interface Base {
    * called again with the same snapshot. An on-disk state machine must make the new state durable
    * before this ends.
    *
-   * This must end when `readable` fails, as it does with `pipeline` and `for await`: the group
-   * waits for it before it tries again. All of its work must have ended by then, which
-   * `Promise.allSettled` ensures, and `Promise.all` does not.
+   * All of its work must have ended when it does, so await the stream: use `pipeline` or
+   * `for await`.
    */
   restoreSnapshot(readable: SnapshotReader): Awaitable<void>;
 
@@ -167,7 +162,7 @@ export interface OnDiskStateMachine<Prepared = unknown>
    * last entry whose effect is in the durable state, or 0 if there is none. Entries after that
    * index are applied again.
    */
-  open(): Awaitable<bigint | number | Opened>;
+  open(): Awaitable<Id>;
 
   /**
    * Makes durable everything applied so far. Called before the library deletes applied entries from
@@ -177,69 +172,17 @@ export interface OnDiskStateMachine<Prepared = unknown>
   sync(): Awaitable<void>;
 }
 
-/** What an on-disk state machine may return from `open`. */
-export interface Opened {
-  /** The index of the last entry whose effect is in the durable state; 0 if there is none. */
-  appliedIndex: bigint | number;
-}
-
 /**
  * The object that holds your replicated state. Its property `kind` selects one of three kinds. Any
  * callback may be `async`. The callbacks of one state machine never overlap, with one exception:
  * `saveSnapshot` of a concurrent or an on-disk state machine runs concurrently with the others.
+ *
+ * A callback is finished when it returns, or when its promise settles. So it must also end when its
+ * stream fails. After a failed `open`, `apply`, `sync` or `restoreSnapshot`, the object gets no
+ * further work. If that was a rejected promise or an invalid result, work may still be running. The
+ * id of an on-disk group is then *barred*: it starts again only in a new process.
  */
 export type StateMachine<Prepared = any> =
   | InMemoryStateMachine
   | ConcurrentStateMachine<Prepared>
   | OnDiskStateMachine<Prepared>;
-
-/** @internal A state machine of any kind, whose callbacks were checked. */
-export interface AnyMachine extends Base {
-  kind?: 'in-memory' | 'concurrent' | 'on-disk';
-  sync?(): Awaitable<void>;
-  prepareSnapshot?(): Awaitable<unknown>;
-  saveSnapshot(writable: SnapshotWriter, prepared?: unknown): Awaitable<void>;
-  releaseSnapshot?(prepared: unknown): void;
-}
-
-/** For each kind, the callbacks that it needs. */
-const CALLBACKS = {
-  'in-memory': ['apply', 'saveSnapshot', 'restoreSnapshot'],
-  concurrent: ['apply', 'prepareSnapshot', 'saveSnapshot', 'restoreSnapshot'],
-  'on-disk': ['apply', 'open', 'sync', 'prepareSnapshot', 'saveSnapshot', 'restoreSnapshot'],
-} as const;
-
-/**
- * Callbacks that only some kinds have. If a state machine of another kind has one, that is a
- * mistake.
- */
-const KIND_CALLBACKS = ['sync', 'prepareSnapshot', 'releaseSnapshot'] as const;
-
-/** @internal */
-export function checkMachine(given: unknown): AnyMachine {
-  if (typeof given !== 'object' || given === null) {
-    throw invalidArgument(`the state machine must be an object, not ${kindOf(given)}`);
-  }
-  const machine = given as AnyMachine;
-  const kind = machine.kind ?? 'in-memory';
-  const needed: readonly string[] | undefined = CALLBACKS[kind];
-  if (needed === undefined) {
-    const kinds = Object.keys(CALLBACKS).join(', ');
-    throw invalidArgument(`the kind of a state machine must be one of ${kinds}, not '${kind}'`);
-  }
-  for (const name of needed) {
-    if (typeof machine[name as 'apply'] !== 'function') {
-      throw invalidArgument(`a state machine of kind '${kind}' needs a method ${name}()`);
-    }
-  }
-  for (const name of KIND_CALLBACKS) {
-    const allowed = needed.includes(name) || (name === 'releaseSnapshot' && kind !== 'in-memory');
-    if (machine[name] !== undefined && !allowed) {
-      throw invalidArgument(
-        `a state machine of kind '${kind}' has a method ${name}(), which would never be called: ` +
-          `is its kind correct?`,
-      );
-    }
-  }
-  return machine;
-}

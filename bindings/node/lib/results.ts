@@ -1,7 +1,6 @@
 /** Puts the results of `apply` into one block of memory for the native half. */
 
-import { inspect } from 'node:util';
-import { invalidArgument } from './error';
+import { invalidArgument, kindOf } from './error';
 
 /** The result of one entry. Text is encoded as UTF-8. */
 export type Result = Uint8Array | string | undefined;
@@ -84,13 +83,4 @@ function checkOffsets(data: Uint8Array, offsets: Uint32Array, count: number): vo
       `apply returned offsets that do not ascend from 0 within data, or not ${count + 1} of them`,
     );
   }
-}
-
-/** @internal Describes a value in an error message that says what was expected. */
-export function kindOf(value: unknown): string {
-  if (value === null || value === undefined) return String(value);
-  if (typeof value === 'object') return `an object of class ${value.constructor?.name ?? 'null'}`;
-  // Messages end up in logs, so they must not contain secrets.
-  if (typeof value === 'string' && /libraft-key-|PRIVATE KEY/.test(value)) return 'a string';
-  return `the ${typeof value} ${inspect(value, { maxStringLength: 40 })}`;
 }

@@ -1,46 +1,23 @@
-/**
- * Snapshots as streams. A thread of the native half waits for the disk, never this thread.
- *
- * @internal
- */
+/** Snapshots as streams. A thread of the native half waits for the disk, never this thread. */
 
 import { Readable, Writable } from 'node:stream';
-import { throwIfAborted, type CallOptions } from './abort';
-import { ask, bridge } from './bridge';
+import { finished } from 'node:stream/promises';
+import { bridge } from './bridge';
+import { perform } from './call';
+import { invalidArgument, kindOf, LibraftError } from './error';
 import { withJson } from './json';
 import type { SnapshotInfo, SnapshotReader, SnapshotWriter } from './machine';
-import { signalOf, toText } from './options';
 
-/**
- * The size of the chunks that are read, and of those that are written if a program writes that
- * much.
- */
+/** How much a stream buffers. */
 const CHUNK_BYTES = 1 << 18;
-
-interface Folder {
-  path: string;
-  signal: AbortSignal | undefined;
-}
-
-function toFolder(call: string, path: unknown, options: unknown): Folder {
-  return { path: toText('the path of the folder', path), signal: signalOf(call, options) };
-}
-
-/** Waits for the copy even after an abort, because the program may then change the folder. */
-async function copyFolder({ signal }: Folder, begin: (call: number) => void): Promise<void> {
-  throwIfAborted(signal);
-  await ask<void>(begin);
-  throwIfAborted(signal, 'unknown');
-}
-
-type Callback = (error?: Error | null) => void;
+const NO_BYTES = Buffer.alloc(0);
 
 /** A stream that writes the snapshot of a request. */
 export class Writer extends Writable implements SnapshotWriter {
   cancelled = false;
   readonly #request: number;
   /** Each folder has an empty chunk, so that it keeps its place among the others. */
-  readonly #folders = new Map<Buffer, Folder>();
+  readonly #folders = new Map<Buffer, string>();
 
   constructor(
     request: number,
@@ -53,9 +30,9 @@ export class Writer extends Writable implements SnapshotWriter {
     this.on('error', () => undefined);
   }
 
-  writeFolder(path: string, options?: CallOptions): Promise<void> {
+  writeFolder(path: string): Promise<void> {
     const place = Buffer.alloc(0);
-    this.#folders.set(place, toFolder('writeFolder', path, options));
+    this.#folders.set(place, checkPath(path));
     const written = new Promise<void>((resolve, reject) => {
       this.write(place, (error) => (error ? reject(error) : resolve()));
     });
@@ -64,31 +41,29 @@ export class Writer extends Writable implements SnapshotWriter {
     return written;
   }
 
-  override _write(chunk: Buffer, _encoding: BufferEncoding, callback: Callback): void {
-    this.#send([chunk]).then(() => callback(), callback);
+  override _writev(chunks: { chunk: Buffer }[], callback: (error?: Error) => void): void {
+    this.#send(chunks).then(() => callback(), callback);
   }
 
-  override _writev(chunks: { chunk: Buffer }[], callback: Callback): void {
-    this.#send(chunks.map(({ chunk }) => chunk)).then(() => callback(), callback);
+  /** Called when the callback has succeeded. */
+  complete(): Promise<void> {
+    return finished(this.end());
   }
 
-  async #send(chunks: Buffer[]): Promise<void> {
-    let sent = 0;
-    for (const [i, chunk] of chunks.entries()) {
+  cancel(): void {
+    this.cancelled = true;
+    this.destroy(new LibraftError('STOPPED', 'the group has stopped'));
+  }
+
+  async #send(chunks: { chunk: Buffer }[]): Promise<void> {
+    const unsent: Buffer[] = [];
+    for (const [i, { chunk }] of chunks.entries()) {
+      unsent.push(chunk);
       const folder = this.#folders.get(chunk);
-      if (folder === undefined) continue;
-      await this.#sendBytes(chunks.slice(sent, i));
-      await copyFolder(folder, (call) => bridge.writeFolder(this.#request, call, folder.path));
-      this.#folders.delete(chunk);
-      sent = i + 1;
+      if (folder === undefined && i < chunks.length - 1) continue;
+      await step(this.#request, unsent.length === 1 ? chunk : Buffer.concat(unsent), folder);
+      unsent.length = 0;
     }
-    await this.#sendBytes(chunks.slice(sent));
-  }
-
-  async #sendBytes(chunks: Buffer[]): Promise<void> {
-    if (chunks.length === 0) return;
-    const bytes = chunks.length === 1 ? chunks[0]! : Buffer.concat(chunks);
-    await ask<void>((call) => bridge.write(this.#request, call, bytes));
   }
 }
 
@@ -133,15 +108,14 @@ export class Reader extends Readable implements SnapshotReader {
   #readChunk(): void {
     if (!this.#isWanted || this.#isInFolder) return;
     this.#isWanted = false;
-    const chunk = ask<ArrayBuffer>((call) => bridge.read(this.#request, call, CHUNK_BYTES));
-    this.#chunk = chunk.then(
-      (data) => void this.push(data.byteLength === 0 ? null : Buffer.from(data)),
+    this.#chunk = step(this.#request, NO_BYTES).then(
+      (chunk) => void this.push(chunk.length === 0 ? null : chunk),
       (error: Error) => void this.destroy(error),
     );
   }
 
-  readFolder(path: string, options?: CallOptions): Promise<void> {
-    const folder = toFolder('readFolder', path, options);
+  readFolder(path: string): Promise<void> {
+    const folder = checkPath(path);
     this.#isInFolder = true;
     this.#folders = this.#folders.then(() => this.#readFolder(folder));
     // An error fails the restore, even if this promise is never awaited.
@@ -149,13 +123,12 @@ export class Reader extends Readable implements SnapshotReader {
     return this.#folders;
   }
 
-  async #readFolder(folder: Folder): Promise<void> {
+  async #readFolder(folder: string): Promise<void> {
     await this.#chunk;
     this.#isInFolder = true;
-    const unread = (this.readableLength > 0 && (super.read() as Buffer | null)) || Buffer.alloc(0);
+    const unread = (this.readableLength > 0 && (super.read() as Buffer | null)) || NO_BYTES;
     try {
-      const { path } = folder;
-      await copyFolder(folder, (call) => bridge.readFolder(this.#request, call, path, unread));
+      await step(this.#request, unread, folder);
     } catch (error) {
       // The position at which the folder ends in the snapshot is now unknown.
       this.destroy(error as Error);
@@ -165,8 +138,25 @@ export class Reader extends Readable implements SnapshotReader {
     this.#readChunk();
   }
 
-  /** Resolves when all folders have been read, even if the program did not wait for them. */
-  foldersRead(): Promise<void> {
-    return this.#folders;
+  /** Called when the callback has succeeded. It may have missed a folder, or an error. */
+  async complete(): Promise<void> {
+    await this.#folders;
+    // That is how a stream ends when a `for await` loop leaves it early.
+    if (this.errored && this.errored.name !== 'AbortError') throw this.errored;
   }
+
+  /** The next read fails. A restore that has read all may still succeed, and so bar no id. */
+  cancel(): void {
+    this.cancelled = true;
+  }
+}
+
+/** See `Step` in `src/stream.rs`. */
+function step(request: number, bytes: Buffer, folder?: string): Promise<Buffer> {
+  return perform((call) => bridge.step(call, request, bytes, folder));
+}
+
+function checkPath(path: unknown): string {
+  if (typeof path === 'string') return path;
+  throw invalidArgument(`the path of the folder must be a string, not ${kindOf(path)}`);
 }

@@ -1,8 +1,10 @@
 /** Storages for snapshots, which programs supply. */
 
-import { invalidArgument } from './error';
-import type { Awaitable } from './machine';
-import { kindOf } from './results';
+import { isUint8Array } from 'node:util/types';
+import { addHost, bridge } from './bridge';
+import { checkMethods, respond, type Awaitable } from './callback';
+import { invalidArgument, kindOf, LibraftError } from './error';
+import type { Argument, External } from './native';
 
 /**
  * Stores the objects of snapshots in your own backend: in a database, in a bucket, or in files. Set
@@ -16,8 +18,8 @@ import { kindOf } from './results';
  * only delays snapshots. But a snapshot is the only durable copy of an in-memory state, so a
  * storage that members share must not lose or expire objects.
  *
- * The library passes a `signal` to each call, and aborts it when the call times out or the node
- * closes. Pass it on to `fetch`, or to your database.
+ * The library passes a `signal` to each call, and aborts it when the call times out, or has
+ * delayed the close of its node for five seconds. Pass it on to `fetch`, or to your database.
  */
 export interface Storage {
   /**
@@ -42,34 +44,53 @@ export interface Storage {
   sync?(signal?: AbortSignal): Awaitable<void>;
 }
 
-/** @internal Checks that a storage has its methods. */
-export function checkStorage(name: string, given: unknown): Storage {
-  if (typeof given !== 'object' || given === null) {
-    throw invalidArgument(`${name} must be a storage, not ${kindOf(given)}`);
-  }
-  const storage = given as Storage;
-  for (const method of ['put', 'get', 'remove', 'list'] as const) {
-    if (typeof storage[method] !== 'function') {
-      throw invalidArgument(`${name} needs a method ${method}()`);
+export function isStorage(value: unknown): value is Storage {
+  return typeof (value as Storage).put === 'function';
+}
+
+/** Checks a storage, and registers it for as long as the result or the library uses it. */
+export function hostStorage(storage: Storage): External {
+  checkMethods('a storage', storage, ['get', 'remove', 'list']);
+  const running = new Map<number, AbortController>();
+
+  async function serve(method: string, request: number, [key, name, data]: any[]): Promise<void> {
+    if (method === 'cancel') {
+      running.get(key)?.abort(new LibraftError('TIMEOUT', 'the storage did not answer in time'));
+      return bridge.answer(request);
     }
+    const controller = new AbortController();
+    running.set(key, controller);
+    const callback = () => invoke(storage, method, name, data, controller.signal);
+    await respond(request, callback, (result) => bridge.answer(request, result));
+    running.delete(key);
   }
-  if (storage.sync !== undefined && typeof storage.sync !== 'function') {
-    throw invalidArgument(`${name}: sync must be a method, not ${kindOf(storage.sync)}`);
-  }
-  return storage;
+
+  return bridge.storage(addHost({ serve }));
 }
 
-/** @internal Checks what `list` returned, and leaves out the names that were not asked for. */
-export function checkNames(given: unknown, prefix: string): string[] {
-  const isList = typeof given === 'object' && given !== null && Symbol.iterator in given;
-  const names = isList ? [...(given as Iterable<unknown>)] : [given];
-  const other = names.findIndex((name) => typeof name !== 'string');
-  if (isList && other < 0) return (names as string[]).filter((name) => name.startsWith(prefix));
-  throw invalidArgument(`list must return the names of objects, not ${kindOf(names[other])}`);
-}
-
-/** @internal */
-export function checkObject(what: string, data: unknown): Uint8Array {
-  if (data instanceof Uint8Array) return data;
-  throw invalidArgument(`${what} must be a Uint8Array or a Buffer, not ${kindOf(data)}`);
+async function invoke(
+  storage: Storage,
+  method: string,
+  name: string,
+  data: Buffer,
+  signal: AbortSignal,
+): Promise<Argument> {
+  switch (method) {
+    case 'put':
+      return void (await storage.put(name, data, signal));
+    case 'get': {
+      const found = (await storage.get(name, signal)) ?? undefined;
+      if (found === undefined || isUint8Array(found)) return found;
+      throw invalidArgument(`get must return a Uint8Array or nothing, not ${kindOf(found)}`);
+    }
+    case 'remove':
+      return void (await storage.remove(name, signal));
+    case 'list': {
+      const names = await storage.list(name, signal);
+      if (typeof names === 'object') return [...names].filter((it) => it.startsWith(name));
+      throw invalidArgument(`list must return the names of objects, not ${kindOf(names)}`);
+    }
+    default:
+      return void (await storage.sync?.(signal));
+  }
 }

@@ -1,310 +1,262 @@
-//! The state that one JavaScript environment (the main thread, or a worker) shares with the
-//! library.
+//! What one JavaScript environment, the main thread or a worker, shares with the library.
+//!
+//! A method that takes a `call` settles it exactly once, through the mailbox, even if it is
+//! refused. Item `i` of `data` lies between `offsets[i]` and `offsets[i + 1]`.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use bytes::Bytes;
-use libraft::logging::LogLevel;
-use libraft::machine::{AnyReply, MachineError, Opened};
-use libraft::os::socket::duplicate;
-use libraft::{Code, Error, Node, Store};
-use libraft_shared::{LogQueue, Requests};
-use napi::bindgen_prelude::{BigInt, Function, Object};
-use napi::{Env, Result};
+use libraft::logging::{LogLevel, LogRecord};
+use libraft::machine::{AnyReply, MachineError};
+use libraft::{Canceller, Code, Error, Result};
+use libraft_shared::calls::{Node, Runtime, Storage};
+use libraft_shared::{Language, LogQueue, Value};
+use napi::bindgen_prelude::{External, Function, Unknown};
+use napi::Env;
 use napi_derive::napi;
 
-use crate::catalog::FactoryReply;
-use crate::connector::{JsConnector, NativeConnector};
-use crate::delivery::deliver;
-use crate::directory::LazyDirectory;
-use crate::error::NativeError;
-use crate::interface::options::{group_options, node_options};
-use crate::machine::{JsMachine, Prepared};
-use crate::mailbox::{Item, LogNotice, Mailbox};
-use crate::node::NativeNode;
-use crate::options::{id, invalid};
-use crate::request::{answer, RequestId, Unanswered};
-use crate::resources::Resources;
-use crate::storage::{object, Answer, JsStorage, NativeStorage};
-use crate::store::NativeStore;
-use crate::stream::Command;
+use crate::machine::{machine_error, JsFactory, JsMachine};
+use crate::mailbox::{CallId, Item, LogNotice, Mailbox};
+use crate::proposer::Proposer;
+use crate::request::{Host, HostId, Request, RequestId, Waiter};
+use crate::storage::JsStorage;
+use crate::stream::Step;
+use crate::value::{map, settled, values, Js, Settled};
 use crate::wake::ThreadsafeFunction;
 
-/// How long the end of an environment waits for its nodes to close. They need only milliseconds,
-/// unless the disk is slow.
-const END_TIMEOUT: Duration = Duration::from_secs(4);
+/// The timeout of a call, and whether it has a signal. `None` if it has no options.
+type Limits = Option<(Js, bool)>;
 
-pub struct Shared {
-    pub mailbox: Arc<Mailbox>,
-    resources: Arc<Resources>,
-    pub log: Arc<LogQueue<LogNotice>>,
-    requests: Requests<Unanswered>,
-}
+/// Present if the call has a signal.
+type Cancel = Option<External<Canceller>>;
 
 #[napi]
-pub struct Bridge(Arc<Shared>);
+#[derive(Clone)]
+pub struct Bridge {
+    mailbox: Arc<Mailbox>,
+    log: Arc<LogQueue<LogNotice>>,
+    runtime: Runtime,
+}
 
+// The environment.
 #[napi]
 impl Bridge {
     /// The library calls `wake` whenever there is something to [`take`](Bridge::take).
     #[napi(constructor, catch_unwind)]
-    pub fn new(env: Env, wake: Function<'_, (), ()>) -> Result<Bridge> {
+    pub fn new(env: Env, wake: Function<'_, (), ()>) -> napi::Result<Bridge> {
         let mailbox = Arc::new(Mailbox::new(ThreadsafeFunction::new(&env, &wake)?));
         let log = LogQueue::new(LogNotice(mailbox.clone()));
-        let shared =
-            Arc::new(Shared { mailbox, resources: Arc::default(), log, requests: Requests::new() });
-        env.add_env_cleanup_hook(shared.clone(), |shared| shared.end())?;
-        Ok(Bridge(shared))
+        let bridge = Bridge { mailbox, log, runtime: Runtime::create() };
+        env.add_env_cleanup_hook(bridge.clone(), |bridge| bridge.end())?;
+        Ok(bridge)
     }
 
-    /// Takes the oldest item that waits for JavaScript.
     #[napi(catch_unwind)]
-    pub fn take<'env>(&self, env: &'env Env) -> Result<Option<Object<'env>>> {
-        self.0.mailbox.take().map(|item| deliver(env, &self.0, item)).transpose()
+    pub fn runtime(&self) -> Js {
+        Js(self.runtime.into())
+    }
+
+    #[napi(catch_unwind)]
+    pub fn take<'env>(&self, env: &'env Env) -> napi::Result<Option<Unknown<'env>>> {
+        self.mailbox.take(env)
     }
 
     /// Sets whether this environment keeps the process alive.
     #[napi(catch_unwind)]
-    pub fn keep_alive(&self, env: Env, on: bool) -> Result<()> {
-        self.0.mailbox.keep_alive(&env, on)
+    pub fn keep_alive(&self, env: Env, on: bool) -> napi::Result<()> {
+        self.mailbox.keep_alive(&env, on)
     }
 
-    /// Closes all nodes and stores, and waits for a limited time. Nothing is delivered after that.
+    /// Closes all nodes and stores. JavaScript cannot answer meanwhile, so all requests fail.
     #[napi(catch_unwind)]
     pub fn end(&self) {
-        self.0.end();
-    }
-
-    #[napi(catch_unwind)]
-    pub fn open_node(&self, call: u32, options: Object<'_>) {
-        let options = node_options(&options);
-        let open = move || Node::open(options?);
-        self.0.resources.open(&self.0.mailbox, call, open, NativeNode::new);
-    }
-
-    /// `options` has those of the node and those of the group.
-    #[napi(catch_unwind)]
-    pub fn open_store(&self, call: u32, options: Object<'_>) {
-        let (node, group) = (node_options(&options), group_options(&options));
-        let open = move || Store::open(node?, group?);
-        self.0.resources.open(&self.0.mailbox, call, open, NativeStore::new);
-    }
-
-    #[napi(catch_unwind)]
-    pub fn attach_store(&self, call: u32, directory: String, group_id: BigInt) {
-        let group_id = id("groupId", &group_id);
-        let open = move || Store::attach(directory, group_id?);
-        self.0.resources.open(&self.0.mailbox, call, open, NativeStore::new);
-    }
-
-    /// Delivers log records of `level` and of more severe levels. Level 0 ends this.
-    #[napi(catch_unwind)]
-    pub fn set_log_level(&self, level: i32) -> Option<NativeError> {
-        let level = LogLevel::from_number(level).ok_or_else(|| invalid("there is no such level"));
-        level.and_then(|level| self.0.log.set_level(level)).err().map(NativeError::from)
-    }
-
-    /// Answers `apply`: the result of entry i lies between `offsets[i]` and `offsets[i + 1]` of
-    /// `data`.
-    #[napi(catch_unwind)]
-    pub fn applied(&self, request: RequestId, data: &[u8], offsets: &[u32]) {
-        match self.0.take_request(request) {
-            Some(Unanswered::Reply(AnyReply::Applied(reply))) => {
-                let data = Bytes::copy_from_slice(data);
-                let bounds = offsets.windows(2).map(|pair| (pair[0] as usize, pair[1] as usize));
-                reply.send(Ok(bounds.map(|(start, end)| data.slice(start..end)).collect()));
-            }
-            Some(other) => other.fail("there were no entries to apply"),
-            None => (),
+        if self.mailbox.is_closed() {
+            return;
         }
+        self.runtime.begin_exit();
+        self.log.close();
+        self.mailbox.close();
+        self.runtime.wait_for_exit();
     }
 
     #[napi(catch_unwind)]
-    pub fn opened(&self, request: RequestId, applied_index: BigInt) {
-        match (self.0.take_request(request), id("appliedIndex", &applied_index)) {
-            (Some(Unanswered::Reply(AnyReply::Opened(reply))), Ok(applied_index)) => {
-                reply.send(Ok(Opened { applied_index }));
-            }
-            (Some(other), _) => other.fail("open must return an index"),
-            (None, _) => (),
-        }
+    pub fn set_log_level(&self, level: i32) -> Settled {
+        let level = LogLevel::from_number(level).unwrap_or(LogLevel::Off);
+        settled(self.log.set_level(level).map(|()| Value::Nothing))
     }
 
     #[napi(catch_unwind)]
-    pub fn prepared(&self, request: RequestId, host: u32, number: u32) {
-        let prepared = Prepared { mailbox: self.0.mailbox.clone(), host, number };
-        match self.0.take_request(request) {
-            Some(Unanswered::Reply(AnyReply::Prepared(reply))) => {
-                reply.send(Ok(Box::new(prepared)))
-            }
-            Some(other) => other.fail("no view of the state was asked for"),
-            None => (),
-        }
-    }
-
-    #[napi(catch_unwind)]
-    pub fn done(&self, request: RequestId) {
-        if let Some(unanswered) = self.0.take_request(request) {
-            unanswered.done();
-        }
-    }
-
-    #[napi(catch_unwind)]
-    pub fn fail(&self, request: RequestId, message: String) {
-        if let Some(unanswered) = self.0.take_request(request) {
-            unanswered.fail(&message);
-        }
-    }
-
-    /// A storage in JavaScript, which has the number `id` there. `StorageDropped` follows once the
-    /// library does not use it any more.
-    #[napi(catch_unwind)]
-    pub fn storage(&self, id: u32) -> NativeStorage {
-        let mailbox = self.0.mailbox.clone();
-        NativeStorage::new(Arc::new(JsStorage::new(mailbox.clone(), id)), mailbox)
-    }
-
-    #[napi(catch_unwind)]
-    pub fn directory_storage(&self, path: String) -> NativeStorage {
-        NativeStorage::new(Arc::new(LazyDirectory::new(path.into())), self.0.mailbox.clone())
-    }
-
-    /// Answers `get` of a storage with an object. `done` says that there is none.
-    #[napi(catch_unwind)]
-    pub fn found(&self, request: RequestId, bytes: &[u8]) {
-        self.0.answer(request, object(bytes));
-    }
-
-    /// Answers `list` of a storage.
-    #[napi(catch_unwind)]
-    pub fn listed(&self, request: RequestId, names: Vec<String>) {
-        self.0.answer(request, Ok(Answer::Names(names)));
-    }
-
-    /// 0 if the options are invalid, which opening the node reports.
-    #[napi(catch_unwind)]
-    pub fn election_timeout_ms(&self, options: Object<'_>) -> f64 {
-        node_options(&options).map_or(0.0, |it| it.tick_ms as f64 * it.election_ticks as f64)
-    }
-
-    /// A connector in JavaScript, which has the number `id` there. `ConnectorDropped` follows once
-    /// the library does not use it any more.
-    #[napi(catch_unwind)]
-    pub fn connector(&self, id: u32) -> NativeConnector {
-        NativeConnector { connector: Arc::new(JsConnector { mailbox: self.0.mailbox.clone(), id }) }
-    }
-
-    /// Answers a call of a connector with the descriptor of a socket, which stays JavaScript's.
-    #[napi(catch_unwind)]
-    pub fn connected(&self, request: RequestId, descriptor: i32) {
-        match self.0.take_request(request) {
-            Some(Unanswered::Connector(reply)) => {
-                // SAFETY: `lib/connector.ts` has just read it from an open socket.
-                drop(reply.send(unsafe { duplicate(descriptor) }));
-            }
-            Some(other) => other.fail("this is the answer of a connector"),
-            None => (),
-        }
-    }
-
-    /// `destroy` of the state machine with the number `host` has ended.
-    #[napi(catch_unwind)]
-    pub fn destroyed(&self, host: u32) {
-        drop(self.0.mailbox.take_guard(host));
-    }
-
-    /// Answers `start` of a factory with the state machine that has the number `host` in
-    /// JavaScript. `MachineDropped` follows exactly once, even if the group does not start.
-    #[napi(catch_unwind)]
-    pub fn started(&self, request: RequestId, options: Object<'_>, host: u32, kind: String) {
-        let machine = JsMachine::start(self.0.mailbox.clone(), host, &kind);
-        let started = machine.and_then(|machine| Ok((group_options(&options)?, machine)));
-        match self.0.take_request(request) {
-            Some(Unanswered::Factory(FactoryReply::Start(reply))) => {
-                drop(reply.send(started.map_err(|error| MachineError::new(error.message))));
-            }
-            Some(other) => other.fail("no state machine was asked for"),
-            None => (),
-        }
-    }
-
-    /// Fails a call of a storage, a connector or a factory whose node is closing.
-    #[napi(catch_unwind)]
-    pub fn abandon(&self, request: RequestId) {
-        drop(self.0.take_request(request));
-    }
-
-    /// Says that the disk or the bucket of a storage is full.
-    #[napi(catch_unwind)]
-    pub fn full(&self, request: RequestId, message: String) {
-        self.0.answer(request, Err(Error::rejected(Code::NoSpace, message)));
-    }
-
-    /// Writes to the snapshot that is being saved.
-    #[napi(catch_unwind)]
-    pub fn write(&self, request: RequestId, call: u32, bytes: &[u8]) {
-        self.0.command(request, call, Command::Write { call, bytes: bytes.to_vec() });
-    }
-
-    #[napi(catch_unwind)]
-    pub fn write_folder(&self, request: RequestId, call: u32, path: String) {
-        self.0.command(request, call, Command::WriteFolder { call, path: path.into() });
-    }
-
-    /// Reads from the snapshot that is being restored.
-    #[napi(catch_unwind)]
-    pub fn read(&self, request: RequestId, call: u32, bytes_max: u32) {
-        self.0.command(request, call, Command::Read { call, bytes_max: bytes_max as usize });
-    }
-
-    /// Creates a folder from the snapshot that is being restored. `unread` was read before, but is
-    /// given back.
-    #[napi(catch_unwind)]
-    pub fn read_folder(&self, request: RequestId, call: u32, path: String, unread: &[u8]) {
-        let command = Command::ReadFolder { call, path: path.into(), unread: unread.to_vec() };
-        self.0.command(request, call, command);
+    pub fn take_log(&self) -> Vec<Js> {
+        self.log.take().into_iter().map(log_record).collect()
     }
 }
 
-impl Shared {
-    /// Keeps a request until JavaScript answers it. If too many are waiting, the request fails, and
-    /// its number is one that finds nothing.
-    pub fn keep_request(&self, unanswered: Unanswered) -> RequestId {
-        self.requests.insert(unanswered).unwrap_or(0) as RequestId
+// Calls.
+#[napi]
+impl Bridge {
+    #[napi(catch_unwind)]
+    pub fn call(&self, name: String, arguments: Vec<Js>) -> Settled {
+        settled(Language::Node.call(&name, values(arguments)).map_err(|refusal| refusal.error))
     }
 
-    fn take_request(&self, request: RequestId) -> Option<Unanswered> {
-        self.requests.take(request as u64)
+    #[napi(catch_unwind)]
+    pub fn submit(&self, call: CallId, name: String, arguments: Vec<Js>, limits: Limits) -> Cancel {
+        let (timeout, has_signal) = limits.unwrap_or((Js(Value::Nothing), false));
+        let mailbox = self.mailbox.clone();
+        let done = move |result| mailbox.post(Item::Settled(call, result));
+        let submitted = Language::Node.submit(&name, values(arguments), timeout.0, done);
+        let canceller = self.unless_refused(call, submitted.map_err(|refusal| refusal.error))?;
+        has_signal.then(|| External::new(canceller))
     }
 
-    fn command(&self, request: RequestId, call: u32, command: Command) {
-        let sent = self.requests.with(request as u64, |unanswered| match unanswered {
-            Unanswered::Stream(commands) => commands.send(command).is_ok(),
+    #[napi(catch_unwind)]
+    pub fn cancel(&self, canceller: &External<Canceller>) {
+        canceller.cancel();
+    }
+
+    /// Makes proposals that complete one by one, and have no options.
+    #[napi(catch_unwind)]
+    pub fn propose_each(&self, calls: &[u32], group: Js, data: &[u8], offsets: &[u32]) {
+        let proposer = self.proposer(group, None);
+        for (call, bounds) in calls.iter().zip(offsets.windows(2)) {
+            if let Some(it) = self.unless_refused(*call, proposer.as_ref().map_err(Error::clone)) {
+                it.propose(*call, &data[bounds[0] as usize..bounds[1] as usize]);
+            }
+        }
+    }
+
+    #[napi(catch_unwind)]
+    pub fn propose(&self, call: CallId, group: Js, data: &[u8], limits: Limits) -> Cancel {
+        let proposer = self.unless_refused(call, self.proposer(group, limits))?;
+        proposer.propose(call, data).map(External::new)
+    }
+
+    #[napi(catch_unwind)]
+    pub fn propose_batch(
+        &self,
+        call: CallId,
+        group: Js,
+        data: &[u8],
+        offsets: &[u32],
+        limits: Limits,
+    ) -> Cancel {
+        let offsets: Vec<usize> = offsets.iter().map(|offset| *offset as usize).collect();
+        let proposer = self.unless_refused(call, self.proposer(group, limits))?;
+        proposer.propose_batch(call, data, &offsets).map(External::new)
+    }
+
+    #[napi(catch_unwind)]
+    pub fn read_index(&self, call: CallId, group: Js, limits: Limits) -> Cancel {
+        let proposer = self.unless_refused(call, self.proposer(group, limits))?;
+        proposer.read_index(call).map(External::new)
+    }
+
+    #[napi(catch_unwind)]
+    pub fn start_group(&self, node: Js, options: Js, host: HostId, kind: String) -> Settled {
+        let machine = JsMachine::deferred(self.host(host), &kind);
+        let start = |node: Node| node.start_group(options.read("options")?, machine);
+        settled(node.read("this").and_then(start).map(Value::from))
+    }
+
+    #[napi(catch_unwind)]
+    pub fn start_catalog(&self, node: Js, options: Js, host: HostId) -> Settled {
+        let factory = JsFactory(self.host(host));
+        let start = |node: Node| node.start_catalog(options.read("options")?, factory);
+        settled(node.read("this").and_then(start).map(Value::from))
+    }
+
+    #[napi(catch_unwind)]
+    pub fn storage(&self, host: HostId) -> External<Value> {
+        External::new(Storage { inner: Arc::new(JsStorage(self.host(host))) }.into())
+    }
+
+    /// Executes a [`Step`] of the stream of a request.
+    #[napi(catch_unwind)]
+    pub fn step(&self, call: CallId, request: RequestId, bytes: &[u8], folder: Option<String>) {
+        let step = Step { bytes: Bytes::copy_from_slice(bytes), folder };
+        let is_sent = self.mailbox.requests.with(request as u64, |request| match &request.waiter {
+            Waiter::Stream(stream) => stream.send(call, step),
             _ => false,
         });
-        if sent != Some(true) {
-            let message = "the snapshot is not being saved or restored any more";
-            self.mailbox.post(Item::Failed(call, Error::rejected(Code::Stopped, message)));
+        if is_sent != Some(true) {
+            let error = Error::rejected(Code::Stopped, "the callback of this stream has ended");
+            self.mailbox.post(Item::Settled(call, Err(error)));
+        }
+    }
+}
+
+// Answers to requests.
+#[napi]
+impl Bridge {
+    #[napi(catch_unwind)]
+    pub fn answer(&self, request: RequestId, value: Js) {
+        if let Some(request) = self.request(request) {
+            request.answer(value);
         }
     }
 
-    fn answer(&self, request: RequestId, result: libraft::Result<Answer>) {
-        match self.take_request(request) {
-            Some(Unanswered::Storage(reply)) => answer(&reply, result),
-            Some(other) => other.fail("this is the answer of a storage"),
-            None => (),
+    #[napi(catch_unwind)]
+    pub fn applied(&self, request: RequestId, data: &[u8], offsets: &[u32]) {
+        let waiter = self.request(request).map(|request| request.waiter);
+        if let Some(Waiter::Reply(AnyReply::Applied(reply))) = waiter {
+            let data = Bytes::copy_from_slice(data);
+            let results = offsets.windows(2).map(|it| data.slice(it[0] as usize..it[1] as usize));
+            reply.send(Ok(results.collect()));
         }
     }
 
-    /// Must be called on the environment's own thread, and may be called more than once. Closing a
-    /// node does not wait for callbacks in JavaScript, but it waits for transfers of snapshots. So
-    /// all requests are dropped, which ends the transfers, and the calls of storages and factories.
-    fn end(&self) {
-        let closing = self.resources.end();
-        self.log.close();
-        self.mailbox.close();
-        self.requests.clear();
-        closing.wait(END_TIMEOUT);
+    /// Answers `start` of a factory.
+    #[napi(catch_unwind)]
+    pub fn started(&self, request: RequestId, options: Js, host: HostId, kind: String) {
+        let machine = JsMachine::deferred(self.host(host), &kind);
+        if let Some(Request { waiter: Waiter::Start(reply), .. }) = self.request(request) {
+            reply.send(options.read("options").map(|it| (it, machine)).map_err(machine_error));
+        }
     }
+
+    #[napi(catch_unwind)]
+    pub fn fail(&self, request: RequestId, message: String, is_synchronous: bool, is_full: bool) {
+        let error = MachineError::new(message);
+        let error = if is_synchronous { error.synchronous() } else { error };
+        if let Some(request) = self.request(request) {
+            request.fail(error, if is_full { Code::NoSpace } else { Code::Io });
+        }
+    }
+
+    /// `destroy` of a state machine has ended.
+    #[napi(catch_unwind)]
+    pub fn destroyed(&self, guard: RequestId) {
+        self.mailbox.guards.take(guard as u64);
+    }
+}
+
+impl Bridge {
+    fn host(&self, id: HostId) -> Arc<Host> {
+        Arc::new(Host { mailbox: self.mailbox.clone(), id, guard: Default::default() })
+    }
+
+    fn request(&self, request: RequestId) -> Option<Request> {
+        self.mailbox.requests.take(request as u64)
+    }
+
+    fn proposer(&self, group: Js, limits: Limits) -> Result<Arc<Proposer>> {
+        let (timeout, is_cancellable) = limits.unwrap_or((Js(Value::Nothing), false));
+        let (group, timeout) = (group.read("this")?, timeout.read("timeout")?);
+        Ok(Arc::new(Proposer { group, mailbox: self.mailbox.clone(), timeout, is_cancellable }))
+    }
+
+    fn unless_refused<T>(&self, call: CallId, result: Result<T>) -> Option<T> {
+        result.map_err(|error| self.mailbox.post(Item::Settled(call, Err(error)))).ok()
+    }
+}
+
+fn log_record(record: LogRecord) -> Js {
+    let fields = record.fields.into_iter().map(|(name, text)| (name, Value::Text(text)));
+    Js(map([
+        ("level", Value::Number(record.level as i128)),
+        ("target", Value::Text(record.target.into())),
+        ("line", Value::Number(record.line.into())),
+        ("message", Value::Text(record.message)),
+        ("fields", map(fields)),
+    ]))
 }

@@ -9,21 +9,36 @@
 use std::ffi::c_void;
 use std::ptr;
 
+use libraft::machine::AppliedEntry;
+use libraft::Completion;
 use napi::bindgen_prelude::{ArrayBuffer, FromNapiValue};
 use napi::{check_status, sys, Env, Error, Result};
 
 /// One line of the table. For an entry, `call` is the version of the state machine, which fits.
+#[derive(Default)]
 pub struct Row<'a> {
-    pub index: u64,
-    pub term: u64,
-    pub call: u32,
-    pub bytes: &'a [u8],
+    index: u64,
+    term: u64,
+    call: u32,
+    bytes: &'a [u8],
 }
 
-pub fn array_buffer<'env, 'a>(
+impl Row<'_> {
+    pub fn of_entry(entry: &AppliedEntry) -> Row<'_> {
+        let call = entry.machine_version as u32;
+        Row { index: entry.index, term: entry.term, call, bytes: &entry.data }
+    }
+
+    pub fn of_completion(call: u32, done: &Completion) -> Row<'_> {
+        Row { index: done.index, term: done.term, call, bytes: &done.result }
+    }
+}
+
+/// The number of rows, and their block.
+pub fn pack<'env, 'a>(
     env: &'env Env,
     rows: impl ExactSizeIterator<Item = Row<'a>> + Clone,
-) -> Result<ArrayBuffer<'env>> {
+) -> Result<(u32, ArrayBuffer<'env>)> {
     let count = rows.len();
     let total: usize = rows.clone().map(|row| row.bytes.len()).sum();
     if u32::try_from(total).is_err() {
@@ -32,7 +47,7 @@ pub fn array_buffer<'env, 'a>(
     let offsets_at = count * 16;
     let calls_at = offsets_at + (count + 1) * 4;
     let bytes_at = calls_at + count * 4;
-    filled(env, bytes_at + total, |buffer| {
+    let block = filled(env, bytes_at + total, |buffer| {
         let mut end = bytes_at;
         put(buffer, offsets_at, &0u32.to_le_bytes());
         for (position, row) in rows.enumerate() {
@@ -44,7 +59,8 @@ pub fn array_buffer<'env, 'a>(
             let offset = (end - bytes_at) as u32;
             put(buffer, offsets_at + (position + 1) * 4, &offset.to_le_bytes());
         }
-    })
+    })?;
+    Ok((count as u32, block))
 }
 
 fn put(buffer: &mut [u8], at: usize, bytes: &[u8]) {
@@ -52,7 +68,7 @@ fn put(buffer: &mut [u8], at: usize, bytes: &[u8]) {
 }
 
 /// An `ArrayBuffer` of JavaScript's own memory, zeroed, then filled.
-pub fn filled<'env>(
+fn filled<'env>(
     env: &'env Env,
     length: usize,
     fill: impl FnOnce(&mut [u8]),

@@ -1,34 +1,32 @@
-//! Passes the library's requests to a state machine in JavaScript. Every callback only puts an item
-//! into the mailbox, so all of them are quick. The answers come later, from JavaScript's thread.
+//! State machines and their factories in JavaScript. Each callback here only posts a request, so
+//! all of them are quick.
 
-use std::sync::{mpsc, Arc};
+use std::sync::Arc;
 
-use libraft::machine::{
-    MachineError, MachineKind, MachineResult, Reply, Request, RequestHandler, Saved, SnapshotSaver,
-    SnapshotWriter, StateGuard,
-};
-use libraft::{Machine, Result};
+use libraft::catalog::{CatalogGroup, DeferredFactory};
+use libraft::machine::{AnyReply, Argument, MachineError, MachineKind, Reply, Request};
+use libraft::machine::{RequestHandler, Saved, SnapshotSaver, SnapshotWriter, StateGuard};
+use libraft::{Error, GroupOptions, Machine};
+use libraft_shared::{Language, Value};
 
-use crate::mailbox::{Item, Mailbox};
-use crate::options::invalid;
-use crate::request::MachineRequest;
+use crate::mailbox::Arguments;
+use crate::request::{Host, Waiter};
 use crate::stream;
 
-/// Identifies a state machine in JavaScript.
-pub type HostId = u32;
-
 pub struct JsMachine {
-    mailbox: Arc<Mailbox>,
-    host: HostId,
+    host: Arc<Host>,
     kind: MachineKind,
 }
 
 impl JsMachine {
-    /// `MachineDropped` follows exactly once, even if this fails.
-    pub fn start(mailbox: Arc<Mailbox>, host: HostId, kind_name: &str) -> Result<Machine> {
-        let mut machine = JsMachine { mailbox, host, kind: Default::default() };
-        machine.kind = kind(kind_name).map_err(|error| invalid(error.message))?;
-        Ok(Machine::deferred(machine))
+    /// `lib/machine-host.ts` has checked `kind`.
+    pub fn deferred(host: Arc<Host>, kind: &str) -> Machine {
+        let kind = match kind {
+            "concurrent" => MachineKind::Concurrent,
+            "on-disk" => MachineKind::OnDisk,
+            _ => MachineKind::InMemory,
+        };
+        Machine::deferred(JsMachine { host, kind })
     }
 }
 
@@ -41,67 +39,60 @@ impl RequestHandler for JsMachine {
         true
     }
 
-    fn on_stop(&mut self, guard: StateGuard) {
-        self.mailbox.keep_guard(self.host, guard);
-    }
-
     fn handle(&mut self, request: Request) {
-        let request = match request {
-            Request::SaveSnapshot(writer, reply) => {
-                let is_comparison = writer.is_comparison();
-                stream::save(self.mailbox.clone(), writer, reply.without_proof()).map(|commands| {
-                    MachineRequest::Save { is_comparison, prepared: None, commands }
-                })
+        match request.into_parts() {
+            (_, Argument::Entries(entries), reply) => {
+                self.host.post("apply", Arguments::Entries(entries), Waiter::Reply(reply));
             }
-            Request::RestoreSnapshot(reader, reply) => {
-                let info = reader.info();
-                stream::restore(self.mailbox.clone(), reader, reply)
-                    .map(|commands| MachineRequest::Restore { info, commands })
+            (_, Argument::Writer(writer), AnyReply::Done(reply)) => {
+                stream::save(&self.host, writer, Value::Nothing, reply);
             }
-            request => Some(MachineRequest::Other(request)),
-        };
-        if let Some(request) = request {
-            self.mailbox.post(Item::Requested(self.host, request));
+            (_, Argument::Reader(reader), AnyReply::Done(reply)) => {
+                stream::restore(&self.host, reader, reply);
+            }
+            (kind, _, reply) => {
+                self.host.ask(Language::Node.spell(kind.name()), Vec::new(), Waiter::Reply(reply));
+            }
         }
     }
+
+    fn on_stop(&mut self, guard: StateGuard) {
+        self.host.ask("stop", Vec::new(), Waiter::None);
+        *self.host.guard.lock() = Some(guard);
+    }
 }
 
-impl Drop for JsMachine {
+/// A prepared snapshot. JavaScript keeps it under `key` until this is dropped.
+pub struct View {
+    pub host: Arc<Host>,
+    pub key: Value,
+}
+
+impl SnapshotSaver for View {
+    fn save(&mut self, writer: Box<dyn SnapshotWriter>, reply: Reply<Saved>) {
+        stream::save(&self.host, writer, self.key.clone(), reply.without_proof());
+    }
+}
+
+impl Drop for View {
     fn drop(&mut self) {
-        self.mailbox.post(Item::MachineDropped(self.host));
+        self.host.ask("releaseSnapshot", vec![self.key.clone()], Waiter::None);
     }
 }
 
-/// A prepared view of the state. JavaScript keeps it under this number until this is dropped.
-pub struct Prepared {
-    pub mailbox: Arc<Mailbox>,
-    pub host: HostId,
-    pub number: u32,
-}
+pub struct JsFactory(pub Arc<Host>);
 
-impl SnapshotSaver for Prepared {
-    fn save(&mut self, mut writer: Box<dyn SnapshotWriter>, reply: Reply<Saved>) {
-        let (commands, receiver) = mpsc::channel();
-        let (is_comparison, prepared) = (writer.is_comparison(), Some(self.number));
-        let request = MachineRequest::Save { is_comparison, prepared, commands };
-        self.mailbox.post(Item::Requested(self.host, request));
-        let saved = stream::write_all(&self.mailbox, &receiver, &mut *writer);
-        reply.send(saved.map(|()| writer.finish()));
+impl DeferredFactory for JsFactory {
+    fn request_start(&self, group: CatalogGroup, reply: Reply<(GroupOptions, Machine)>) {
+        self.0.ask("start", vec![group.into()], Waiter::Start(reply));
+    }
+
+    fn request_delete(&self, group: CatalogGroup, reply: Reply<()>) {
+        self.0.ask("delete", vec![group.into()], Waiter::Reply(AnyReply::Done(reply)));
     }
 }
 
-impl Drop for Prepared {
-    fn drop(&mut self) {
-        self.mailbox.post(Item::SnapshotReleased(self.host, self.number));
-    }
-}
-
-/// The kind with this name in JavaScript.
-fn kind(name: &str) -> MachineResult<MachineKind> {
-    match name {
-        "in-memory" => Ok(MachineKind::InMemory),
-        "concurrent" => Ok(MachineKind::Concurrent),
-        "on-disk" => Ok(MachineKind::OnDisk),
-        other => Err(MachineError::new(format!("there is no kind of state machine '{other}'"))),
-    }
+/// For a callback that has returned something invalid.
+pub fn machine_error(error: Error) -> MachineError {
+    MachineError::new(format!("its result is invalid: {}", Language::Node.message(&error)))
 }

@@ -1,78 +1,102 @@
-//! Requests to a state machine, and those that JavaScript has not answered yet.
+//! The program's objects that have callbacks, and the requests to call them.
 
-use std::io;
+use std::sync::mpsc::Sender;
+use std::sync::Arc;
 
-use libraft::machine::{AnyReply, MachineError, MachineResult, Request, SnapshotInfo, StateGuard};
-use libraft::{Code, Error, Result};
+use libraft::lock::Mutex;
+use libraft::machine::{AnyReply, MachineError, Opened, Reply, StateGuard};
+use libraft::{Code, Error, GroupOptions, Machine, Result};
+use libraft_shared::Value;
 
-use crate::catalog::FactoryReply;
-use crate::connector::ConnectorReply;
-use crate::storage::{Answer, StorageReply};
-use crate::stream::{Command, Commands};
+use crate::machine::{machine_error, View};
+use crate::mailbox::{Arguments, Item, Mailbox};
+use crate::stream::Stream;
+use crate::value::Js;
 
-/// A request to a state machine in JavaScript, which answers it once.
-pub enum MachineRequest {
-    /// Save the state, or the prepared view with this number.
-    Save {
-        is_comparison: bool,
-        prepared: Option<u32>,
-        commands: Commands,
-    },
-    Restore {
-        info: SnapshotInfo,
-        commands: Commands,
-    },
-    /// A request that needs no transfer.
-    Other(Request),
-}
-
-/// The number of an unanswered request. A number of JavaScript represents it exactly.
+// A number of JavaScript represents these exactly.
+pub type HostId = i64;
 pub type RequestId = i64;
 
-/// A request to a state machine, a storage, a connector or a factory that JavaScript has not
-/// answered yet. Dropping it reports a failure.
-pub enum Unanswered {
+/// A state machine, a factory or a storage in JavaScript. Each request holds its host, so that is
+/// dropped only after its last callback has ended.
+pub struct Host {
+    pub mailbox: Arc<Mailbox>,
+    pub id: HostId,
+    /// Protects the files of a stopped state machine until its `destroy` has ended.
+    pub guard: Mutex<Option<StateGuard>>,
+}
+
+impl Host {
+    pub fn ask(self: &Arc<Host>, method: &'static str, arguments: Vec<Value>, waiter: Waiter) {
+        self.post(method, Arguments::Values(arguments), waiter);
+    }
+
+    pub fn post(self: &Arc<Host>, method: &'static str, arguments: Arguments, waiter: Waiter) {
+        self.mailbox.post(Item::Request(Request { waiter, host: self.clone(), method }, arguments));
+    }
+}
+
+impl Drop for Host {
+    fn drop(&mut self) {
+        self.mailbox.post(Item::Dropped(self.id, self.guard.lock().take()));
+    }
+}
+
+/// A callback that JavaScript has yet to answer. Dropping it is an asynchronous failure.
+pub struct Request {
+    pub waiter: Waiter,
+    pub host: Arc<Host>,
+    pub method: &'static str,
+}
+
+/// What waits for the answer to a request.
+pub enum Waiter {
     Reply(AnyReply),
-    Stream(Commands),
-    Storage(StorageReply),
-    Connector(ConnectorReply),
-    Factory(FactoryReply),
-    /// Answered when a factory's `delete` has ended, even if its call was abandoned.
-    Guard(StateGuard),
+    Stream(Stream),
+    Start(Reply<(GroupOptions, Machine)>),
+    Storage(Sender<Result<Js>>),
+    None,
 }
 
-impl Unanswered {
-    /// Reports success for a request whose answer has no value.
-    pub fn done(self) {
-        match self {
-            Unanswered::Reply(AnyReply::Done(reply)) => reply.send(Ok(())),
-            Unanswered::Stream(commands) => finish(&commands, Ok(())),
-            Unanswered::Storage(reply) => answer(&reply, Ok(Answer::Done)),
-            Unanswered::Factory(FactoryReply::Delete(reply)) => drop(reply.send(Ok(()))),
-            Unanswered::Guard(guard) => drop(guard),
-            other => other.fail("the callback did not return what it must"),
+impl Request {
+    /// `apply` and a factory's `start` have answers of their own.
+    pub fn answer(self, value: Js) {
+        match self.waiter {
+            Waiter::Reply(AnyReply::Opened(reply)) => {
+                reply.send(value.read("applied_index").map(Opened::new).map_err(machine_error));
+            }
+            Waiter::Reply(AnyReply::Prepared(reply)) => {
+                reply.send(Ok(Box::new(View { host: self.host, key: value.0 })));
+            }
+            Waiter::Reply(AnyReply::Done(reply)) => reply.send(Ok(())),
+            Waiter::Stream(stream) => stream.finish(Ok(())),
+            Waiter::Storage(sender) => drop(sender.send(Ok(value))),
+            Waiter::Reply(AnyReply::Applied(_)) | Waiter::Start(_) | Waiter::None => (),
         }
     }
 
-    pub fn fail(self, message: &str) {
-        let error = MachineError::new(message);
-        match self {
-            Unanswered::Reply(reply) => reply.fail(error),
-            Unanswered::Stream(commands) => finish(&commands, Err(error)),
-            Unanswered::Storage(reply) => answer(&reply, Err(Error::rejected(Code::Io, message))),
-            Unanswered::Factory(reply) => reply.fail(error),
-            Unanswered::Guard(guard) => drop(guard),
-            Unanswered::Connector(reply) => drop(reply.send(Err(io::Error::other(message)))),
+    /// Only the failure of a storage has a `code`.
+    pub fn fail(self, error: MachineError, code: Code) {
+        match self.waiter {
+            Waiter::Reply(reply) => reply.fail(error),
+            Waiter::Stream(stream) => stream.finish(Err(error)),
+            Waiter::Start(reply) => reply.send(Err(error)),
+            Waiter::Storage(sender) => drop(sender.send(Err(Error::rejected(code, error.message)))),
+            Waiter::None => (),
         }
     }
-}
 
-/// Sending fails only if the thread of the transfer is gone, and then the library knows already.
-fn finish(commands: &Commands, result: MachineResult<()>) {
-    let _ = commands.send(Command::Finish(result));
-}
+    /// Fails a request that has never begun.
+    pub fn refuse(self) {
+        let message = "the group has stopped, or its JavaScript environment has ended";
+        self.fail(MachineError::new(message).synchronous(), Code::Closed);
+    }
 
-/// The thread of the library that made the call waits for this answer, and for no other.
-pub fn answer(reply: &StorageReply, result: Result<Answer>) {
-    let _ = reply.send(result);
+    pub fn is_cancelled(&self) -> bool {
+        match &self.waiter {
+            Waiter::Reply(reply) => reply.cancellation().is_cancelled(),
+            Waiter::Stream(stream) => stream.cancellation.is_cancelled(),
+            _ => false,
+        }
+    }
 }

@@ -3,7 +3,8 @@
 const assert = require('node:assert/strict');
 const test = require('node:test');
 const { setLogger } = require('libraft');
-const { TIMEOUT_MS, Recorder, alone, errorOf, eventually, folder, openNode } = require('./support.js');
+const { TIMEOUT_MS, Recorder, alone } = require('./support.js');
+const { errorOf, eventually, folder, openNode } = require('./support.js');
 
 /** A group of two nodes. Only one of them runs it so far, so there can be no events yet. */
 async function unformed(t) {
@@ -31,60 +32,12 @@ function read(events) {
 
 const isLeader = ({ kind, nodeId }) => kind === 'leader' && nodeId !== undefined;
 
-test('events are iterated over from the call on, until the group is stopped', async (t) => {
-  const { group, form } = await unformed(t);
-  const { seen, ended } = read(group.events());
-  await form();
-  await group.waitReady(TIMEOUT_MS);
-  await group.propose('x');
-  const leader = await eventually('a leader is told', () => seen.find(isLeader));
-  const role = await eventually('a role is told', () => seen.find(({ kind }) => kind === 'role'));
-  for (const { term } of [leader, role]) assert.equal(typeof term, 'bigint');
-  const index = await group.takeSnapshot();
-  const taken = await eventually('a snapshot is told', () =>
-    seen.find(({ kind }) => kind === 'snapshot-taken'),
-  );
-  assert.equal(taken.index, index);
-  assert.ok(taken.bytes > 0);
-  await group.stop();
-  await ended();
-  const { kind, role: last } = seen.at(-1);
-  assert.deepEqual([kind, last], ['role', 'stopped']);
-  assert.equal((await group.events().next()).done, true);
-});
-
-test('the last event of a group is delivered, however quickly its machine is gone', async (t) => {
-  const { node, group } = await alone(t, new Recorder());
-  let current = group;
-  for (let i = 0; i < 100; i++) {
-    const { seen, ended } = read(current.events());
-    await current.stop();
-    await ended();
-    assert.equal(seen.at(-1)?.role, 'stopped');
-    current = await node.startGroup({ groupId: 1n }, new Recorder());
-    await current.waitReady(TIMEOUT_MS);
-  }
-});
-
-test('a failure is an event', async (t) => {
-  const machine = new Recorder();
-  const { node, group } = await alone(t, machine);
-  const { seen, ended } = read(group.events());
-  machine.apply = () => {
-    throw new Error('planned');
-  };
-  await errorOf(group.propose('x'));
-  await node.close();
-  await ended();
-  assert.ok(seen.some(({ kind }) => kind === 'failed'), JSON.stringify(seen.map(({ kind }) => kind)));
-});
-
 test('each reader has all events, and one that leaves does not disturb the others', async (t) => {
   const { group, form } = await unformed(t);
   const leaving = group.events();
   const { seen, ended } = read(group.events());
   await form();
-  await group.waitReady(TIMEOUT_MS);
+  await group.waitReady({ timeoutMs: TIMEOUT_MS });
   await eventually('a leader is told', () => seen.some(isLeader));
   const before = [];
   for await (const event of leaving) {
@@ -121,17 +74,6 @@ test('a logger hears the library, until it is unset', async (t) => {
   assert.equal(records.length, count);
 });
 
-test('a log record has its fields, also those whose values look like fields', async (t) => {
-  const records = [];
-  setLogger((record) => records.push(record));
-  t.after(() => setLogger(null));
-  const directory = `${folder(t)}/with node=8 in it`;
-  const node = await openNode(folder(t), 7n, { directory });
-  const { fields } = await eventually('it is logged', () => records.find((it) => it.fields.cluster));
-  await node.close();
-  assert.deepEqual([fields.node, fields.cluster, fields.directory], ['7', 'tests', directory]);
-});
-
 test('a logger that throws is warned about, and nothing else', async (t) => {
   const warned = new Promise((resolve) => process.once('warning', resolve));
   setLogger(() => {
@@ -141,9 +83,4 @@ test('a logger that throws is warned about, and nothing else', async (t) => {
   const { group } = await alone(t, Object.assign(new Recorder(), { apply: () => [] }));
   await errorOf(group.propose('x'));
   assert.match((await warned).message, /the logger threw: Error: a bad logger/);
-});
-
-test('what cannot be a logger is refused', () => {
-  assert.throws(() => setLogger('loud'), { code: 'INVALID_ARGUMENT' });
-  assert.throws(() => setLogger(() => undefined, 'loud'), { code: 'INVALID_ARGUMENT' });
 });

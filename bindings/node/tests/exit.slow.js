@@ -1,94 +1,171 @@
 'use strict';
 
-// How a program with an open node may end: the cases are in tests/conformance/drivers/node/exit.js.
+// What keeps a program alive, how it ends, and what stays behind.
 
 const assert = require('node:assert/strict');
-const { spawn, spawnSync } = require('node:child_process');
+const { execFile, spawnSync } = require('node:child_process');
 const { once } = require('node:events');
+const { readdirSync } = require('node:fs');
 const { join } = require('node:path');
-const { createInterface } = require('node:readline');
 const test = require('node:test');
-const { Node } = require('libraft');
-const { TIMEOUT_MS, ROOT, folder, startAlone } = require('./support.js');
+const { Worker } = require('node:worker_threads');
+const { Node, Store } = require('libraft');
+const { TIMEOUT_MS, MemoryStorage, Recorder, cleanup, collectGarbage, errorOf } = require('./support.js');
+const { eventually, folder, libraryThreads, openNode, openStore, startAlone, storeOptions } = require('./support.js');
 
-const DRIVERS = join(ROOT, 'tests/conformance/drivers/node');
-const { LedgerMachine } = require(join(DRIVERS, 'machine.js'));
+const WATCH = `const watch = await store.watch({ key: 'k' });`;
 
-const CODES = {
-  close: 0,
-  forgot: 0,
-  exception: 1,
-  apply_error: 0,
-  save_error: 0,
-  restore_error: 0,
-  close_in_callback: 0,
-  exit_under_load: 3,
-  exit_in_thread: 3,
-  shutdown_in_callback: 0,
-  shutdown_pending: 0,
-  shutdown_completions: 0,
-  worker_end: 0,
-  worker_terminate: 0,
-};
+/** A program that opens the store in `path`, counts its run, and then runs the code in `rest`. */
+function program(path, rest) {
+  return `
+    const { Store } = require(${JSON.stringify(join(__dirname, '..'))});
+    const { parentPort } = require('node:worker_threads');
+    (async () => {
+      const store = await Store.open(${JSON.stringify(storeOptions(path))});
+      await store.increment('runs');
+      ${rest}
+    })();`;
+}
 
-/** Runs a case; resolves to its lines, and how it ended. */
-async function run(name, directory, onLine = () => undefined) {
-  const args = [join(DRIVERS, 'driver.js'), 'exit', name, directory];
-  const child = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'pipe'] });
-  const timer = setTimeout(() => child.kill('SIGABRT'), TIMEOUT_MS);
-  const ended = once(child, 'close');
-  const lines = [];
-  let errors = '';
-  child.stderr.on('data', (data) => (errors += data));
-  createInterface({ input: child.stdout }).on('line', (line) => {
-    lines.push(line);
-    onLine(child, line);
+/** Resolves to the exit code or signal of a process, and its output. */
+function run(text) {
+  return new Promise((resolve) => {
+    execFile(process.execPath, ['-e', text], { timeout: TIMEOUT_MS }, (error, stdout, stderr) =>
+      resolve([error?.signal ?? error?.code ?? 0, stdout + stderr]),
+    );
   });
-  const [code, signal] = await ended;
-  clearTimeout(timer);
-  return { lines, errors, code, signal };
 }
 
-/** Every count that was acknowledged must be there. */
-async function assertKept(directory, lines) {
-  const counts = lines.filter((line) => line.startsWith('acknowledged '));
-  const acknowledged = counts.map((line) => Number(line.split(' ')[1]));
-  acknowledged.forEach((count, i) => assert.equal(count, i + 1));
-  const node = await Node.open({ cluster: 'exit', nodeId: 1n, directory, tickMs: 20 });
-  const machine = new LedgerMachine({ machine: 'memory' });
-  await startAlone(node, machine);
-  assert.ok(Number(machine.ledger.count) >= acknowledged.length);
-  await node.close();
-  return acknowledged.length;
-}
+test('a program ends although it has an open store, a lock, a lease or an idle watch', async (t) => {
+  const path = folder(t);
+  const cases = [
+    ['', 0],
+    [`(await store.lock('a')).signal.onabort = () => undefined; await store.lease(9000);`, 0],
+    [WATCH, 0],
+    [`${WATCH} for await (const event of watch.unref());`, 0],
+    [`${WATCH} watch.next(); await store.get('k'); watch.unref();`, 0],
+    [`store.ref().ref().unref();`, 0],
+    [`await store.ref().close(); store.ref();`, 0],
+    [
+      `(await store.lock('b')).lost(); store.lock('b'); ${WATCH} watch.next();
+       for (let i = 0; i < 100; i++) store.put('load', 'x');
+       await store.get('k');
+       process.exit(3);`,
+      3,
+    ],
+  ];
+  for (const [rest, code] of cases) {
+    assert.deepEqual(await run(program(path, rest)), [code, ''], rest);
+  }
+  const store = await openStore(t, path);
+  assert.equal(Number((await store.get('runs')).value), cases.length);
+});
 
-for (const [name, expected] of Object.entries(CODES)) {
-  test(`a program ends as it should, and keeps what was acknowledged: ${name}`, async (t) => {
-    const directory = join(folder(t), 'data');
-    const { lines, errors, code, signal } = await run(name, directory);
-    assert.deepEqual([code, signal], [expected, null], errors);
-    assert.ok(lines.includes('ending'));
-    const failed = lines.filter((line) => /^(failed|closed)/.test(line)).map((line) => line.split(' '));
-    if (name.endsWith('_error')) {
-      const [, failure, message] = failed[0];
-      assert.equal(failure, name.replace('error', 'failed').toUpperCase());
-      assert.match(Buffer.from(message, 'hex').toString(), /planned failure of \w+\n\s+at /);
-      // A call has reported the failure, so close does not report it again.
-      assert.deepEqual(failed[1], ['closed', 'OK']);
+test('a program stays alive while it waits for the store, or has called ref', async (t) => {
+  const path = folder(t);
+  // This timer does not keep the process alive, so it fires only if something else does.
+  const later = (code) => `setTimeout(() => { console.log('alive'); ${code}; }, 300).unref();`;
+  for (const rest of [
+    `${WATCH} ${later('store.put("k", "")')} await watch.next();`,
+    `${WATCH} ${later('watch.close()')} watch.unref().next(); watch.ref();`,
+    `const lock = await store.lock('a'); ${later('lock.unlock()')} await lock.lost();`,
+    `const lock = await store.lock('b'); ${later('lock.unlock()')} await store.lock('b');`,
+    `store.ref(); ${later('store.close()')}`,
+  ]) {
+    assert.deepEqual(await run(program(path, rest)), [0, 'alive\n'], rest);
+  }
+});
+
+test('another thread takes over when the worker that runs the node is terminated', async (t) => {
+  const path = folder(t);
+  const rest = `
+    (await store.watch({ key: 'k' })).next();
+    parentPort.postMessage((await store.lock('l', { ttlMs: 2000 })).token);
+    store.lock('l', { ttlMs: 2000 });
+    for (;;) await store.put('load', 'x');`;
+  const worker = new Worker(program(path, rest), { eval: true });
+  cleanup(t, () => worker.terminate());
+  const [token] = await once(worker, 'message');
+  const store = await openStore(t, path);
+  assert.throws(() => store.group, { code: 'NOT_FOUND' });
+  const changed = (await store.watch({ key: 'runs' })).next();
+  const locked = store.lock('l');
+  await worker.terminate();
+  assert.equal(await store.increment('runs', 1, { idempotencyKey: 'main' }), 2n);
+  assert.equal(String((await changed).value.item.value), '2');
+  assert.equal(store.group.status().role, 'leader');
+  assert.ok((await locked).token > token);
+});
+
+test('stores come and go, and no thread, file or object of theirs stays', async (t) => {
+  const options = storeOptions(folder(t));
+  const files = () => collectGarbage().then(() => readdirSync('/proc/self/fd').length);
+  const cycle = async (i) => {
+    const [store, second] = [await Store.open(options), await Store.open(options)];
+    const [lock, lease] = [await store.lock(`l${i}`), await second.lease(60_000)];
+    const watch = await second.watch({ key: 'k' });
+    const events = store.group.events();
+    const waits = Promise.allSettled([watch.next(), second.lock(`l${i}`), events.next()]);
+    const objects = [store, second, store.group, watch, lock.signal, lease.signal];
+    await second.close();
+    await store.close();
+    await waits;
+    return objects.map((object) => new WeakRef(object));
+  };
+  await cycle(0);
+  const [before, references] = [await files(), []];
+  for (let i = 1; i <= 20; i++) references.push(...(await cycle(i)));
+  await eventually('no thread is left', () => libraryThreads() === 0);
+  await eventually('no file is left', async () => (await files()) <= before);
+  await eventually('no object is left', async () => {
+    await collectGarbage();
+    return references.every((reference) => reference.deref() === undefined);
+  });
+});
+
+test('a worker may end, or be terminated, while its storage is asked', async (t) => {
+  const path = folder(t);
+  const program = (directory, method, rest) => `
+    const { parentPort } = require('node:worker_threads');
+    const { Node } = require(${JSON.stringify(join(__dirname, '..'))});
+    const never = () => new Promise(() => undefined);
+    const snapshotStorage = { put: never, get: never, remove: never, list: () => [] };
+    snapshotStorage.${method} = () => { ${rest} return never(); };
+    const machine = { apply() {}, saveSnapshot: (writable) => void writable.write('x'), restoreSnapshot() {} };
+    (async () => {
+      const node = await Node.open({
+        cluster: 'tests', nodeId: 1n, directory: ${JSON.stringify(directory)}, tickMs: 20, snapshotStorage,
+      });
+      const initialMembers = [{ nodeId: 1n, address: '127.0.0.1:0' }];
+      const group = node.startGroup({ groupId: 1n, initialMembers }, machine);
+      await group.waitReady({ timeoutMs: ${TIMEOUT_MS} });
+      await group.propose('x');
+      await group.takeSnapshot();
+    })();`;
+  for (const method of ['list', 'put']) {
+    for (const rest of ['process.exit(0);', `parentPort.postMessage('asked');`]) {
+      const directory = join(path, `${method}-${rest.length}`);
+      const worker = new Worker(program(directory, method, rest), { eval: true });
+      await once(worker, rest.startsWith('process') ? 'exit' : 'message');
+      await worker.terminate();
+      await eventually('no thread waits for it', () => libraryThreads() === 0);
+      await (await Node.open({ cluster: 'tests', nodeId: 1n, directory })).close();
     }
-    // The entry that fails in apply would also stop the next node.
-    if (name !== 'apply_error') assert.ok((await assertKept(directory, lines)) >= 100);
-  });
-}
+  }
+});
 
-test('what was acknowledged outlives SIGKILL', async (t) => {
-  const directory = join(folder(t), 'data');
-  let acknowledged = 0;
-  const { lines, signal } = await run('kill', directory, (child, line) => {
-    if (line.startsWith('acknowledged') && ++acknowledged === 500) child.kill('SIGKILL');
-  });
-  assert.equal(signal, 'SIGKILL');
-  assert.ok((await assertKept(directory, lines)) >= 500);
+test('a call of a storage that delays the close is aborted', async (t) => {
+  const snapshotStorage = new MemoryStorage();
+  const node = await openNode(folder(t), 1n, { snapshotStorage });
+  const group = await startAlone(node, new Recorder());
+  await group.propose('a');
+  let aborted;
+  snapshotStorage.put = (name, data, signal) => (aborted = once(signal, 'abort'));
+  const taken = errorOf(group.takeSnapshot());
+  await eventually('the storage is called', () => aborted !== undefined);
+  await Promise.all([node.close(), taken]);
+  await eventually('the call has ended', () => libraryThreads() === 0);
+  await aborted;
 });
 
 test('the process exits while callbacks of the catalog run, and others are due', async (t) => {
@@ -100,7 +177,7 @@ test('the process exits while callbacks of the catalog run, and others are due',
       const initialMembers = [{ nodeId: 1, address: '127.0.0.1:0' }];
       let calls = 0;
       const start = () => (++calls === 3 ? process.exit(3) : new Promise(() => undefined));
-      const catalog = await node.startCatalog({ groupId: 1, initialMembers }, { start, delete() {} });
+      const catalog = node.startCatalog({ groupId: 1, initialMembers }, { start, delete() {} });
       // This runs after the library's own listener, which gives up a close that hangs. Only a close
       // that has ended has removed the socket.
       process.on('exit', () => console.log(fs.readdirSync(process.argv[1]).filter(isSocket).length));

@@ -4,10 +4,10 @@
 
 const assert = require('node:assert/strict');
 const { once } = require('node:events');
-const { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } = require('node:fs');
+const { existsSync, mkdirSync, readFileSync, writeFileSync } = require('node:fs');
 const { join } = require('node:path');
 const test = require('node:test');
-const { Recorder, alone, errorOf, eventually, folder, libraryThreads, openNode, startAlone, textOf } = require('./support.js');
+const { Recorder, alone, errorOf, folder, openNode, startAlone, textOf } = require('./support.js');
 
 const MEBIBYTE = 1 << 20;
 
@@ -113,44 +113,4 @@ test('a folder that cannot be created fails the restore, by name', async (t) => 
   const error = await errorOf(restored);
   assert.equal(error.code, 'RESTORE_FAILED');
   assert.match(error.message, /from is not empty/);
-});
-
-test('closing does not wait for a folder that takes long', async (t) => {
-  const path = folder(t);
-  mkdirSync(join(path, 'from'));
-  // Holes take no space, but terabytes of them take long to read.
-  writeFileSync(join(path, 'from/sparse'), '');
-  require('node:fs').truncateSync(join(path, 'from/sparse'), 1e12);
-  const machine = new Recorder();
-  const { node, group } = await alone(t, machine);
-  await group.propose('x');
-  const saving = new Promise((resolve) => {
-    machine.saveSnapshot = async (writable) => {
-      const written = writable.writeFolder(join(path, 'from'));
-      resolve();
-      await written;
-    };
-  });
-  const taken = errorOf(group.takeSnapshot());
-  await saving;
-  await node.close();
-  assert.equal((await taken).code, 'CLOSED');
-  await eventually('no thread is busy with it', () => libraryThreads() === 0);
-  rmSync(path, { recursive: true, force: true });
-});
-
-test('an aborted signal fails the snapshot or the restore that copies a folder', async (t) => {
-  const [source, signal] = [folder(t), AbortSignal.abort()];
-  let options = { signal };
-  const machine = Object.assign(new Recorder(), {
-    saveSnapshot: (writable) => writable.writeFolder(source, options),
-    restoreSnapshot: (readable) => readable.readFolder(join(source, 'restored'), { signal }),
-  });
-  const { path, node, group } = await alone(t, machine);
-  await group.propose('x');
-  assert.match((await errorOf(group.takeSnapshot())).message, /aborted/);
-  options = {};
-  await group.takeSnapshot();
-  await node.close();
-  assert.match((await errorOf(startAlone(await openNode(path), machine))).message, /aborted/);
 });

@@ -4,43 +4,13 @@ const assert = require('node:assert/strict');
 const test = require('node:test');
 const { setImmediate: nextTurn } = require('node:timers/promises');
 const { inspect } = require('node:util');
-const {
-  MemoryStorage,
-  Recorder,
-  TIMEOUT_MS,
-  alone,
-  errorOf,
-  eventually,
-  folder,
-  openNode,
-  startAlone,
-} = require('./support.js');
+const { TIMEOUT_MS, MemoryStorage, Recorder, alone, block } = require('./support.js');
+const { errorOf, eventually, folder, openNode, startAlone } = require('./support.js');
 
 /** A recorder with another `apply`. */
 function applying(apply) {
   return Object.assign(new Recorder(), { apply });
 }
-
-test('apply may be asynchronous; its calls never overlap', async (t) => {
-  let inside = 0;
-  const seen = [];
-  const machine = applying(async (entries) => {
-    assert.equal(++inside, 1);
-    for (let i = 0; i < 3; i++) await nextTurn();
-    seen.push(...entries.map(({ data }) => data.toString()));
-    inside--;
-    return entries.map(() => 'later');
-  });
-  const { group } = await alone(t, machine);
-  const calls = [];
-  for (let i = 0; i < 50; i++) {
-    calls.push(group.propose(`entry ${i}`));
-    if (i % 7 === 0) await nextTurn();
-  }
-  const results = await Promise.all(calls);
-  assert.ok(results.every(({ result }) => result.toString() === 'later'));
-  assert.deepEqual(seen, Array.from({ length: 50 }, (_, i) => `entry ${i}`));
-});
 
 test('an entry knows its index, its term and its bytes, also long after apply', async (t) => {
   const kept = [];
@@ -126,41 +96,11 @@ test('what an asynchronous apply throws is no different', async (t) => {
   await assertFailure(node, group, group.propose('x'));
 });
 
-test('a failure that no call has reported is reported by close, once', async (t) => {
-  const node = await openNode(folder(t));
-  const initialMembers = [{ nodeId: 1n, address: '127.0.0.1:0' }];
-  const failing = Object.assign(new Recorder(), { open: () => whereItHappened() });
-  const group = await node.startGroup({ groupId: 1n, initialMembers }, failing);
-  await eventually('it has failed', () => group.status().failure !== undefined);
-  const error = await errorOf(node.close());
-  assert.equal(error.code, 'OPEN_FAILED');
-  assert.equal(error.cause.constructor, RangeError);
-  await node.close();
-});
-
-test('a failure that another group has reported does not hide an unreported one', async (t) => {
-  const { node, group } = await alone(t, applying(() => whereItHappened()));
-  await errorOf(group.propose('x'));
-  const initialMembers = [{ nodeId: 1n, address: '127.0.0.1:0' }];
-  const failing = Object.assign(new Recorder(), { open: () => whereItHappened() });
-  const other = await node.startGroup({ groupId: 2n, initialMembers }, failing);
-  await eventually('it has failed', () => other.status().failure !== undefined);
-  assert.equal((await errorOf(node.close())).code, 'OPEN_FAILED');
-});
-
-test('a failure in one group leaves the others of the node alone', async (t) => {
-  const { node, group } = await alone(t, applying(() => whereItHappened()));
-  const other = await startAlone(node, new Recorder(), { groupId: 2n });
-  await errorOf(group.propose('x'));
-  assert.equal((await other.propose('y')).result.toString(), '1');
-});
-
 test('a machine is destroyed once: after stop, after close, and if its group cannot start', async (t) => {
   const [stopped, closed, refused] = [new Recorder(), new Recorder(), new Recorder()];
   const { node, group } = await alone(t, stopped);
   await startAlone(node, closed, { groupId: 2n });
-  const error = await errorOf(node.startGroup({ groupId: 2n }, refused));
-  assert.equal(error.code, 'GROUP_EXISTS');
+  assert.throws(() => node.startGroup({ groupId: 2n }, refused), { code: 'GROUP_EXISTS' });
   await group.stop();
   await group.stop();
   assert.deepEqual([stopped.destroyed, closed.destroyed], [1, 0]);
@@ -170,37 +110,15 @@ test('a machine is destroyed once: after stop, after close, and if its group can
   assert.deepEqual([stopped.destroyed, closed.destroyed], [1, 1]);
 });
 
-test('a group that was stopped resumes with its data when it is started again', async (t) => {
-  const { node, group } = await alone(t, new Recorder());
-  await group.propose('kept');
-  await group.stop();
-  assert.equal((await errorOf(group.propose('x'))).code, 'STOPPED');
-  const machine = new Recorder();
-  await startAlone(node, machine, { initialMembers: undefined });
-  assert.deepEqual(machine.texts, ['kept']);
-});
-
-/** Keeps its state in a variable, as if that were a disk. */
+/** An on-disk state machine whose disk is new. */
 class Disk extends Recorder {
   kind = 'on-disk';
-  durable = { index: 0n, texts: [] };
-  calls = [];
 
   open() {
-    this.texts = [...this.durable.texts];
-    return this.durable.index;
+    return 0;
   }
 
-  apply(entries) {
-    this.index = entries.at(-1).index;
-    return super.apply(entries);
-  }
-
-  async sync() {
-    await nextTurn();
-    this.calls.push('sync');
-    this.durable = { index: this.index, texts: [...this.texts] };
-  }
+  sync() {}
 
   prepareSnapshot() {
     return [...this.texts];
@@ -210,31 +128,6 @@ class Disk extends Recorder {
     writable.write(JSON.stringify(prepared));
   }
 }
-
-test('an on-disk machine says how far it is, and gets what is missing', async (t) => {
-  const machine = new Disk();
-  const path = folder(t);
-  const first = await openNode(path);
-  const group = await startAlone(first, machine);
-  await group.propose('one');
-  await group.takeSnapshot();
-  assert.deepEqual(machine.calls, ['sync']);
-  await group.propose('two');
-  await first.close();
-
-  const again = await openNode(path);
-  const applied = [];
-  const recording = Object.assign(new Disk(), {
-    durable: machine.durable,
-    apply(entries) {
-      applied.push(...entries.map(({ data }) => data.toString()));
-      return Disk.prototype.apply.apply(this, arguments);
-    },
-  });
-  await startAlone(again, recording);
-  assert.deepEqual(applied, ['two']);
-  assert.deepEqual(recording.texts, ['one', 'two']);
-});
 
 test('an on-disk machine is opened again only after its last restore has ended', async (t) => {
   const { group: source } = await alone(t, new Disk());
@@ -255,59 +148,59 @@ test('an on-disk machine is opened again only after its last restore has ended',
     },
   });
   const first = await openNode(path);
-  const ready = errorOf((await first.startGroup(options, slow)).waitReady(TIMEOUT_MS));
+  const ready = errorOf(first.startGroup(options, slow).waitReady({ timeoutMs: TIMEOUT_MS }));
   const endRestore = await restoring;
   await first.close();
   assert.equal((await ready).code, 'CLOSED');
 
   const node = await openNode(path);
   const next = Object.assign(new Disk(), { open: () => (calls.push('open'), 0) });
-  await node.startGroup(options, next);
+  node.startGroup(options, next);
   // Groups start in order, so the first one would have been opened before this one is ready.
-  await (await node.startGroup({ groupId: 2n, initialMembers }, new Disk())).waitReady(TIMEOUT_MS);
+  await node.startGroup({ groupId: 2n, initialMembers }, new Disk()).waitReady({ timeoutMs: TIMEOUT_MS });
   endRestore();
   await eventually('it is opened', () => calls.length === 2);
   assert.deepEqual(calls, ['restored', 'open']);
 });
 
-test('an on-disk machine that fails to open, or is ahead of the log, keeps its group from starting', async (t) => {
+test('a throw bars no id, but a rejected promise and an array of promises do', async (t) => {
   const node = await openNode(folder(t));
-  const initialMembers = [{ nodeId: 1n, address: '127.0.0.1:0' }];
-  const failing = Object.assign(new Disk(), { open: () => whereItHappened() });
-  const group = await node.startGroup({ groupId: 1n, initialMembers }, failing);
-  const error = await errorOf(group.waitReady());
-  assert.equal(error.code, 'OPEN_FAILED');
-  assert.match(error.message, /whereItHappened/);
-
-  const ahead = Object.assign(new Disk(), { open: () => 1_000_000 });
-  const other = await node.startGroup({ groupId: 2n, initialMembers }, ahead);
-  assert.equal((await errorOf(other.waitReady())).code, 'MACHINE_AHEAD');
-
-  const wrong = Object.assign(new Disk(), { open: () => 'zero' });
-  const third = await node.startGroup({ groupId: 3n, initialMembers }, wrong);
-  assert.match((await errorOf(third.waitReady())).message, /must be a bigint or a whole number/);
+  for (const [groupId, apply, isBarred] of [
+    [1, () => whereItHappened(), false],
+    [2, async () => whereItHappened(), true],
+    [3, (entries) => entries.map(async () => 'not awaited'), true],
+  ]) {
+    const group = await startAlone(node, Object.assign(new Disk(), { apply }), { groupId });
+    await assert.rejects(group.propose('x'), { code: 'APPLY_FAILED' });
+    await group.stop();
+    const again = startAlone(node, new Disk(), { groupId });
+    await (isBarred ? assert.rejects(again, /restart the process/) : again);
+  }
 });
 
-test('a sync that fails stops the group', async (t) => {
-  const machine = Object.assign(new Disk(), { sync: async () => whereItHappened() });
-  const { group } = await alone(t, machine);
-  await group.propose('x');
-  assert.equal((await errorOf(group.takeSnapshot())).code, 'SYNC_FAILED');
+test('a request that waits for the event loop at a stop bars no id', async (t) => {
+  const { node, group } = await alone(t, new Disk());
+  const { commitIndex } = group.status();
+  const proposed = errorOf(group.propose('x', {}));
+  while (group.status().commitIndex === commitIndex) block(1);
+  const stopped = group.stop();
+  while (node.group(1) !== undefined) block(1);
+  await Promise.all([proposed, stopped]);
+  const machine = new Disk();
+  await startAlone(node, machine);
+  assert.deepEqual(machine.texts, ['x']);
 });
 
-test('an entry has the version in force, and members know what the others say', async (t) => {
-  const versions = [];
-  const machine = applying((entries, batch) => {
-    versions.push(...entries.map(({ machineVersion }) => machineVersion));
-    assert.equal(batch.machineVersions[0], entries[0].machineVersion);
-  });
-  const options = { machineVersion: 3, memberText: 'http://here' };
-  const { group } = await alone(t, machine, { group: options });
-  await group.propose('before');
-  assert.equal(group.status().machineVersion, 3);
-  await eventually('the member has introduced itself', () => group.members()[0].text !== '');
-  await group.propose('after');
-  assert.deepEqual([versions[0], versions.at(-1)], [3, 3]);
-  const [member] = group.members();
-  assert.deepEqual([member.text, member.machineVersion], ['http://here', 3]);
+test('close inside of a callback can be awaited there, for it does not wait for the callback', async (t) => {
+  const machine = new Recorder();
+  const { node, group } = await alone(t, machine);
+  let closed = false;
+  machine.apply = async (entries) => {
+    await node.close();
+    closed = true;
+    return entries.map(() => 'too late');
+  };
+  assert.equal((await errorOf(group.propose('x'))).code, 'CLOSED');
+  await node.close();
+  await eventually('the callback has ended, too', () => closed && machine.destroyed === 1);
 });

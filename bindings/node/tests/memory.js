@@ -21,7 +21,7 @@ async function main([directory, proposals, allocated]) {
     saveSnapshot: (writable, prepared) => void writable.write(prepared),
     async restoreSnapshot() {},
   };
-  const group = await node.startGroup(
+  const group = node.startGroup(
     {
       groupId: 1n,
       initialMembers: [{ nodeId: 1n, address: '127.0.0.1:0' }],
@@ -31,7 +31,7 @@ async function main([directory, proposals, allocated]) {
     },
     machine,
   );
-  await group.waitReady(60_000);
+  await group.waitReady({ timeoutMs: 60_000 });
   const events = group.events();
   void (async () => {
     for await (const event of events) void event;

@@ -83,11 +83,3 @@ test('the program in the README with a watch and a lock prints what it says', as
   const output = await run(process.execPath, ['shop.mjs'], { cwd: path });
   assert.deepEqual(output, { stdout: 'put flags/dark-mode on\n', stderr: '' });
 });
-
-test('the program in the README with a catalog creates and deletes a group', async (t) => {
-  const path = project(t);
-  const { text } = programs().find((program) => program.text.includes('startCatalog'));
-  writeFileSync(join(path, 'rooms.mjs'), text);
-  const output = await run(process.execPath, ['rooms.mjs'], { cwd: path });
-  assert.deepEqual(output, { stdout: 'the lobby is gone\n', stderr: '' });
-});

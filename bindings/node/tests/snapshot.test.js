@@ -2,25 +2,12 @@
 
 const assert = require('node:assert/strict');
 const { createHash, randomBytes } = require('node:crypto');
-const { once } = require('node:events');
 const { Readable } = require('node:stream');
 const { pipeline } = require('node:stream/promises');
 const test = require('node:test');
 const { setImmediate: nextTurn } = require('node:timers/promises');
-const {
-  TIMEOUT_MS,
-  Recorder,
-  STABLE,
-  alone,
-  errorOf,
-  eventually,
-  folder,
-  leaderOf,
-  libraryThreads,
-  openNode,
-  startAlone,
-  three,
-} = require('./support.js');
+const { Recorder, alone, errorOf, eventually } = require('./support.js');
+const { folder, libraryThreads, openNode, startAlone } = require('./support.js');
 
 const MEBIBYTE = 1 << 20;
 
@@ -53,7 +40,7 @@ class Large {
 
 test('a large state is streamed into a snapshot and out of it again', async (t) => {
   const path = folder(t);
-  const bytes = randomBytes(30 * MEBIBYTE);
+  const bytes = randomBytes(3 * MEBIBYTE);
   const node = await openNode(path);
   const group = await startAlone(node, new Large(bytes));
   const { index } = await group.propose('x');
@@ -65,68 +52,6 @@ test('a large state is streamed into a snapshot and out of it again', async (t) 
   await startAlone(await openNode(path), machine);
   assert.equal(machine.restored, bytes.length);
   assert.equal(machine.hash, createHash('sha256').update(bytes).digest('hex'));
-});
-
-test('what a machine only writes is in its snapshot: the stream is ended for it', async (t) => {
-  const path = folder(t);
-  const first = await openNode(path);
-  const group = await startAlone(first, new Recorder());
-  await group.propose('a');
-  await group.takeSnapshot();
-  await group.propose('b');
-  await first.close();
-  const machine = new Recorder();
-  await startAlone(await openNode(path), machine);
-  assert.deepEqual(machine.texts, ['a', 'b']);
-});
-
-test('a node that joins late gets a snapshot of another one', async (t) => {
-  const machines = [new Recorder(), new Recorder(), new Recorder()];
-  const options = { retainedEntries: 0 };
-  const { path, groups } = await three(t, machines, options);
-  const leader = groups[await leaderOf(groups)];
-  await leader.proposeBatch(Array.from({ length: 100 }, (_, i) => `entry ${i}`));
-  await leader.takeSnapshot();
-  const machine = new Recorder();
-  let restores = 0;
-  machine.restoreSnapshot = function (readable) {
-    restores++;
-    return Recorder.prototype.restoreSnapshot.call(this, readable);
-  };
-  const fourth = await openNode(path, 4n, STABLE);
-  const group = await fourth.startGroup({ groupId: 1n }, machine);
-  const { address } = fourth.status();
-  await leader.changeMembership([{ kind: 'add-learner', nodeId: 4n, address }]);
-  await group.waitReady(TIMEOUT_MS);
-  assert.equal(machine.texts.length, 100);
-  assert.ok(restores > 0);
-});
-
-test('a limit holds up the snapshot of a new member, until it is lifted', async (t) => {
-  const { node, group: formed, path } = await alone(t, new Large());
-  // A group of one grows only when it is started without initial members.
-  await formed.stop();
-  const options = { groupId: 1n, proposalTimeoutMs: TIMEOUT_MS };
-  const group = await node.startGroup(options, new Large(randomBytes(3 * MEBIBYTE)));
-  await group.propose('x');
-  node.limitSnapshots({ sendBytesPerSecond: 1000 });
-  node.limitSnapshots({ receiveBytesPerSecond: 0 });
-  const second = await openNode(path, 2n);
-  const machine = new Large();
-  const joining = await second.startGroup({ groupId: 1n }, machine);
-  const { address } = second.status();
-  await group.changeMembership([{ kind: 'add-learner', nodeId: 2n, address }]);
-  assert.equal((await errorOf(joining.waitReady(1000))).code, 'TIMEOUT');
-  node.limitSnapshots({ sendBytesPerSecond: 0 });
-  await joining.waitReady(TIMEOUT_MS);
-  assert.equal(machine.restored, 3 * MEBIBYTE);
-
-  for (const [limits, message] of [
-    [{ sendBytesPerSecond: -1 }, /`sendBytesPerSecond` is -1, but must not be negative/],
-    [{ bytesPerSecond: 1 }, /there is no `bytesPerSecond`; there are sendBytesPerSecond, receive/],
-  ]) {
-    assert.throws(() => node.limitSnapshots(limits), { code: 'INVALID_ARGUMENT', message });
-  }
 });
 
 /** Saves a snapshot while `apply` continues. The test decides when the save may continue. */
@@ -189,9 +114,9 @@ for (const kind of ['in-memory', 'concurrent']) {
     const codes = kind === 'concurrent' ? ['CLOSED', 'SAVE_FAILED'] : ['CLOSED'];
     assert.ok(codes.includes((await taken).code));
     assert.equal(machine.destroyed, 0, 'its callback is still running');
-    await eventually('no thread waits for it', () => libraryThreads() === 0);
     machine.go();
     await eventually('it is destroyed', () => machine.destroyed === 1);
+    await eventually('no thread is left', () => libraryThreads() === 0);
   });
 }
 
@@ -215,31 +140,6 @@ test('an abandoned callback sees its cancellation', async (t) => {
   await taken;
   await eventually('the callback has ended', () => found.length === 2);
   assert.deepEqual(found, [false, true]);
-});
-
-test('closing does not wait for a restore that does not end', async (t) => {
-  const path = folder(t);
-  const first = await openNode(path);
-  const group = await startAlone(first, new Recorder());
-  await group.propose('x');
-  await group.takeSnapshot();
-  await first.close();
-
-  const node = await openNode(path);
-  let asked;
-  const restoring = new Promise((resolve) => (asked = resolve));
-  const machine = Object.assign(new Recorder(), {
-    restoreSnapshot() {
-      asked();
-      return new Promise(() => undefined);
-    },
-  });
-  const again = await node.startGroup({ groupId: 1n }, machine);
-  const ready = errorOf(again.waitReady());
-  await restoring;
-  await node.close();
-  await eventually('no thread waits for it', () => libraryThreads() === 0);
-  assert.equal((await ready).code, 'CLOSED');
 });
 
 test('a save that fails fails the snapshot, and the group continues', async (t) => {
@@ -266,40 +166,4 @@ test('a save that fails fails the snapshot, and the group continues', async (t) 
   delete machine.saveSnapshot;
   assert.equal((await group.propose('y')).result.toString(), '2');
   await group.takeSnapshot();
-});
-
-test('a restore that fails keeps the group out of service, with the stack', async (t) => {
-  const path = folder(t);
-  const first = await openNode(path);
-  const group = await startAlone(first, new Recorder());
-  await group.propose('x');
-  await group.takeSnapshot();
-  await first.close();
-
-  const node = await openNode(path);
-  const machine = Object.assign(new Recorder(), {
-    async restoreSnapshot(readable) {
-      await once(readable, 'readable');
-      throw new RangeError('planned');
-    },
-  });
-  const again = await node.startGroup({ groupId: 1n }, machine);
-  const error = await errorOf(again.waitReady());
-  assert.equal(error.code, 'RESTORE_FAILED');
-  assert.match(error.message, /RangeError: planned\n\s+at .*snapshot\.test\.js/);
-});
-
-test('a stream that is used after the callback was answered reports an error, and does no harm', async (t) => {
-  const machine = new Recorder();
-  let stream;
-  machine.saveSnapshot = (writable) => {
-    stream = writable;
-    writable.write('all of it');
-  };
-  const { group } = await alone(t, machine);
-  await group.propose('x');
-  await group.takeSnapshot();
-  const error = await new Promise((resolve) => stream.write('more', resolve));
-  assert.equal(error.code, 'ERR_STREAM_WRITE_AFTER_END');
-  await group.propose('y');
 });

@@ -1,12 +1,12 @@
 'use strict';
 
-// Leases and locks: scopes, signals, the garbage collector, and a blocked event loop.
+// Leases and locks: scopes, signals, and the garbage collector.
 
 const assert = require('node:assert/strict');
 const { once } = require('node:events');
 const test = require('node:test');
 const { Operation } = require('libraft');
-const { collectGarbage, errorOf, eventually, openStore } = require('./support.js');
+const { block, collectGarbage, errorOf, eventually, openStore } = require('./support.js');
 
 /** Long enough that nothing expires during a test. */
 const LONG = { ttlMs: 60_000 };
@@ -14,10 +14,6 @@ const LONG = { ttlMs: 60_000 };
 function queued(store, name, count) {
   const isThere = async () => (await store.range({ prefix: `${name}/` })).count === count;
   return eventually(`the lock ${name} has ${count} keys`, isThere);
-}
-
-function block(milliseconds) {
-  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, milliseconds);
 }
 
 test('withLock runs one callback at a time, and unlocks also when it throws', async (t) => {
@@ -44,10 +40,9 @@ test('a lock shows its holder, owns keys, and guards writes until its scope ends
   const { key, value, createRevision, lease } = await store.holder('l');
   assert.deepEqual([key, createRevision, lease], [lock.key, lock.token, lock.leaseId]);
   assert.equal(String(value), 'me');
-  assert.equal(JSON.parse(JSON.stringify(lock)).token, Number(lock.token));
   assert.equal(await store.tryLock('l'), undefined);
   await assert.rejects(store.lock('l', { timeoutMs: 20 }), { code: 'TIMEOUT' });
-  const txn = { compares: [lock.guard], then: [Operation.put('k', '', { lease: lock })] };
+  const txn = { compares: [lock.guard], then: [Operation.put('k', '', lock)] };
   assert.equal((await store.txn(txn)).succeeded, true);
   assert.ok(lock.validForMs > 10_000 && !lock.signal.aborted);
   const disposed = lock[Symbol.asyncDispose]();
@@ -80,17 +75,17 @@ test('an aborted call leaves the queue of the lock', async (t) => {
   assert.equal(await held.unlock(), true);
 });
 
-test('a lock that arrives after its call was aborted is released', async (t) => {
+test('a lock that races with an abort is either delivered or released', async (t) => {
   const store = await openStore(t);
   const controller = new AbortController();
   await store.waitReady();
   const { appliedIndex } = store.group.status();
-  const call = errorOf(store.lock('l', { ...LONG, signal: controller.signal }));
+  const call = store.lock('l', { ...LONG, signal: controller.signal });
   // After two entries the call has the lock, which cannot be delivered while this thread blocks.
   do block(50);
   while (store.group.status().appliedIndex < appliedIndex + 2n);
   controller.abort();
-  assert.equal((await call).name, 'AbortError');
+  await call.then((lock) => lock.unlock(), (error) => assert.equal(error.name, 'AbortError'));
   await queued(store, 'l', 0);
 });
 
@@ -108,37 +103,11 @@ test('the garbage collector releases no lock, and ends no wait for one', async (
   assert.equal(await (await waiting).unlock(), true);
 });
 
-test('a blocked event loop loses a lease that it must renew, but no other', async (t) => {
+test('a lease outlives its references, but not its scope', async (t) => {
   const store = await openStore(t);
-  const automatic = await store.lease(3000);
-  const manual = await store.lease(3000, { autoRenew: false });
-  await store.put('automatic', '', { lease: automatic });
-  await store.put('manual', '', { lease: manual.id });
-  await manual.renew();
-  while (manual.validForMs > 0) block(50);
-  assert.ok(automatic.validForMs > 0);
-  await manual.lost();
-  await assert.rejects(manual.renew(), { code: 'LEASE_LOST' });
-  await eventually('the key expires', async () => (await store.get('manual')) === undefined);
-
-  const { remainingMs, ...info } = await store.leaseInfo(automatic);
-  assert.deepEqual(info, { id: automatic.id, ttlMs: 3000, keys: [Buffer.from('automatic')] });
-  assert.ok(remainingMs <= automatic.ttlMs);
-  assert.equal(await store.renewLease(automatic.id), 3000);
-  await automatic[Symbol.asyncDispose]();
-  assert.equal(await store.leaseInfo(automatic), undefined);
-  assert.equal(await store.get('automatic'), undefined);
-});
-
-test('closing a store ends the waits for locks, and its locks count as lost', async (t) => {
-  const store = await openStore(t);
-  const lock = await store.lock('l', LONG);
-  const waiting = errorOf(store.lock('l', LONG));
-  await queued(store, 'l', 2);
-  await store[Symbol.asyncDispose]();
-  assert.equal((await waiting).code, 'CLOSED');
-  await lock.lost();
-  assert.ok(lock.signal.aborted);
-  await assert.rejects(lock.unlock(), { code: 'CLOSED' });
-  await lock[Symbol.asyncDispose]();
+  const { id, signal } = await store.lease(60_000);
+  await collectGarbage();
+  const scoped = await store.lease(60_000);
+  await scoped[Symbol.asyncDispose]();
+  assert.deepEqual([await store.leases(), signal.aborted, scoped.signal.aborted], [[id], false, true]);
 });

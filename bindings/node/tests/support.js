@@ -100,31 +100,9 @@ async function alone(t, machine, options = {}) {
 
 async function startAlone(node, machine, options = {}) {
   const initialMembers = [{ nodeId: 1n, address: '127.0.0.1:0' }];
-  const group = await node.startGroup({ ...GROUP, initialMembers, ...options }, machine);
-  await group.waitReady(TIMEOUT_MS);
+  const group = node.startGroup({ ...GROUP, initialMembers, ...options }, machine);
+  await group.waitReady({ timeoutMs: TIMEOUT_MS });
   return group;
-}
-
-/**
- * Three nodes with one group; `machines[i]` is that of node i + 1. The third node has
- * `lastOptions`, too.
- */
-async function three(t, machines, options = {}, lastOptions = {}) {
-  const path = folder(t);
-  const nodes = [];
-  for (const more of [{}, {}, lastOptions]) {
-    nodes.push(await openNode(path, BigInt(nodes.length + 1), { ...STABLE, ...more }));
-  }
-  const initialMembers = nodes.map((node) => {
-    const { nodeId, address } = node.status();
-    return { nodeId, address };
-  });
-  const starts = nodes.map((node, i) =>
-    node.startGroup({ ...GROUP, initialMembers, ...options }, machines[i]),
-  );
-  const groups = await Promise.all(starts);
-  await Promise.all(groups.map((group) => group.waitReady(TIMEOUT_MS)));
-  return { path, nodes, groups };
 }
 
 /** Records the texts of all entries. The result of an entry is the number of entries so far. */
@@ -199,12 +177,9 @@ async function eventually(what, attempt) {
   }
 }
 
-/** The index, in `groups`, of the one that leads. */
-function leaderOf(groups) {
-  return eventually('one of them leads', () => {
-    const at = groups.findIndex((group) => group.status().role === 'leader');
-    return at >= 0 && at;
-  });
+/** Blocks the event loop. */
+function block(milliseconds) {
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, milliseconds);
 }
 
 /** The error that a promise rejects with. */
@@ -226,17 +201,16 @@ module.exports = {
   Recorder,
   STABLE,
   alone,
+  block,
   cleanup,
   collectGarbage,
   errorOf,
   eventually,
   folder,
-  leaderOf,
   libraryThreads,
   openNode,
   openStore,
   startAlone,
   storeOptions,
   textOf,
-  three,
 };

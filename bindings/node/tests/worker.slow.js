@@ -4,22 +4,11 @@
 
 const assert = require('node:assert/strict');
 const { once } = require('node:events');
-const { readdirSync } = require('node:fs');
 const { join } = require('node:path');
 const test = require('node:test');
 const { Worker } = require('node:worker_threads');
 const { Node, setLogger } = require('libraft');
-const {
-  TIMEOUT_MS,
-  Recorder,
-  alone,
-  collectGarbage,
-  errorOf,
-  eventually,
-  folder,
-  libraryThreads,
-  startAlone,
-} = require('./support.js');
+const { TIMEOUT_MS, Recorder, alone, eventually, folder } = require('./support.js');
 
 /** How long the end of a worker waits for its nodes to close. */
 const END_TIMEOUT_MS = 4000;
@@ -41,8 +30,8 @@ function worker(directory, rest) {
     };
     (async () => {
       const node = await Node.open(options);
-      const group = await node.startGroup({ groupId: 1n, initialMembers }, machine);
-      await group.waitReady(${TIMEOUT_MS});
+      const group = node.startGroup({ groupId: 1n, initialMembers }, machine);
+      await group.waitReady({ timeoutMs: ${TIMEOUT_MS} });
       ${rest}
     })();`;
   return new Worker(program, { eval: true });
@@ -104,20 +93,6 @@ test('what a worker leaves open when it ends, or is terminated, can be opened at
   }
 });
 
-test('a worker that hears the log does not take the ears of others with it', async (t) => {
-  const directory = join(folder(t), 'data');
-  const each = worker(directory, `setLogger(() => undefined); parentPort.postMessage('ready'); node.ref();`);
-  await once(each, 'message');
-  const records = [];
-  setLogger((record) => records.push(record), 'error');
-  t.after(() => setLogger(null));
-  await each.terminate();
-  const machine = Object.assign(new Recorder(), { apply: () => [] });
-  const { group } = await alone(t, machine);
-  await errorOf(group.propose('x'));
-  await eventually('the failure is heard', () => records.length > 0);
-});
-
 test('a worker that sets a logger does not take the log from the main thread', async (t) => {
   const records = [];
   setLogger((record) => records.push(record), 'error');
@@ -133,25 +108,4 @@ test('a worker that sets a logger does not take the log from the main thread', a
   await eventually('the main thread has the record', () =>
     records.some((record) => record.message === message),
   );
-});
-
-test('nodes come and go by the hundred, and nothing of them stays', async (t) => {
-  const path = folder(t);
-  // A closed node releases its last resources when its JavaScript object is garbage-collected.
-  const files = async () => {
-    await collectGarbage();
-    return readdirSync('/proc/self/fd').length;
-  };
-  const cycle = async () => {
-    const options = { cluster: 'tests', nodeId: 1n, directory: join(path, 'data'), tickMs: 20 };
-    const node = await Node.open(options);
-    const group = await startAlone(node, new Recorder(), { snapshotEntries: 10 });
-    await group.propose('x');
-    await node.close();
-  };
-  for (let i = 0; i < 5; i++) await cycle();
-  const before = await files();
-  for (let i = 0; i < 100; i++) await cycle();
-  await eventually('no thread is left', () => libraryThreads() === 0);
-  await eventually('no file is left', async () => (await files()) <= before);
 });

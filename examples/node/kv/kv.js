@@ -189,10 +189,9 @@ async function propose(kind, key, value) {
   return result.toString() === '0' ? 'none\n' : `ok ${index}\n`;
 }
 
-async function change(kind, argument) {
+async function change(makeStep, argument) {
   const [, id, address] = /^(\d+)(?: (.*))?$/.exec(argument) ?? [null, '0'];
-  const step = { kind, nodeId: BigInt(id) };
-  await group.changeMembership([address === undefined ? step : { ...step, address }]);
+  await group.changeMembership([makeStep(BigInt(id), address)]);
   return 'ok\n';
 }
 
@@ -248,9 +247,9 @@ const REQUESTS = {
     return [`members ${all.length}\n`, ...lines];
   },
 
-  add: (argument) => change('add-learner', argument),
-  promote: (argument) => change('promote', argument),
-  remove: (argument) => change('remove', argument),
+  add: (argument) => change(libraft.Change.addLearner, argument),
+  promote: (argument) => change(libraft.Change.promote, argument),
+  remove: (argument) => change(libraft.Change.remove, argument),
 
   async transfer(argument) {
     await group.transferLeadership(/^\d+$/.test(argument) ? BigInt(argument) : 0n);
@@ -354,7 +353,7 @@ async function main() {
   const { node: nodeOptions, groupOptions, port } = readOptions(process.argv.slice(2));
   libraft.setLogger(({ target, message }) => console.error(`kv: ${target}: ${message}`));
   const node = await libraft.Node.open(nodeOptions);
-  group = await node.startGroup(groupOptions, store);
+  group = node.startGroup(groupOptions, store);
   void watch();
 
   // A client may end its side of the connection after its last request, and still wants the

@@ -33,7 +33,7 @@ const concurrent: libraft.ConcurrentStateMachine<Map<string, string>> = {
 
 const onDisk: libraft.OnDiskStateMachine<number> = {
   kind: 'on-disk',
-  open: async () => ({ appliedIndex: 5n }),
+  open: async () => 5n,
   sync: () => undefined,
   apply: () => undefined,
   prepareSnapshot: () => 1,
@@ -90,33 +90,33 @@ export async function program(): Promise<void> {
     tickMs: 20,
     snapshotStorage: new Objects(),
   });
-  node.limitSnapshots({ sendBytesPerSecond: 1 << 20 });
+  node.limitSnapshots(1 << 20, 0);
   const credentials: libraft.Credentials = { clusterKey: libraft.generateClusterKey() };
   node.setCredentials(credentials);
   const members = [{ nodeId: 1, address: '127.0.0.1:0' }] as const;
-  const group: libraft.Group = await node.startGroup(
+  const group: libraft.Group = node.startGroup(
     { groupId: 1n, initialMembers: members },
     new Counter(),
   );
-  await node.startGroup({ groupId: 2n }, concurrent);
-  await node.startGroup({ groupId: 3n }, onDisk);
-  await node.startGroup({ groupId: 4n }, new Files());
-  await group.waitReady(1000);
+  node.startGroup({ groupId: 2n }, concurrent);
+  node.startGroup({ groupId: 3n }, onDisk);
+  node.startGroup({ groupId: 4n }, new Files());
+  await group.waitReady({ timeoutMs: 1000 });
   const { index, term, result }: libraft.Completion = await group.propose(Buffer.from('x'));
   const sum: bigint = index + term;
   for (const done of await group.proposeBatch(['a', result])) {
     if (done instanceof libraft.LibraftError) throw done;
     console.log(done.result.toString(), sum);
   }
-  const step: libraft.Change = { kind: 'add-learner', nodeId: 4n, address: '127.0.0.1:7004' };
-  await group.changeMembership([step, { kind: 'remove', nodeId: 2 }]);
+  const step: libraft.Change = libraft.Change.addLearner(4n, '127.0.0.1:7004');
+  await group.changeMembership([step, libraft.Change.remove(2, { force: true })]);
   const [, archive] = storages;
   const { index: before, writtenBytes }: libraft.Backup = await group.backup(archive!);
   const older = await libraft.findBackup(archive!, 1, { beforeIndex: before, verify: true });
   if (older !== undefined) await libraft.removeBackup(archive!, older.groupId, older.index);
-  await node.startGroup({ groupId: 5n, restoreFrom: archive, restoreIndex: before }, new Files());
+  node.startGroup({ groupId: 5n, restoreFrom: archive, restoreIndex: before }, new Files());
   console.log(writtenBytes.toFixed());
-  const events: libraft.GroupEvents = group.events();
+  const events: libraft.Events = group.events();
   for await (const event of events) watch(event);
   const status: libraft.GroupStatus = group.status();
   const nodeStatus: libraft.NodeStatus = node.status();
@@ -158,9 +158,9 @@ export async function mistakes(node: libraft.Node, group: libraft.Group): Promis
   // @ts-expect-error: an option that does not exist
   await libraft.Node.open({ cluster: 'c', nodeId: 1n, directory: 'd', tickMilliseconds: 5 });
   // @ts-expect-error: a step that needs an address
-  await group.changeMembership([{ kind: 'add-voter', nodeId: 1n }]);
+  await group.changeMembership([libraft.Change.addVoter(1n)]);
   // @ts-expect-error: a concurrent state machine prepares its snapshots
-  await node.startGroup({ groupId: 1n }, { ...new Counter(), kind: 'concurrent' });
+  node.startGroup({ groupId: 1n }, { ...new Counter(), kind: 'concurrent' });
   // @ts-expect-error: a Map is no storage
   await libraft.Node.open({ cluster: 'c', nodeId: 1n, directory: 'd', snapshotStorage: new Map() });
   // @ts-expect-error: a node is opened, not made

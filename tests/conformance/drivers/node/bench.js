@@ -86,8 +86,8 @@ async function benchMember(id, directory) {
         const at = member.indexOf('=');
         return { nodeId: BigInt(member.slice(0, at)), address: member.slice(at + 1) };
       });
-      group = await node.startGroup({ groupId: 1n, initialMembers }, counter);
-      await group.waitReady(TIMEOUT_MS);
+      group = node.startGroup({ groupId: 1n, initialMembers }, counter);
+      await group.waitReady({ timeoutMs: TIMEOUT_MS });
       return 'started';
     },
     role: () => group.status().role.replace(/^./, (letter) => letter.toUpperCase()),

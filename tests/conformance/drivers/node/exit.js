@@ -24,7 +24,7 @@ class Program {
   static async start(directory, style) {
     const program = new Program(directory, style);
     await program.open();
-    await program.group.waitReady(TIMEOUT_MS);
+    await program.group.waitReady({ timeoutMs: TIMEOUT_MS });
     for (let i = 0; i < 100; i++) await program.propose();
     return program;
   }
@@ -37,7 +37,7 @@ class Program {
       listenAddress: '127.0.0.1:0',
       tickMs: 20,
     });
-    this.group = await this.node.startGroup({ ...GROUP, initialMembers: MEMBERS }, this.machine);
+    this.group = this.node.startGroup({ ...GROUP, initialMembers: MEMBERS }, this.machine);
   }
 
   /** Proposes the next value, and prints its acknowledgement. */
@@ -119,7 +119,7 @@ const CASES = {
     program.machine.fail = 'restore';
     printLine('ending');
     await program.open();
-    await program.failed(program.group.waitReady(TIMEOUT_MS));
+    await program.failed(program.group.waitReady({ timeoutMs: TIMEOUT_MS }));
   },
 
   async close_in_callback(directory) {

@@ -2,7 +2,7 @@
 
 // The nodes and groups of this process, and the commands that operate on them.
 
-const { LibraftError, Node, setLogger, version } = require('../../../../bindings/node');
+const { Change, LibraftError, Node, setLogger, version } = require('../../../../bindings/node');
 const { DriverError, hex, nodeAt, printLine, split, unhex } = require('./line.js');
 const { LedgerMachine } = require('./machine.js');
 const { misuse } = require('./misuse.js');
@@ -48,7 +48,7 @@ class Host {
     return [['address', hex(node.status().address)]];
   }
 
-  async start_group(request) {
+  start_group(request) {
     const node = this.#node(request);
     const machine = new LedgerMachine({
       machine: request.text('machine'),
@@ -70,20 +70,21 @@ class Host {
       snapshotRestoreTimeoutMs: request.number('snapshot_restore_timeout_ms'),
       stateComparisonIntervalMs: request.number('state_comparison_interval_ms'),
     };
-    const group = await node.startGroup(options, machine);
+    const group = node.startGroup(options, machine);
     this.#started.set(keyOf(request), { group, machine, events: undefined });
   }
 
   async wait_ready(request) {
-    await this.#group(request).group.waitReady(request.number('timeout_ms'));
+    await this.#group(request).group.waitReady(request.callOptions());
   }
 
   async wait_for_room(request) {
-    await this.#group(request).group.waitForRoom(request.number('timeout_ms'));
+    await this.#group(request).group.waitForRoom(request.callOptions());
   }
 
   async propose(request) {
-    const done = await this.#group(request).group.propose(request.bytes('data'));
+    const { group } = this.#group(request);
+    const done = await group.propose(request.bytes('data'), request.callOptions());
     return [
       ['index', done.index],
       ['term', done.term],
@@ -142,8 +143,10 @@ class Host {
   async change_membership(request) {
     const steps = request.list('steps').map((text) => {
       const [verb, operand] = split(text, ':');
-      const kind = verb.replaceAll('_', '-');
-      return operand.includes('@') ? { kind, ...nodeAt(operand) } : { kind, nodeId: BigInt(operand) };
+      const make = Change[verb.replace(/_(.)/, (_, letter) => letter.toUpperCase())];
+      if (!operand.includes('@')) return make(BigInt(operand));
+      const { nodeId, address } = nodeAt(operand);
+      return make(nodeId, address);
     });
     await this.#group(request).group.changeMembership(steps);
   }
@@ -153,7 +156,7 @@ class Host {
   }
 
   async take_snapshot(request) {
-    return [['index', await this.#group(request).group.takeSnapshot()]];
+    return [['index', await this.#group(request).group.takeSnapshot(request.callOptions())]];
   }
 
   async events(request) {

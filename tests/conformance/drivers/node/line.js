@@ -44,6 +44,12 @@ class Request {
     return value === undefined ? undefined : Number(value);
   }
 
+  /** The options of the call, if it has any. */
+  callOptions() {
+    const timeoutMs = this.number('timeout_ms');
+    return timeoutMs === undefined ? undefined : { timeoutMs };
+  }
+
   /** The parts of a list; `-` is the empty list. */
   list(name) {
     const list = this.text(name);

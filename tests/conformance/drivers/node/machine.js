@@ -41,9 +41,13 @@ class LedgerMachine {
     if (this.kind === 'on-disk') this.sync = this.#sync;
   }
 
-  async open() {
+  /** Not `async`, nor is `sync`: a rejected promise would bar the group's id. */
+  open() {
     this.#behave('open');
-    if (this.kind !== 'on-disk') return 0n;
+    return this.kind === 'on-disk' ? this.#read() : 0n;
+  }
+
+  async #read() {
     try {
       this.ledger = Ledger.fromBytes(await readFile(join(this.#folder, 'state')));
     } catch (error) {
@@ -76,9 +80,9 @@ class LedgerMachine {
     return results;
   }
 
-  async #sync() {
+  #sync() {
     this.#behave('sync');
-    await this.#write();
+    return this.#write();
   }
 
   #prepareSnapshot() {

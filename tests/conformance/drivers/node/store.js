@@ -15,10 +15,10 @@ const FIELDS = {
 };
 const OPERATIONS = {
   get: (key) => Operation.get(key),
-  get_prefix: (prefix) => Operation.range({ prefix }),
-  put: (key, value, lease) => Operation.put(key, unhex(value), { lease: BigInt(lease) }),
+  get_prefix: (prefix) => Operation.get({ prefix }),
+  put: (key, value, lease) => Operation.put(key, unhex(value), BigInt(lease)),
   delete: (key) => Operation.delete(key),
-  delete_prefix: (prefix) => Operation.deleteRange({ prefix }),
+  delete_prefix: (prefix) => Operation.delete({ prefix }),
   increment: (key, amount) => Operation.increment(key, BigInt(amount)),
 };
 const RESULTS = {
@@ -61,17 +61,17 @@ class Stores {
     this.#stores.set(request.text('node'), store);
   }
 
-  async store_start(request) {
+  store_start(request) {
     const options = {
       groupId: request.id64('group'),
       initialMembers: request.list('members').map(nodeAt),
       proposalTimeoutMs: request.number('proposal_timeout_ms'),
     };
-    this.#stores.set(request.text('node'), await this.#nodeOf(request).startStore(options));
+    this.#stores.set(request.text('node'), this.#nodeOf(request).startStore(options));
   }
 
   store_ready(request) {
-    return this.#store(request).waitReady(request.number('timeout_ms'));
+    return this.#store(request).waitReady(request.callOptions());
   }
 
   store_close(request) {
@@ -85,13 +85,12 @@ class Stores {
   }
 
   async store_get(request) {
-    const item = await this.#store(request).get(request.bytes('key'));
+    const item = await this.#store(request).get(request.bytes('key'), request.callOptions());
     return item === undefined ? { found: 0 } : { found: 1, item: itemText(item) };
   }
 
   async store_range(request) {
-    const { count, more, revision, items } = await this.#store(request).range({
-      ...rangeOf(request),
+    const { count, more, revision, items } = await this.#store(request).range(rangeOf(request), {
       revision: optionalId(request, 'revision'),
       limit: request.number('limit'),
       keysOnly: request.get('keys_only') === '1',
@@ -156,8 +155,8 @@ class Stores {
   }
 
   async store_watch(request) {
-    const range = { ...rangeOf(request), after: optionalId(request, 'after') };
-    this.#named.set(request.text('name'), await this.#store(request).watch(range));
+    const [range, after] = [rangeOf(request), optionalId(request, 'after')];
+    this.#named.set(request.text('name'), await this.#store(request).watch(range, { after }));
   }
 
   async store_next(request) {
@@ -242,7 +241,7 @@ function rangeOf(request) {
 }
 
 function writeOptions(request) {
-  return { idempotencyKey: optionalBytes(request, 'idempotency_key') };
+  return { idempotencyKey: optionalBytes(request, 'idempotency_key'), ...request.callOptions() };
 }
 
 function lockOptions(request) {

@@ -1,0 +1,16 @@
+// Generated from Rust by `make generate`. Do not edit: see docs/interface.md.
+
+export {
+  Change,
+  Compare,
+  Operation,
+  Catalog,
+  generateClusterKey,
+  findBackup,
+  listBackups,
+  removeBackup,
+  pruneBackups,
+} from './calls';
+export { Code } from './codes';
+export type * from './options';
+export type * from './records';

@@ -1,0 +1,456 @@
+// Generated from Rust by `make generate`. Do not edit: see docs/interface.md.
+
+import type { AnyLease, Bytes, Compare, Id, InitialMembers, Operation, Storage } from '../index';
+
+/** The options of a node. Set `cluster`, `nodeId` and `directory`; all others have defaults. */
+export interface NodeOptions {
+  /**
+   * The name of the cluster, 1 to 128 bytes of UTF-8. Nodes refuse connections from nodes of other
+   * clusters.
+   */
+  cluster: string;
+  /** The id of this node, unique within the cluster. From 1 to 2^62 - 1. */
+  nodeId: Id;
+  /** The data directory. The library creates it if it does not exist. Each node needs its own. */
+  directory: string;
+  /**
+   * The directory for snapshots, for example on another disk. By default, snapshots are kept in the
+   * data directory.
+   */
+  snapshotDirectory?: string | undefined;
+  /**
+   * The address to listen on, as `host:port` or `[ipv6]:port`. With port 0, the system chooses a
+   * free port. By default `127.0.0.1:0`.
+   */
+  listenAddress?: string | undefined;
+  /**
+   * The address that other nodes connect to, if it differs from the address that this node listens
+   * on.
+   */
+  advertisedAddress?: string | undefined;
+  /**
+   * The length of a tick. `electionTicks` and `heartbeatTicks` count these ticks. By default 100
+   * ms; from 1 ms to 1 min.
+   */
+  tickMs?: number | undefined;
+  /**
+   * How many ticks a follower waits for a heartbeat before it starts an election. The actual time
+   * is random, between this value and twice this value, so that followers do not all start
+   * elections at once. By default 10; from 2 to 100,000.
+   */
+  electionTicks?: number | undefined;
+  /**
+   * How many ticks pass between two heartbeats of a leader. Must be less than `electionTicks`. By
+   * default 1; from 1 to 10,000.
+   */
+  heartbeatTicks?: number | undefined;
+  /**
+   * The number of threads that call state machines that are not quick. If callbacks block all of
+   * these threads, the library starts more. By default 2; from 1 to 1,024.
+   */
+  applyThreads?: number | undefined;
+  /**
+   * The maximum size of a journal segment. The journal holds the log of all groups, and a segment
+   * is one of its files. Segments are smaller while the log is small, and on a small disk. By
+   * default 64 MiB; from 1 MiB to 1 GiB.
+   */
+  segmentBytes?: number | undefined;
+  /**
+   * The journal takes at most this many times `segmentBytes` on the disk. When it is full, the
+   * library moves the entries that are still needed from the oldest segment to the checkpoint
+   * store, and reuses the segment. A burst of more than a quarter of a segment may exceed the limit
+   * until that is done. By default 8; from 2 to 4,096.
+   */
+  segmentsMax?: number | undefined;
+  /**
+   * How much free space the log leaves on its disk. On a small disk it leaves an eighth of the
+   * disk, but at least 36 MiB. Proposals that would use this space fail with `NO_SPACE`. The disk
+   * must have at least 64 MiB. By default 64 MiB.
+   */
+  freeBytesMin?: number | undefined;
+  /**
+   * Allows the node to listen on an address that is not loopback without `clusterKey` or
+   * `certificate`. Then connections are neither encrypted nor authenticated: anyone who can reach
+   * the port can read and change the data. By default false.
+   */
+  insecureTransport?: boolean | undefined;
+  /**
+   * The storage for snapshots, instead of `snapshotDirectory`: a database, a bucket, or any other
+   * storage that you implement. Nodes may share a storage, since each uses its own object names.
+   */
+  snapshotStorage?: Storage | undefined;
+  /**
+   * How many bytes of snapshots per second this node may send, to all members together. 0 means no
+   * limit. By default 0.
+   */
+  snapshotSendBytesPerSecond?: number | undefined;
+  /**
+   * How many bytes of snapshots per second this node may receive. 0 means no limit. By default 0.
+   */
+  snapshotReceiveBytesPerSecond?: number | undefined;
+  /**
+   * The directory for the log, for example on a faster disk. By default, the log is kept in the
+   * data directory. To move it, stop the node, and move (do not copy) the folder `log` of the data
+   * directory.
+   */
+  logDirectory?: string | undefined;
+  /**
+   * The secret that all nodes of the cluster share. With it, connections between nodes are
+   * encrypted, and only nodes that have it can connect. `raftctl cluster-key` generates one. To
+   * change the key while the cluster runs, see `clusterKeys`. The value may also list several keys,
+   * separated by spaces.
+   */
+  clusterKey?: string | undefined;
+  /**
+   * An alternative to `clusterKey`: this node's certificate, issued by your own certificate
+   * authority. This is the path of a PEM file, or its content. Set `privateKey` and `authorities`
+   * too.
+   */
+  certificate?: string | undefined;
+  /** The private key of `certificate`: the path of a PEM file, or its content. */
+  privateKey?: string | undefined;
+  /**
+   * The certificate authorities whose certificates this node accepts: the path of a PEM file, or
+   * its content.
+   */
+  authorities?: string | undefined;
+  /**
+   * How certificates name the nodes of this cluster: a URI with `{node_id}` as a placeholder for
+   * the node's id, for example `spiffe://example.org/database/{node_id}`. By default it is
+   * `libraft://{cluster}/node/{node_id}`.
+   */
+  certificateName?: string | undefined;
+  /**
+   * Replaces `clusterKey` during key rotation: up to 16 keys. The node authenticates with the
+   * first, and accepts nodes that have any of them.
+   */
+  clusterKeys?: readonly string[] | undefined;
+  /**
+   * How many snapshots this node sends at a time, and how many it receives. Each takes a thread and
+   * up to 64 MiB, and each that an on-disk state machine sends holds a view of its state. One peer
+   * gets at most half of them, or three quarters for groups that need it for their quorum. By
+   * default 8; from 1 to 256.
+   */
+  snapshotTransfersMax?: number | undefined;
+  /**
+   * The limit on the entry caches, pending proposals and unapplied entries of all groups together.
+   * A quarter is for this node's pending proposals, and a thirty-second for caches. A group may
+   * hold half of what the others leave, within its own limits, so a busy one does not starve a
+   * quiet one. By default 2 GiB; from 1 MiB to 1,024 TiB.
+   */
+  memoryBytesMax?: number | undefined;
+}
+
+/**
+ * The options of a group on one node. Set `groupId`, and set `initialMembers` to form a new group;
+ * all others have defaults.
+ */
+export interface GroupOptions {
+  /** The group's id within the cluster. From 1 to 2^62 - 1. */
+  groupId: Id;
+  /**
+   * The members that form the group. Give each of them the same full list, in any order, at every
+   * start. The group serves no calls until all of them have started. A single-member list is for a
+   * group that stays on one node: it refuses further members, and a group that has other members
+   * does not start with it. To grow such a group, start it without a list. With an empty list, the
+   * group resumes from the data directory, or waits until another member adds this node. Once the
+   * group has formed, its membership comes from the data directory, and this list only helps to
+   * locate the members. This way, all nodes can move to new addresses at the same time.
+   */
+  initialMembers?: InitialMembers | undefined;
+  /** The maximum size of a proposal. By default 8 MiB; from 1 byte to 32 MiB. */
+  proposalBytesMax?: number | undefined;
+  /**
+   * How many bytes of this node's proposals may be pending. Above that, calls fail with `BUSY`.
+   * Below it, they wait in a queue while the group is overloaded. By default 256 MiB; from 1 byte
+   * to 1 TiB.
+   */
+  pendingBytesMax?: number | undefined;
+  /**
+   * How many calls of this node may be pending: proposals, reads and others. Above that, calls fail
+   * with `BUSY`. By default 1,048,576; from 1 to 4,294,967,296.
+   */
+  pendingCountMax?: number | undefined;
+  /**
+   * How many bytes of committed entries may wait to be applied on the leader. Above that, proposals
+   * wait. By default 256 MiB.
+   */
+  unappliedBytesMax?: number | undefined;
+  /**
+   * How many bytes of entries the leader may send to a member before the member acknowledges them.
+   * By default 16 MiB; from 64 KiB to 1 TiB.
+   */
+  inflightBytesMax?: number | undefined;
+  /**
+   * How many bytes of entries are kept in memory, for followers and for the state machine. By
+   * default 32 MiB.
+   */
+  entryCacheBytes?: number | undefined;
+  /**
+   * An automatic snapshot is taken after this many entries. 0 means that the entry count never
+   * triggers one. By default 100,000.
+   */
+  snapshotEntries?: number | undefined;
+  /**
+   * An automatic snapshot is taken after this many bytes of log. The limit is at most a quarter of
+   * the journal (`segmentBytes` times `segmentsMax`), and less on a small disk. 0 means that the
+   * size of the log never triggers one. By default 128 MiB.
+   */
+  snapshotLogBytes?: number | undefined;
+  /**
+   * How many entries stay in the log after a snapshot covers them, so that a slightly lagging
+   * follower needs no snapshot. Their size is limited to `snapshotLogBytes`. By default 10,000.
+   */
+  retainedEntries?: number | undefined;
+  /**
+   * The default timeout of proposals, reads and the calls of a store. A membership change fails if
+   * it makes no progress for this long. By default 10 s; from 1 ms to 1 day.
+   */
+  proposalTimeoutMs?: number | undefined;
+  /**
+   * How long a snapshot transfer to another member may make no progress. After that, the transfer
+   * is retried, and resumes where it stopped. A transfer that makes progress has no time limit. A
+   * snapshot into the node's own storage counts as failed while its save or `sync` has made no
+   * progress for this long. By default 10 min; from 1 ms to 365 days.
+   */
+  snapshotTransferTimeoutMs?: number | undefined;
+  /**
+   * How long `restoreSnapshot` may run without reading from the snapshot. After that, the group
+   * stops on this node with `RESTORE_FAILED`. A restore that keeps reading has no time limit. By
+   * default 10 min; from 1 ms to 365 days.
+   */
+  snapshotRestoreTimeoutMs?: number | undefined;
+  /**
+   * The leader transfers leadership to the member with the highest priority, as soon as that member
+   * is healthy and has caught up, and no snapshot is being sent. If it has repeatedly failed to
+   * supply other members, the leader first waits for up to 64 election timeouts. The target of a
+   * requested transfer keeps the leadership, whatever its priority. By default 0.
+   */
+  priority?: bigint | number | undefined;
+  /**
+   * A new group starts from a backup in this archive. Give all initial members the same backup: a
+   * member with a different backup, or none, is refused. Members that are added later receive the
+   * state from the group. Ignored if the data directory already holds the group.
+   */
+  restoreFrom?: Storage | undefined;
+  /** The index of the backup in `restoreFrom`. 0 means the newest one. By default 0. */
+  restoreIndex?: Id | undefined;
+  /**
+   * An automatic snapshot is taken when the last one is this old and entries have been applied
+   * since. 0 means that age never triggers one. Whatever the trigger, automatic snapshots that
+   * block `apply` take at most a tenth of the time, as long as the log has room. By default 0.
+   */
+  snapshotIntervalMs?: number | undefined;
+  /**
+   * How often the members compare their states, if entries have been applied since the last
+   * comparison. 0 means never. Use it only if equal states produce identical snapshots, which is
+   * not true of an unordered map. Each member writes its state as for a snapshot, and only the hash
+   * is kept. If saving blocks `apply`, comparisons take at most a tenth of the time. Set the same
+   * value on all members. By default 0.
+   */
+  stateComparisonIntervalMs?: number | undefined;
+  /**
+   * For on-disk state machines only: before this member receives a snapshot, it saves its current
+   * state, so that only the differences are transferred. This pays off if the network is slower
+   * than the disk, and needs space for the old state in the snapshot directory. By default false.
+   */
+  snapshotReuseState?: boolean | undefined;
+  /**
+   * Requires an operator to replace a member whose data directory was emptied. Otherwise, if
+   * connections are authenticated (`clusterKey` or `certificate`), the group readmits the node as a
+   * new member, which receives the state and then replaces the old member as a voter. By default
+   * false.
+   */
+  refuseEmptiedNodes?: boolean | undefined;
+  /**
+   * If the leader has not heard from a voter for this long, a learner that has caught up replaces
+   * it. The voter is demoted to a learner, and serves as a standby when it returns. 0 means never.
+   * By default 0.
+   */
+  standbyAfterMs?: number | undefined;
+  /**
+   * Application-defined text that all members of the group can read, such as the address of an HTTP
+   * server, so that a follower can redirect clients to the leader. At most 256 bytes.
+   */
+  memberText?: string | undefined;
+  /**
+   * The newest version that this state machine supports. The active version rises once all members
+   * support it, at the same index on all of them, and `apply` sees it with each entry. This allows
+   * a rolling upgrade that enables new behaviour only when all members are ready. A member that
+   * does not support the active version is refused. By default 0; from 0 to 4,294,967,295.
+   */
+  machineVersion?: number | undefined;
+  /**
+   * The leader backs up the group to this archive every `backupIntervalMs`, and verifies each
+   * backup. Give all members the same archive, and the same options for it. Several groups of a
+   * cluster may share an archive.
+   */
+  backupTo?: Storage | undefined;
+  /**
+   * How often the group is backed up to `backupTo`. Nothing is added while the state does not
+   * change. By default 60 min; from 1 ms to 365 days.
+   */
+  backupIntervalMs?: number | undefined;
+  /**
+   * How many of the newest backups stay in `backupTo`. Older ones are removed once a newer one has
+   * been verified, unless `retainedBackupDays` keeps them. Backups of other formations of the group
+   * are never removed. If both options are 0, all backups stay. By default 0; from 0 to 100,000.
+   */
+  retainedBackups?: number | undefined;
+  /**
+   * The last backup of each day (UTC) stays in `backupTo`, for this many of the most recent days
+   * that have one. By default 0; from 0 to 100,000.
+   */
+  retainedBackupDays?: number | undefined;
+}
+
+/** How a node authenticates itself: with cluster keys, or with a certificate. */
+export interface Credentials {
+  /** The secret that all nodes of the cluster share. */
+  clusterKey?: string | undefined;
+  /**
+   * Replaces `clusterKey` during key rotation. The node authenticates with the first, and accepts
+   * nodes that have any of them.
+   */
+  clusterKeys?: readonly string[] | undefined;
+  /** This node's certificate: the path of a PEM file, or its content. */
+  certificate?: string | undefined;
+  /** The private key of `certificate`: the path of a PEM file, or its content. */
+  privateKey?: string | undefined;
+  /** The authorities whose certificates are accepted: the path of a PEM file, or its content. */
+  authorities?: string | undefined;
+}
+
+/** The options of a step of a membership change. */
+export interface ChangeOptions {
+  /**
+   * Selects the data directory of the node. A node whose directory was emptied appears as two
+   * members until the old one is removed, and a removal or a demotion must then name one.
+   */
+  incarnation?: string | undefined;
+  /**
+   * Makes the change even if fewer than a majority of the new voters respond and have caught up.
+   * That can stop the group: force it only if the missing members are permanently lost.
+   */
+  force?: boolean | undefined;
+}
+
+/** Which backup to find. */
+export interface FindOptions {
+  /** Considers only backups whose index is below this. 0 means no limit. */
+  beforeIndex?: Id | undefined;
+  /** Also reads the whole backup, and verifies the hash of each block. */
+  verify?: boolean | undefined;
+}
+
+/** The options of a read. */
+export interface RangeOptions {
+  /** Reads the keys as they were at this revision. 0 means the current one. */
+  revision?: Id | undefined;
+  /** Returns at most this many items. 0 means no limit. */
+  limit?: number | undefined;
+  /** Omits the values. */
+  keysOnly?: boolean | undefined;
+  /**
+   * Reads what this member has applied, without asking the leader. The result may be stale, and
+   * after a restart older than an earlier one. Ignored within a transaction.
+   */
+  local?: boolean | undefined;
+}
+
+/** The options of a put. */
+export interface PutOptions {
+  /** The key is deleted when this lease ends. Without it, the key loses any lease that it had. */
+  lease?: AnyLease | undefined;
+  /** With a key, the put is applied at most once: a repetition returns the first result. */
+  idempotencyKey?: Bytes | undefined;
+}
+
+/** The options of a write. */
+export interface WriteOptions {
+  /**
+   * With a key, the write is applied at most once: a repetition through any member returns the
+   * first result, for ten minutes by default. The same key with another request is an error.
+   */
+  idempotencyKey?: Bytes | undefined;
+}
+
+/** An atomic "if, then, else". Each list has at most 128 items. */
+export interface Txn {
+  /** The transaction succeeds if all of these hold. */
+  compares?: readonly Compare[] | undefined;
+  /**
+   * Executed in order if it succeeds. Later operations see the effects of earlier ones. No key may
+   * be written twice.
+   */
+  then?: readonly Operation[] | undefined;
+  /** Executed instead if it does not succeed. */
+  otherwise?: readonly Operation[] | undefined;
+  /** With a key, the transaction is applied at most once: a repetition returns the first result. */
+  idempotencyKey?: Bytes | undefined;
+}
+
+/** The options of a watch. */
+export interface WatchOptions {
+  /**
+   * Watches the changes after this revision, such as that of a page. Without it, the watch sees
+   * every change that begins after the call has completed.
+   */
+  after?: Id | undefined;
+}
+
+/** The options of a lease. */
+export interface LeaseOptions {
+  /**
+   * Whether the library renews the lease, on its own thread. If not, the program calls `renew`, and
+   * so loses the lease if it hangs. By default true.
+   */
+  autoRenew?: boolean | undefined;
+}
+
+/** How to take a lock. */
+export interface LockOptions {
+  /**
+   * How long the lock outlives a holder that has crashed or is cut off. 10 seconds by default; at
+   * most `lockTtlMsMax`.
+   */
+  ttlMs?: number | undefined;
+  /** What `holder` shows to others, such as the address of an elected leader. */
+  value?: Bytes | undefined;
+}
+
+/** The limits to change. Those that are not given keep their values. */
+export interface LimitChanges {
+  /** The most memory that the keys, their history and the leases may take. */
+  quotaBytes?: number | undefined;
+  /** The age at which history is compacted. 0 means never by age. */
+  historyMs?: number | undefined;
+  /** How long an idempotency key is kept. */
+  idempotencyWindowMs?: number | undefined;
+  /** The most memory that idempotency keys and their results may take. */
+  idempotencyBytesMax?: number | undefined;
+  /** The longest TTL of a lock. */
+  lockTtlMsMax?: number | undefined;
+}
+
+/**
+ * A group that is to be created.
+ *
+ * @experimental
+ */
+export interface GroupSpec {
+  /** Its id, which no other group of the cluster has, in the catalog or outside. */
+  groupId: Id;
+  /** The nodes of its voters. Each is a member of the catalog, and a majority must run. */
+  members: readonly Id[];
+  /**
+   * Application-defined bytes that every node can read, such as the kind of the group or its range
+   * of keys. At most 4 KiB. They never change.
+   */
+  data?: Bytes | undefined;
+  /**
+   * The version of its state machine from the first entry on. It rises later, as that of any group:
+   * see `machineVersion` in `GroupOptions`.
+   */
+  machineVersion?: number | undefined;
+}

@@ -1,0 +1,716 @@
+// Generated from Rust by `make generate`. Do not edit: see docs/interface.md.
+
+import type { Code, LibraftError } from '../index';
+
+/** Whether a node is healthy, and if not, why. `raftctl health` reports the same. */
+export interface Health {
+  /**
+   * Whether the node and all of its groups are in service. If so, a rolling restart can proceed to
+   * the next node.
+   */
+  healthy: boolean;
+  /** Whether every group of the node remains available if the node stops now. */
+  canStop: boolean;
+  /** Why the node is not healthy: one human-readable sentence for each cause. */
+  problems: string[];
+}
+
+/** The status of a node. */
+export interface NodeStatus {
+  /** The cluster's name. */
+  cluster: string;
+  /** This node's id. */
+  nodeId: bigint;
+  /**
+   * Identifies this data directory. If the directory is emptied, the node gets a new incarnation.
+   */
+  incarnation: string;
+  /** How many times the data directory has been opened. */
+  bootCounter: number;
+  /** The address that other nodes connect to, with the actual port. */
+  address: string;
+  /** How many groups run on this node. */
+  groups: number;
+  /** How many other nodes are connected now. */
+  connectedPeers: number;
+  /** How many frames (messages between nodes) were refused since the node was opened. */
+  refusedFrames: number;
+  /** How many connections were refused since the node was opened. */
+  refusedConnections: number;
+  /** The size of the journal's files in bytes. */
+  journalBytes: number;
+  /**
+   * The size of the checkpoint store in bytes. It holds the entries that were moved out of the
+   * journal. 0 if the program has supplied a store of its own.
+   */
+  checkpointBytes: number;
+  /** How many journal segments are in use. */
+  segments: number;
+  /** Whether new entries are refused because the disk is full. */
+  full: boolean;
+  /** The error that put the whole node out of service, if there is one. */
+  failure?: LibraftError;
+  /** Free space on the disk of the log in bytes, as last measured. */
+  freeBytes: number;
+  /**
+   * The free space that the log leaves on its disk, in bytes. New entries are refused if they would
+   * use it.
+   */
+  freeBytesMin: number;
+  /** The size of the snapshots in bytes. */
+  snapshotBytes: number;
+  /**
+   * How long the current write to the disk has taken so far, in milliseconds. 0 if there is none.
+   */
+  diskWaitMs: number;
+  /**
+   * When the certificate of this node expires, in seconds since the Unix epoch. 0 if it never does,
+   * as with `clusterKey`.
+   */
+  certificateExpiresSeconds: number;
+  /** How many snapshots this node is sending. */
+  sendingSnapshots: number;
+  /** How many more wait for their turn: see `snapshotTransfersMax`. */
+  waitingSnapshots: number;
+  /** How many of its groups sleep, because they are idle. */
+  sleepingGroups: number;
+  /** How many of its groups this node leads. */
+  ledGroups: number;
+  /** Whether the node keeps leadership away from itself: see `drain`. */
+  drained: boolean;
+}
+
+/** A backup of a group. */
+export interface Backup {
+  /** The group's id. */
+  groupId: bigint;
+  /** The index of the last entry that the state includes. */
+  index: bigint;
+  /** The term of that entry. */
+  term: bigint;
+  /** The length of the state in bytes. */
+  bytes: number;
+  /**
+   * Bytes of the state that were written because the archive did not have them yet. 0 if nothing
+   * was applied since an earlier backup; `backup` then returns that backup.
+   */
+  writtenBytes: number;
+}
+
+/** The leader of a group, as far as this node knows. */
+export interface Leader {
+  /** The leader's node id. */
+  nodeId: bigint;
+  /** The address that the leader advertises to its peers. */
+  address: string;
+}
+
+/**
+ * The status of a group's replica on this node. The term and the indexes are 0 until the group has
+ * read its log, shortly after its start.
+ */
+export interface GroupStatus {
+  /** The group's id. */
+  groupId: bigint;
+  /**
+   * This replica's number within the group, which is never reused. 0 while the node waits to be
+   * added.
+   */
+  raftId: bigint;
+  /**
+   * Identifies this formation of the group. A group that is formed again gets a new one. Zero while
+   * the group forms.
+   */
+  formation: string;
+  /** The current term. */
+  term: bigint;
+  /** The index of the first entry in the log. */
+  firstIndex: bigint;
+  /** The index of the last entry in the log. */
+  lastIndex: bigint;
+  /** The index of the last committed entry, as far as this replica knows. */
+  commitIndex: bigint;
+  /** The index up to which the state machine has applied the log. */
+  appliedIndex: bigint;
+  /** The index of the newest snapshot; 0 if there is none. */
+  snapshotIndex: bigint;
+  /** How many calls of this node to the group are pending: proposals, reads and others. */
+  pendingProposals: number;
+  /** Bytes of the pending proposals. */
+  pendingBytes: number;
+  /** The leader, if it is known. */
+  leader?: Leader;
+  /** The role of this replica in the group. */
+  role: Role;
+  /** The error that stopped the group on this node, if there is one. */
+  failure?: LibraftError;
+  /**
+   * A problem that keeps this replica from working normally, if there is one. The replica keeps
+   * running, and the warning clears when the problem is resolved.
+   */
+  warning?: LibraftError;
+  /**
+   * How many bytes of a snapshot this node has received from another member so far. 0 if no
+   * transfer is in progress.
+   */
+  receivedSnapshotBytes: number;
+  /**
+   * The size of that snapshot in bytes. 0 if it is unknown, because an on-disk state machine writes
+   * it while it is sent.
+   */
+  receivedSnapshotTotalBytes: number;
+  /**
+   * The last index at which the states of all members were compared and found equal. 0 if there is
+   * none.
+   */
+  comparedIndex: bigint;
+  /** The active version of the state machine: see `machineVersion`. */
+  machineVersion: number;
+  /**
+   * The feature level of the group: which extensions of the log and message formats it uses. It
+   * rises when the group first needs a newer one, and every member's libraft supports it.
+   */
+  featureLevel: number;
+  /**
+   * How many more voters may fail before the group becomes unavailable, as last reported by the
+   * leader. 0 if there is no leader.
+   */
+  failuresTolerated: number;
+  /**
+   * Whether this replica is in service: it is a member, has a working leader, has caught up, and
+   * has no warning. If not, the node's health gives the reason.
+   */
+  healthy: boolean;
+  /**
+   * Whether the group remains available if this replica stops now. False for a voter that knows no
+   * leader.
+   */
+  canStop: boolean;
+  /**
+   * A human-readable description of the membership changes that were requested on this node or
+   * initiated by it, and of what they are waiting for. Empty if there are none. Only a leader has
+   * any.
+   */
+  pendingChange: string;
+  /**
+   * The index of the newest backup in `backupTo` that was verified. Only the leader knows it; on
+   * other members it is 0.
+   */
+  backupIndex: bigint;
+  /**
+   * How long ago a verified backup in `backupTo` was last known to hold the current state, in
+   * milliseconds. It stays low while the group is idle. If no backup is known, this is the time
+   * since the member became the leader. Only the leader knows it; on other members it is 0.
+   */
+  backupAgeMs: number;
+  /**
+   * Why the last scheduled backup or prune failed, if it did. It is retried. Only the leader knows
+   * it.
+   */
+  backupFailure?: LibraftError;
+  /**
+   * Whether this formation began with a restore or a recovery. An earlier formation may then have
+   * acknowledged entries that this one lacks. False until the replica knows its members.
+   */
+  hasPredecessor: boolean;
+}
+
+/** A member of a group. */
+export interface Member {
+  /** The replica's number within the group, which is never reused. */
+  raftId: bigint;
+  /** The node's id. */
+  nodeId: bigint;
+  /**
+   * Identifies the node's data directory. If the directory is emptied, the node gets a new
+   * incarnation.
+   */
+  incarnation: string;
+  /** The address that the node advertises. */
+  address: string;
+  /** Whether the member votes. */
+  role: MemberRole;
+  /**
+   * The index of the last entry that is known to be in the member's log. Only the leader knows it;
+   * on other members it is 0.
+   */
+  matchIndex: bigint;
+  /**
+   * The index up to which the member's state machine has applied the log, as the member last
+   * reported. Only the leader knows it; on other members it is 0.
+   */
+  appliedIndex: bigint;
+  /**
+   * How long ago the leader last heard from the member, in milliseconds. Only the leader knows it;
+   * on other members it is 0.
+   */
+  lastContactMs: number;
+  /**
+   * How many bytes of a snapshot this node has sent to the member so far. 0 if no transfer is in
+   * progress.
+   */
+  sentSnapshotBytes: number;
+  /**
+   * The size of that snapshot in bytes. 0 if it is unknown, because an on-disk state machine writes
+   * it while it is sent.
+   */
+  sentSnapshotTotalBytes: number;
+  /**
+   * The index at which the member's state was last found to differ from that of other members. 0 if
+   * there is none.
+   */
+  differentAtIndex: bigint;
+  /** The application-defined text of the member: its `memberText`. */
+  text: string;
+  /**
+   * The newest version of the state machine that the member supports, as it last reported: its
+   * `machineVersion`.
+   */
+  machineVersion: number;
+  /**
+   * The highest feature level that the member's libraft supports, as the member last reported. Only
+   * the leader knows it; on other members it is 0.
+   */
+  featureLevel: number;
+  /**
+   * The member's problem, as a human-readable phrase that follows its name: "is behind". Empty if
+   * there is none. Only the leader knows it; on other members it is empty.
+   */
+  problem: string;
+}
+
+/** A backup and its origin. */
+export interface ArchivedBackup {
+  /** The name of the cluster. */
+  cluster: string;
+  /** The formation of the group: see `GroupStatus`. */
+  formation: string;
+  /** When it was created, in seconds since the Unix epoch; 0 if unknown. */
+  madeAtSeconds: number;
+  /** Its group, index and size. */
+  backup: Backup;
+}
+
+/** What an archive holds. */
+export interface BackupList {
+  /** The backups of all formations, by group and oldest first. */
+  backups: ArchivedBackup[];
+  /** One sentence for each manifest that cannot be read. */
+  problems: string[];
+}
+
+/** A key and its value, at some revision. */
+export interface Item {
+  /** The key. Never empty. */
+  key: Buffer;
+  /** The value. Empty if only keys were asked for. */
+  value: Buffer;
+  /** The revision that created the key. A key that is deleted and put again gets a new one. */
+  createRevision: bigint;
+  /** The revision that last modified the key. */
+  modRevision: bigint;
+  /** How many times the key was put since it was created. */
+  version: number;
+  /** The lease whose end deletes the key; 0 if there is none. */
+  lease: bigint;
+}
+
+/** The result of reading a range. */
+export interface Page {
+  /** In ascending order of their keys, compared as bytes. */
+  items: Item[];
+  /** How many keys the range has, regardless of the limit. */
+  count: number;
+  /** Whether the limit has cut off further items. */
+  more: boolean;
+  /**
+   * The revision of the store when the read began. Unless the query named another, the items are
+   * those of this revision, and a watch after it misses no change.
+   */
+  revision: bigint;
+}
+
+/** The result of a transaction. */
+export interface TxnResult {
+  /** Whether all comparisons held. */
+  succeeded: boolean;
+  /** One for each operation of the branch that was executed. */
+  results: OperationResult[];
+  /** The revision of the store after the transaction. */
+  revision: bigint;
+}
+
+/** One change of one key. */
+export interface WatchEvent {
+  /** What happened to the key. */
+  kind: EventKind;
+  /**
+   * The key after the change. Its `modRevision` is the revision of the change. After a deletion,
+   * the value is empty and the other numbers are 0.
+   */
+  item: Item;
+  /** The key before the change, if it existed. */
+  previous?: Item;
+}
+
+/** A part of the history of a range. */
+export interface Changes {
+  /** In the order in which they were applied. A revision is never split between two results. */
+  events: WatchEvent[];
+  /** The revision through which the events are complete. Continue after it. */
+  revision: bigint;
+}
+
+/** The status of a lease. */
+export interface LeaseInfo {
+  /** The lease's id. */
+  id: bigint;
+  /** The TTL that was granted. */
+  ttlMs: number;
+  /**
+   * An estimate of the time until the lease expires, on this member's clock. It is no guarantee:
+   * the holder must use `validForMs`.
+   */
+  remainingMs: number;
+  /** The keys that its end will delete, in order. */
+  keys: Buffer[];
+}
+
+/**
+ * The limits that decide results. They are replicated state, so that all members decide alike: see
+ * `setLimits`.
+ */
+export interface Limits {
+  /**
+   * Puts and new leases are refused if the keys, their history and the leases would take more
+   * memory than this. 1 GiB by default.
+   */
+  quotaBytes: number;
+  /**
+   * History is compacted when it is older than this, or earlier if it takes more than half of the
+   * quota that the keys leave free. 0 means never by age. Five minutes by default.
+   */
+  historyMs: number;
+  /** An idempotency key is kept for at least this long. Ten minutes by default. */
+  idempotencyWindowMs: number;
+  /**
+   * New idempotency keys are refused if the keys and their results would take more memory than
+   * this. 256 MiB by default, in addition to the quota.
+   */
+  idempotencyBytesMax: number;
+  /**
+   * The longest TTL of a lock. After a restore or a recovery, no lock is granted for this long. 60
+   * seconds by default.
+   */
+  lockTtlMsMax: number;
+}
+
+/** The status of a store, as one member has applied it. */
+export interface StoreStatus {
+  /** The current revision. */
+  revision: bigint;
+  /** The oldest revision that can be read; 0 if nothing was compacted. */
+  compactedRevision: bigint;
+  /** The index of the last entry that the store has applied. */
+  appliedIndex: bigint;
+  /** How many keys exist. */
+  keys: number;
+  /** What the keys, their history and the leases count toward the quota. */
+  usedBytes: number;
+  /** The part of `usedBytes` that a compaction would free. */
+  historyBytes: number;
+  /** How many leases exist, including those of locks. */
+  leases: number;
+  /** How many watchers are waiting for a change on this member. */
+  watchers: number;
+  /** How many idempotency keys are kept. */
+  idempotencyKeys: number;
+  /** What they count toward `idempotencyBytesMax`. */
+  idempotencyBytes: number;
+  /** The limits in force. */
+  limits: Limits;
+}
+
+/**
+ * What the catalog records of a group.
+ *
+ * @experimental
+ */
+export interface CatalogGroup {
+  /** The group's id. */
+  groupId: bigint;
+  /** Higher than that of any earlier group of the catalog, and less than 2^48. */
+  generation: number;
+  /** The nodes that have its voters, or are to get them, in ascending order. Empty in `delete`. */
+  members: bigint[];
+  /** The nodes that keep their replicas until a move is complete. */
+  leaving: bigint[];
+  /**
+   * Whether exactly `members` vote. False while the group forms, moves, or takes an emptied node
+   * back.
+   */
+  settled: boolean;
+  /** Why the last attempt to settle has failed; empty if none has. It is repeated. */
+  problem: string;
+  /** The `data` with which it was created. */
+  data: Buffer;
+}
+
+/**
+ * The role of a replica in its group.
+ *
+ * - `'forming'`: The group is forming or starting, or this node waits to be added.
+ * - `'follower'`: Follows a leader.
+ * - `'pre-candidate'`: Asks the other voters whether they would vote for it.
+ * - `'candidate'`: Asks the other voters for their votes.
+ * - `'leader'`: Leads the group.
+ * - `'learner'`: Receives all entries but does not vote.
+ * - `'stopped'`: Stopped: by the program, by a failure, or because it was removed from the group.
+ */
+export type Role =
+  | 'forming'
+  | 'follower'
+  | 'pre-candidate'
+  | 'candidate'
+  | 'leader'
+  | 'learner'
+  | 'stopped';
+
+/**
+ * Whether a member votes.
+ *
+ * - `'voter'`: Votes.
+ * - `'learner'`: Receives all entries but does not vote.
+ * - `'outgoing'`: Still votes. The membership change in progress demotes or removes it.
+ */
+export type MemberRole = 'voter' | 'learner' | 'outgoing';
+
+/** Something that happened to a group on this node. */
+export type GroupEvent =
+  | RoleEvent
+  | LeaderEvent
+  | MembershipEvent
+  | SnapshotTakenEvent
+  | SnapshotInstalledEvent
+  | FailedEvent
+  | SnapshotSendingEvent
+  | SnapshotReceivingEvent
+  | WarningEvent
+  | SnapshotStalledEvent
+  | SnapshotInterruptedEvent
+  | StateDiffersEvent;
+
+/** This replica's role changed. */
+export interface RoleEvent {
+  kind: 'role';
+  /** The replica's new role. */
+  role: Role;
+  /** The current term. */
+  term: bigint;
+}
+
+/** The group has a new leader, or none that this replica knows of. */
+export interface LeaderEvent {
+  kind: 'leader';
+  /** The leader; the node that sends or receives the snapshot; or the one whose state differs. */
+  nodeId?: bigint;
+  /** The current term. */
+  term: bigint;
+}
+
+/** A new membership has taken effect. */
+export interface MembershipEvent {
+  kind: 'membership';
+  /**
+   * The index that the event is about: the snapshot's, the one since which the membership is in
+   * force, or the one at which states were compared.
+   */
+  index: bigint;
+}
+
+/** This node took a snapshot of its state machine. */
+export interface SnapshotTakenEvent {
+  kind: 'snapshot-taken';
+  /**
+   * The index that the event is about: the snapshot's, the one since which the membership is in
+   * force, or the one at which states were compared.
+   */
+  index: bigint;
+  /** The size of the snapshot; during a transfer, the bytes sent or received so far. */
+  bytes: number;
+}
+
+/** This node restored its state machine from a snapshot that another member sent. */
+export interface SnapshotInstalledEvent {
+  kind: 'snapshot-installed';
+  /**
+   * The index that the event is about: the snapshot's, the one since which the membership is in
+   * force, or the one at which states were compared.
+   */
+  index: bigint;
+}
+
+/** The group is out of service on this node. The group's status says why. */
+export interface FailedEvent {
+  kind: 'failed';
+}
+
+/**
+ * This node is sending a snapshot to another node. The event is emitted at the start of the
+ * transfer, then after every 16 MiB, and at the end.
+ */
+export interface SnapshotSendingEvent {
+  kind: 'snapshot-sending';
+  /** The leader; the node that sends or receives the snapshot; or the one whose state differs. */
+  nodeId: bigint;
+  /**
+   * The index that the event is about: the snapshot's, the one since which the membership is in
+   * force, or the one at which states were compared.
+   */
+  index: bigint;
+  /** The size of the snapshot; during a transfer, the bytes sent or received so far. */
+  bytes: number;
+  /**
+   * The size of the snapshot in transfer. 0 if it is unknown, because an on-disk state machine
+   * writes it while it is sent.
+   */
+  totalBytes: number;
+}
+
+/**
+ * This node is receiving a snapshot from another node. The event is emitted at the start of the
+ * transfer, then after every 16 MiB, and at the end.
+ */
+export interface SnapshotReceivingEvent {
+  kind: 'snapshot-receiving';
+  /** The leader; the node that sends or receives the snapshot; or the one whose state differs. */
+  nodeId: bigint;
+  /**
+   * The index that the event is about: the snapshot's, the one since which the membership is in
+   * force, or the one at which states were compared.
+   */
+  index: bigint;
+  /** The size of the snapshot; during a transfer, the bytes sent or received so far. */
+  bytes: number;
+  /**
+   * The size of the snapshot in transfer. 0 if it is unknown, because an on-disk state machine
+   * writes it while it is sent.
+   */
+  totalBytes: number;
+}
+
+/**
+ * The warning in the group's status appeared, changed or disappeared. A warning is a problem that
+ * keeps this replica from working normally.
+ */
+export interface WarningEvent {
+  kind: 'warning';
+}
+
+/**
+ * A snapshot transfer to or from this node has made no progress for 10 seconds. It continues if the
+ * other node responds within `snapshotTransferTimeoutMs`.
+ */
+export interface SnapshotStalledEvent {
+  kind: 'snapshot-stalled';
+  /** The leader; the node that sends or receives the snapshot; or the one whose state differs. */
+  nodeId: bigint;
+  /**
+   * The index that the event is about: the snapshot's, the one since which the membership is in
+   * force, or the one at which states were compared.
+   */
+  index: bigint;
+  /** The size of the snapshot; during a transfer, the bytes sent or received so far. */
+  bytes: number;
+  /**
+   * The size of the snapshot in transfer. 0 if it is unknown, because an on-disk state machine
+   * writes it while it is sent.
+   */
+  totalBytes: number;
+}
+
+/**
+ * A snapshot transfer to or from this node failed. The leader retries, and the transfer resumes
+ * from the data already received.
+ */
+export interface SnapshotInterruptedEvent {
+  kind: 'snapshot-interrupted';
+  /** The leader; the node that sends or receives the snapshot; or the one whose state differs. */
+  nodeId: bigint;
+  /**
+   * The index that the event is about: the snapshot's, the one since which the membership is in
+   * force, or the one at which states were compared.
+   */
+  index: bigint;
+  /** The size of the snapshot; during a transfer, the bytes sent or received so far. */
+  bytes: number;
+  /**
+   * The size of the snapshot in transfer. 0 if it is unknown, because an on-disk state machine
+   * writes it while it is sent.
+   */
+  totalBytes: number;
+  /** The cause. The log of the process has the message. */
+  code: Code;
+}
+
+/**
+ * This member's state differs from that of other members after applying the same entries. If no
+ * majority has equal states, the event is emitted for each member. See `stateComparisonIntervalMs`.
+ */
+export interface StateDiffersEvent {
+  kind: 'state-differs';
+  /** The leader; the node that sends or receives the snapshot; or the one whose state differs. */
+  nodeId: bigint;
+  /**
+   * The index that the event is about: the snapshot's, the one since which the membership is in
+   * force, or the one at which states were compared.
+   */
+  index: bigint;
+}
+
+/** The result of the operation of the same name. */
+export type OperationResult = GetResult | PutResult | DeleteResult | IncrementResult;
+
+/** A range was read. */
+export interface GetResult {
+  kind: 'get';
+  /** The items. */
+  page: Page;
+}
+
+/** The key was put. */
+export interface PutResult {
+  kind: 'put';
+}
+
+/** A range was deleted. */
+export interface DeleteResult {
+  kind: 'delete';
+  /** How many keys were deleted. */
+  count: number;
+}
+
+/** An integer was changed. */
+export interface IncrementResult {
+  kind: 'increment';
+  /** The new value. */
+  value: bigint;
+}
+
+/**
+ * Whether a key was put or deleted.
+ *
+ * - `'put'`: The key was created or modified.
+ * - `'delete'`: The key was deleted, by a transaction or by the end of its lease.
+ */
+export type EventKind = 'put' | 'delete';
+
+/**
+ * Whether a call had an effect.
+ *
+ * - `'applied'`: The proposal was committed and applied. An error never has this outcome.
+ * - `'rejected'`: The call had no effect, and never will have one. It is safe to retry.
+ * - `'unknown'`: The call may have taken effect, or may still do so. Check the state machine before
+ *   you retry.
+ */
+export type Outcome = 'applied' | 'rejected' | 'unknown';

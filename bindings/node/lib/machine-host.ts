@@ -1,0 +1,122 @@
+/** Calls the callbacks of a state machine when the native half requests it. */
+
+import { toArgument } from './argument';
+import { addHost, bridge, wake, type Host } from './bridge';
+import { checkMethods, notify, respond } from './callback';
+import { Columns, Entry } from './columns';
+import { invalidArgument } from './error';
+import type { OnDiskStateMachine, StateMachine } from './machine';
+import type { Rows } from './native';
+import { flatten } from './results';
+import { Reader, Writer } from './snapshot';
+
+/** For each kind, the callbacks that it needs, and those that only other kinds have. */
+const KINDS = {
+  'in-memory': { needed: [], unused: ['sync', 'prepareSnapshot', 'releaseSnapshot'] },
+  concurrent: { needed: ['prepareSnapshot'], unused: ['sync'] },
+  'on-disk': { needed: ['open', 'sync', 'prepareSnapshot'], unused: [] },
+} as const;
+
+/** Checks a state machine, and registers it. Pass the result to the native half. */
+export function hostMachine(given: StateMachine): [host: number, kind: string] {
+  const kind = given?.kind ?? 'in-memory';
+  if (!Object.hasOwn(KINDS, kind)) {
+    const kinds = Object.keys(KINDS).join(', ');
+    throw invalidArgument(`the kind of a state machine must be one of ${kinds}, not '${kind}'`);
+  }
+  // This kind has all callbacks.
+  const machine = given as OnDiskStateMachine;
+  const what = `a state machine of kind '${kind}'`;
+  checkMethods(what, machine, ['apply', 'saveSnapshot', 'restoreSnapshot', ...KINDS[kind].needed]);
+  const unused = KINDS[kind].unused.find((name) => machine[name] !== undefined);
+  if (unused) throw invalidArgument(`${unused}() of ${what} is never called: is its kind correct?`);
+  return [addHost(new MachineHost(machine)), kind];
+}
+
+class MachineHost implements Host {
+  readonly #machine: OnDiskStateMachine;
+  /** The prepared snapshots, by the requests that made them. */
+  readonly #views = new Map<number, unknown>();
+  readonly #streams = new Set<Reader | Writer>();
+  #isStopped = false;
+
+  constructor(machine: OnDiskStateMachine) {
+    this.#machine = machine;
+  }
+
+  serve(method: string, request: number, args: any[]): void {
+    // A late answer makes `destroy` due, and the process must not end before that is delivered.
+    void this.#serve(method, request, args)?.then(() => this.#isStopped && setImmediate(wake));
+  }
+
+  drop(guard: number): void {
+    const destroy = () => this.#machine.destroy?.();
+    void notify('destroy', destroy, () => bridge.destroyed(guard));
+  }
+
+  #serve(method: string, request: number, args: any[]): Promise<void> | void {
+    const machine = this.#machine;
+    switch (method) {
+      case 'apply':
+        return this.#apply(request, new Columns(args as Rows));
+      case 'open':
+        return respond(
+          request,
+          () => machine.open?.(),
+          (index) => bridge.answer(request, machine.kind === 'on-disk' ? toArgument(index) : 0),
+        );
+      case 'sync':
+        return respond(request, () => machine.sync());
+      case 'prepareSnapshot':
+        return this.#prepare(request);
+      case 'saveSnapshot': {
+        const [isComparison, key] = args;
+        const [writer, view] = [new Writer(request, isComparison), this.#views.get(key)];
+        return this.#transfer(request, writer, () => machine.saveSnapshot(writer, view));
+      }
+      case 'restoreSnapshot': {
+        const reader = new Reader(request, args[0]);
+        return this.#transfer(request, reader, () => machine.restoreSnapshot(reader));
+      }
+      case 'releaseSnapshot':
+        return this.#release(request, args[0]);
+      case 'stop':
+        this.#isStopped = true;
+        for (const stream of this.#streams) stream.cancel();
+        return bridge.answer(request);
+    }
+  }
+
+  #apply(request: number, columns: Columns): Promise<void> | void {
+    const entries: Entry[] = new Array(columns.count);
+    for (let i = 0; i < columns.count; i++) entries[i] = new Entry(columns, i);
+    const answer = (results: unknown): void => {
+      const { data, offsets } = flatten(results, columns.count);
+      bridge.applied(request, data, offsets);
+    };
+    return respond(request, () => this.#machine.apply(entries, columns), answer);
+  }
+
+  #prepare(request: number): Promise<void> | void {
+    const answer = (view: unknown): void => {
+      this.#views.set(request, view);
+      bridge.answer(request, request);
+    };
+    return respond(request, () => this.#machine.prepareSnapshot(), answer);
+  }
+
+  #release(request: number, key: number): Promise<void> {
+    const view = this.#views.get(key);
+    this.#views.delete(key);
+    const release = () => this.#machine.releaseSnapshot?.(view);
+    return notify('releaseSnapshot', release, () => bridge.answer(request));
+  }
+
+  async #transfer(request: number, stream: Reader | Writer, callback: () => unknown) {
+    this.#streams.add(stream);
+    await respond(request, () => Promise.resolve(callback()).then(() => stream.complete()));
+    this.#streams.delete(stream);
+    stream.cancelled = true;
+    stream.destroy();
+  }
+}
