@@ -139,21 +139,22 @@ static void print_item(const void *place, VISIT visit, void *out)
 /* ---------------------------------------------------------------- the state machine */
 
 /* An entry is 'P' or 'D', the key, a zero byte, and for 'P' the value. */
-static int32_t apply_entries(void *context, libraft_request *request, const libraft_entry *entries,
+static int32_t apply_entries(void *context, libraft_request *request,
+                             const libraft_entry *const *entries,
                              size_t count, libraft_results *results)
 {
     (void)context;
     int32_t code = LIBRAFT_OK;
     pthread_mutex_lock(&lock);
     for (size_t i = 0; i < count && code == LIBRAFT_OK; i++) {
-        const unsigned char *data = entries[i].data;
-        const unsigned char *zero = memchr(data, '\0', entries[i].data_len);
+        const unsigned char *data = entries[i]->data;
+        const unsigned char *zero = memchr(data, '\0', entries[i]->data_len);
         int found = 1;
         if (!zero || (data[0] != 'P' && data[0] != 'D')) {
             libraft_request_set_message(request, "an entry is not kv's: who else is here?", NULL);
             code = LIBRAFT_ERR_APPLY_FAILED; /* better to stop than to differ from the others */
         } else if (data[0] == 'P') {
-            size_t value_len = (size_t)(data + entries[i].data_len - zero - 1);
+            size_t value_len = (size_t)(data + entries[i]->data_len - zero - 1);
             struct item *item = new_item((const char *)data + 1, value_len);
             memcpy(item->value, zero + 1, value_len);
             insert_item(&items, &items_count, item);
@@ -161,7 +162,7 @@ static int32_t apply_entries(void *context, libraft_request *request, const libr
             found = remove_item(&items, &items_count, (char *)data + 1);
         }
         libraft_results_set(results, i, found ? "1" : "0", 1, NULL);
-        applied_index = entries[i].index;
+        applied_index = entries[i]->index;
     }
     pthread_cond_broadcast(&applied_changed);
     pthread_mutex_unlock(&lock);
@@ -265,18 +266,18 @@ static int propose(struct client *client, char kind, const char *key, size_t val
         return -1; /* the client is gone */
     }
     libraft_error *error = NULL;
-    libraft_bytes *result = NULL;
-    uint64_t index = 0;
-    int32_t code =
-        libraft_group_propose_wait(group, entry, start + value_len, &index, NULL, &result, &error);
+    libraft_call *call = NULL;
+    const libraft_completion *done = NULL;
+    int failed = libraft_group_propose(group, entry, start + value_len, NULL, &call, &error) ||
+                 libraft_call_get_completion(call, 0, &done, &error);
     free(entry);
-    if (code != LIBRAFT_OK)
-        return refuse(client, error);
-    if (libraft_bytes_len(result) == 1 && *libraft_bytes_data(result) == '0')
+    if (failed)
+        refuse(client, error);
+    else if (done->result_len == 1 && *(const char *)done->result == '0')
         fputs("none\n", client->answer);
     else
-        fprintf(client->answer, "ok %" PRIu64 "\n", index);
-    libraft_bytes_free(result);
+        fprintf(client->answer, "ok %" PRIu64 "\n", done->index);
+    libraft_call_free(call);
     return 0;
 }
 
@@ -300,7 +301,7 @@ static int get(struct client *client, char *arguments)
 {
     /* After this, the state of this process has everything that was acknowledged before. */
     libraft_error *error = NULL;
-    if (libraft_group_read_index_wait(group, NULL, &error) != LIBRAFT_OK)
+    if (libraft_group_read_index(group, NULL, NULL, &error) != LIBRAFT_OK)
         return refuse(client, error);
     pthread_mutex_lock(&lock);
     const struct item *item = find(&items, arguments);
@@ -319,7 +320,7 @@ static int keys(struct client *client, char *arguments)
 {
     (void)arguments;
     libraft_error *error = NULL;
-    if (libraft_group_read_index_wait(group, NULL, &error) != LIBRAFT_OK)
+    if (libraft_group_read_index(group, NULL, NULL, &error) != LIBRAFT_OK)
         return refuse(client, error);
     pthread_mutex_lock(&lock);
     fprintf(client->answer, "keys %" PRIu64 "\n", items_count);
@@ -347,9 +348,8 @@ static int dump(struct client *client, char *arguments)
 static int status(struct client *client, char *arguments)
 {
     (void)arguments;
-    libraft_group_status now;
+    const libraft_group_status *now = NULL;
     libraft_error *error = NULL;
-    libraft_group_status_init(&now);
     if (libraft_group_get_status(group, &now, &error) != LIBRAFT_OK)
         return refuse(client, error);
     pthread_mutex_lock(&lock);
@@ -357,9 +357,11 @@ static int status(struct client *client, char *arguments)
             "status role=%s term=%" PRIu64 " leader=%" PRIu64 " first=%" PRIu64 " last=%" PRIu64
             " commit=%" PRIu64 " applied=%" PRIu64 " keys=%" PRIu64 " snapshot=%" PRIu64
             " snapshot_bytes=%" PRIu64 " installed=%" PRIu64 "\n",
-            role_name(now.role), now.term, now.leader_node_id, now.first_index, now.last_index,
-            now.commit_index, applied_index, items_count, now.snapshot_index, snapshot_bytes,
+            role_name(now->role), now->term, now->leader ? now->leader->node_id : 0,
+            now->first_index, now->last_index, now->commit_index, applied_index, items_count,
+            now->snapshot_index, snapshot_bytes,
             installed_index);
+    libraft_free(now);
     pthread_mutex_unlock(&lock);
     return 0;
 }
@@ -367,28 +369,29 @@ static int status(struct client *client, char *arguments)
 static int members(struct client *client, char *arguments)
 {
     (void)arguments;
-    libraft_members *all = NULL;
+    const libraft_member *const *all = NULL;
+    size_t count = 0;
     libraft_error *error = NULL;
-    if (libraft_group_members(group, &all, &error) != LIBRAFT_OK)
+    if (libraft_group_members(group, &all, &count, &error) != LIBRAFT_OK)
         return refuse(client, error);
-    size_t count = libraft_members_count(all);
     fprintf(client->answer, "members %zu\n", count);
     for (size_t i = 0; i < count; i++) {
-        const libraft_member *member = libraft_members_at(all, i);
+        const libraft_member *member = all[i];
         fprintf(client->answer, "%" PRIu64 " %s %s\n", member->node_id,
                 member_role_name(member->role), member->address);
     }
-    libraft_members_free(all);
+    libraft_free(all);
     return 0;
 }
 
 static int change(struct client *client, int32_t kind, char *arguments)
 {
     char *rest = NULL;
-    libraft_change step = {.kind = kind, .node_id = strtoull(arguments, &rest, 10)};
+    libraft_member_change step = {.size = sizeof step, .kind = kind};
+    step.node_id = strtoull(arguments, &rest, 10);
     step.address = *rest == ' ' ? rest + 1 : NULL;
     libraft_error *error = NULL;
-    if (libraft_group_change_membership_wait(group, &step, 1, &error) != LIBRAFT_OK)
+    if (libraft_group_change_membership(group, &step, 1, NULL, NULL, &error) != LIBRAFT_OK)
         return refuse(client, error);
     fputs("ok\n", client->answer);
     return 0;
@@ -398,7 +401,7 @@ static int transfer(struct client *client, char *arguments)
 {
     uint64_t to = strtoull(arguments, NULL, 10);
     libraft_error *error = NULL;
-    if (libraft_group_transfer_leadership_wait(group, to, &error) != LIBRAFT_OK)
+    if (libraft_group_transfer_leadership(group, to, NULL, NULL, &error) != LIBRAFT_OK)
         return refuse(client, error);
     fputs("ok\n", client->answer);
     return 0;
@@ -438,9 +441,9 @@ static int serve_line(struct client *client, char *line)
 /* ---------------------------------------------------------------- the program */
 
 /* The library calls this for each event: on one thread, in order. */
-static void on_event(void *context, const libraft_event *event)
+static void on_event(void *context, uint64_t group_id, const libraft_event *event)
 {
-    (void)context;
+    (void)context, (void)group_id;
     pthread_mutex_lock(&lock);
     if (event->kind == LIBRAFT_EVENT_SNAPSHOT_TAKEN)
         snapshot_bytes = event->bytes;
@@ -461,16 +464,13 @@ int main(int argc, char **argv)
         printf("kv with libraft %s\n", libraft_version());
         return 0;
     }
-    libraft_node_options options;
-    libraft_node_options_init(&options);
+    libraft_node_options options = {.size = sizeof options};
     options.cluster = "kv";
-    libraft_group_options group_options;
-    libraft_group_options_init(&group_options);
+    libraft_group_options group_options = {.size = sizeof group_options};
     group_options.group_id = 1;
     const char *clients = read_options(argc, argv, &options, &group_options);
 
-    libraft_state_machine machine;
-    libraft_state_machine_init(&machine);
+    libraft_state_machine machine = {.size = sizeof machine};
     machine.apply = apply_entries;
     machine.save_snapshot = save_snapshot;
     machine.restore_snapshot = restore_snapshot;
@@ -490,7 +490,7 @@ int main(int argc, char **argv)
     start_server(clients, (struct service){LINE_BYTES_MAX, serve_line, NULL});
     printf("kv: node %" PRIu64 " serves clients on %s\n", options.node_id, clients);
     wait_for_stop_signal();
-    check("close the node", libraft_node_close(node, &error), &error);
+    check("close the node", libraft_node_close(node, NULL, NULL, &error), &error);
     puts("kv: closed");
     return 0;
 }

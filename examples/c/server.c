@@ -5,6 +5,7 @@
 #include <arpa/inet.h>
 #include <err.h>
 #include <errno.h>
+#include <inttypes.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <pthread.h>
@@ -117,6 +118,9 @@ const char *read_options(int argc, char **argv, libraft_node_options *node,
                          libraft_group_options *group)
 {
     static libraft_initial_member members[MEMBERS_MAX];
+    static libraft_credentials credentials = {.size = sizeof credentials};
+    static char tuning[96];
+    uint64_t snapshot_entries = 100000, retained_entries = 10000;
     const char *clients = NULL;
     const struct {
         const char *name;
@@ -129,11 +133,13 @@ const char *read_options(int argc, char **argv, libraft_node_options *node,
         {"--advertise", NULL, &node->advertised_address},
         {"--clients", NULL, &clients},
         {"--cluster", NULL, &node->cluster},
-        {"--snapshot-entries", &group->snapshot_entries, NULL},
-        {"--retained-entries", &group->retained_entries, NULL},
+        {"--snapshot-entries", &snapshot_entries, NULL},
+        {"--retained-entries", &retained_entries, NULL},
     };
     const size_t known_count = sizeof known / sizeof *known;
-    node->cluster_key = getenv("LIBRAFT_CLUSTER_KEY"); /* NULL for plain connections */
+    credentials.cluster_key = getenv("LIBRAFT_CLUSTER_KEY");
+    if (credentials.cluster_key && *credentials.cluster_key) /* otherwise plain connections */
+        node->credentials = &credentials;
     group->initial_members = members;
     int valid = argc % 2 == 1;
     for (int i = 1; valid && i < argc; i += 2) {
@@ -148,11 +154,14 @@ const char *read_options(int argc, char **argv, libraft_node_options *node,
             *known[at].number = number;
         else if (strcmp(argv[i], "--member") == 0 && *end == '=' &&
                  group->initial_members_count < MEMBERS_MAX)
-            members[group->initial_members_count++] =
-                (libraft_initial_member){.node_id = number, .address = end + 1};
+            members[group->initial_members_count++] = (libraft_initial_member){
+                .size = sizeof *members, .node_id = number, .address = end + 1};
         else
             valid = 0;
     }
+    snprintf(tuning, sizeof tuning, "snapshot_entries=%" PRIu64 " retained_entries=%" PRIu64,
+             snapshot_entries, retained_entries);
+    group->tuning = tuning;
     if (valid && node->directory && clients)
         return clients;
     fprintf(stderr,

@@ -387,7 +387,7 @@ static int apply_entry(const libraft_entry *entry, FILE *answer)
 }
 
 /* Applies entries in one transaction, together with the index of the last one. */
-static int apply_together(const libraft_entry *entries, size_t from, size_t to,
+static int apply_together(const libraft_entry *const *entries, size_t from, size_t to,
                           libraft_results *results)
 {
     int code = run_own("BEGIN IMMEDIATE");
@@ -395,7 +395,7 @@ static int apply_together(const libraft_entry *entries, size_t from, size_t to,
         char *answer = NULL, set_index[128];
         size_t length = 0;
         FILE *out = allocated(open_memstream(&answer, &length));
-        code = apply_entry(&entries[i], out);
+        code = apply_entry(entries[i], out);
         fclose(out);
         libraft_results_set(results, i, answer, length, NULL);
         free(answer);
@@ -403,14 +403,15 @@ static int apply_together(const libraft_entry *entries, size_t from, size_t to,
         if (code == SQLITE_OK && sqlite3_get_autocommit(writer))
             code = to - from > 1 ? SQLITE_ABORT : run_own("BEGIN IMMEDIATE");
         snprintf(set_index, sizeof set_index,
-                 "UPDATE libraft_applied SET entry = %" PRIu64 "; COMMIT", entries[i].index);
+                 "UPDATE libraft_applied SET entry = %" PRIu64 "; COMMIT", entries[i]->index);
         if (code == SQLITE_OK && i + 1 == to)
             code = run_own(set_index);
     }
     return code;
 }
 
-static int32_t apply_entries(void *context, libraft_request *request, const libraft_entry *entries,
+static int32_t apply_entries(void *context, libraft_request *request,
+                             const libraft_entry *const *entries,
                              size_t count, libraft_results *results)
 {
     (void)context;
@@ -625,8 +626,7 @@ static int32_t restore_snapshot(void *context, libraft_request *request,
 {
     char received[PATH_MAX], log[PATH_MAX];
     long long bytes = 0, log_bytes = 0;
-    libraft_snapshot_info info;
-    libraft_snapshot_info_init(&info);
+    const libraft_snapshot_info *info = NULL;
     snprintf(received, sizeof received, "%s/received.db", directory);
     snprintf(log, sizeof log, "%s/received.db-wal", directory);
     FILE *in = allocated(fopencookie(reader, "r", (cookie_io_functions_t){.read = read_snapshot}));
@@ -636,7 +636,7 @@ static int32_t restore_snapshot(void *context, libraft_request *request,
     const char *message = strerror(errno);
     int failure = SQLITE_IOERR;
     if (whole && code == LIBRAFT_OK) {
-        failure = replace_database(received, info.index);
+        failure = replace_database(received, info->index);
         message = sqlite3_errstr(failure);
     }
     if (failure != SQLITE_OK)
@@ -657,12 +657,14 @@ static void propose(struct client *client, const char *request)
     int length = asprintf(&entry, "%lld %s", now.tv_sec * 1000LL + now.tv_nsec / 1000000, request);
     allocated(length < 0 ? NULL : entry);
     libraft_error *error = NULL;
-    libraft_bytes *result = NULL;
-    if (libraft_group_propose_wait(group, entry, (size_t)length, NULL, NULL, &result, &error) != 0)
+    libraft_call *call = NULL;
+    const libraft_completion *done = NULL;
+    if (libraft_group_propose(group, entry, (size_t)length, NULL, &call, &error) ||
+        libraft_call_get_completion(call, 0, &done, &error))
         refuse(client, error);
     else
-        fwrite(libraft_bytes_data(result), 1, libraft_bytes_len(result), client->answer);
-    libraft_bytes_free(result);
+        fwrite(done->result, 1, done->result_len, client->answer);
+    libraft_call_free(call);
     free(entry);
 }
 
@@ -699,7 +701,7 @@ static void linearizable(struct client *client, const char *request)
 {
     /* After this, the database of this process has everything that was acknowledged before. */
     libraft_error *error = NULL;
-    if (libraft_group_read_index_wait(group, NULL, &error) != LIBRAFT_OK)
+    if (libraft_group_read_index(group, NULL, NULL, &error) != LIBRAFT_OK)
         refuse(client, error);
     else
         serve_sql(client, request);
@@ -708,45 +710,49 @@ static void linearizable(struct client *client, const char *request)
 static void status(struct client *client, const char *arguments)
 {
     (void)arguments;
-    libraft_group_status now;
+    const libraft_group_status *now = NULL;
     libraft_error *error = NULL;
-    libraft_group_status_init(&now);
     if (libraft_group_get_status(group, &now, &error) != LIBRAFT_OK)
         refuse(client, error);
     else
         fprintf(client->answer,
                 "ok role=%s term=%" PRIu64 " leader=%" PRIu64 " first=%" PRIu64 " last=%" PRIu64
                 " commit=%" PRIu64 " applied=%" PRIu64 " snapshot=%" PRIu64 "\n",
-                role_name(now.role), now.term, now.leader_node_id, now.first_index, now.last_index,
-                now.commit_index, now.applied_index, now.snapshot_index);
+                role_name(now->role), now->term, now->leader ? now->leader->node_id : 0,
+                now->first_index, now->last_index, now->commit_index, now->applied_index,
+                now->snapshot_index);
+    libraft_free(now);
 }
 
 static void members(struct client *client, const char *arguments)
 {
     (void)arguments;
-    libraft_members *all = NULL;
+    const libraft_member *const *all = NULL;
+    size_t count = 0;
     libraft_error *error = NULL;
-    if (libraft_group_members(group, &all, &error) != LIBRAFT_OK) {
+    if (libraft_group_members(group, &all, &count, &error) != LIBRAFT_OK) {
         refuse(client, error);
         return;
     }
-    for (size_t i = 0; i < libraft_members_count(all); i++) {
-        const libraft_member *member = libraft_members_at(all, i);
+    for (size_t i = 0; i < count; i++) {
+        const libraft_member *member = all[i];
         fprintf(client->answer, "[%" PRIu64 ",\"%s\",\"%s\"]\n", member->node_id,
                 member_role_name(member->role), member->address);
     }
     fputs("ok\n", client->answer);
-    libraft_members_free(all);
+    libraft_free(all);
 }
 
 static void change(struct client *client, int32_t kind, const char *arguments)
 {
     char *rest = NULL;
-    libraft_change step = {.kind = kind, .node_id = strtoull(arguments, &rest, 10)};
+    libraft_member_change step = {.size = sizeof step, .kind = kind};
+    step.node_id = strtoull(arguments, &rest, 10);
     step.address = *rest == ' ' ? rest + 1 : NULL;
     libraft_error *error = NULL;
-    int32_t code = kind ? libraft_group_change_membership_wait(group, &step, 1, &error)
-                        : libraft_group_transfer_leadership_wait(group, step.node_id, &error);
+    int32_t code = kind ? libraft_group_change_membership(group, &step, 1, NULL, NULL, &error)
+                        : libraft_group_transfer_leadership(group, step.node_id, NULL, NULL,
+                                                            &error);
     if (code != LIBRAFT_OK)
         refuse(client, error);
     else
@@ -788,11 +794,9 @@ static int serve_line(struct client *client, char *line)
 
 int main(int argc, char **argv)
 {
-    libraft_node_options options;
-    libraft_node_options_init(&options);
+    libraft_node_options options = {.size = sizeof options};
     options.cluster = "sql";
-    libraft_group_options group_options;
-    libraft_group_options_init(&group_options);
+    libraft_group_options group_options = {.size = sizeof group_options};
     group_options.group_id = 1;
     const char *clients = read_options(argc, argv, &options, &group_options);
 
@@ -805,8 +809,7 @@ int main(int argc, char **argv)
     mkdir(directory, 0777);  /* if this fails, libraft says why */
     setenv("TZ", "UTC0", 1); /* for datetime(..., 'localtime') */
 
-    libraft_state_machine machine;
-    libraft_state_machine_init(&machine);
+    libraft_state_machine machine = {.size = sizeof machine};
     machine.kind = LIBRAFT_MACHINE_ON_DISK;
     machine.open = open_machine;
     machine.apply = apply_entries;
@@ -828,7 +831,7 @@ int main(int argc, char **argv)
     start_server(clients, (struct service){LINE_BYTES_MAX, serve_line, close_reader});
     fprintf(stderr, "sql: node %" PRIu64 " serves clients on %s\n", options.node_id, clients);
     wait_for_stop_signal();
-    check("close the node", libraft_node_close(node, &error), &error);
+    check("close the node", libraft_node_close(node, NULL, NULL, &error), &error);
     sqlite3_close(writer); /* moves the write-ahead log into the database */
     return 0;
 }

@@ -4,7 +4,7 @@
 
 static uint64_t counter; /* the state: every entry adds one */
 
-static int32_t apply(void *user_data, libraft_request *request, const libraft_entry *entries,
+static int32_t apply(void *user_data, libraft_request *request, const libraft_entry *const *entries,
                      size_t count, libraft_results *results)
 {
     (void)user_data, (void)request, (void)entries;
@@ -38,31 +38,32 @@ int main(void)
     libraft_group *group = NULL;
     libraft_error *error = NULL;
 
-    libraft_node_options options;
-    libraft_node_options_init(&options);
-    options.cluster = "hello";
-    options.node_id = 1;
-    options.directory = "hello-data"; /* created at the first start */
-    options.listen_address = "127.0.0.1:0";
-
-    libraft_initial_member alone = {.node_id = 1, .address = "127.0.0.1:0"};
-    libraft_group_options group_options;
-    libraft_group_options_init(&group_options);
-    group_options.group_id = 1;
-    group_options.initial_members = &alone;
-    group_options.initial_members_count = 1;
-
-    libraft_state_machine machine;
-    libraft_state_machine_init(&machine);
-    machine.apply = apply;
-    machine.save_snapshot = save;
-    machine.restore_snapshot = restore;
+    libraft_node_options options = {
+        .size = sizeof options,
+        .cluster = "hello",
+        .node_id = 1,
+        .directory = "hello-data", /* created at the first start */
+        .listen_address = "127.0.0.1:0",
+    };
+    libraft_initial_member alone = {.size = sizeof alone, .node_id = 1, .address = "127.0.0.1:0"};
+    libraft_group_options group_options = {
+        .size = sizeof group_options,
+        .group_id = 1,
+        .initial_members = &alone,
+        .initial_members_count = 1,
+    };
+    libraft_state_machine machine = {
+        .size = sizeof machine,
+        .apply = apply,
+        .save_snapshot = save,
+        .restore_snapshot = restore,
+    };
 
     int failed = libraft_node_open(&options, &node, &error) ||
                  libraft_group_start(node, &group_options, &machine, &group, &error) ||
-                 libraft_group_wait_ready(group, 10000, &error) ||
-                 libraft_group_propose_wait(group, "+1", 2, NULL, NULL, NULL, &error) ||
-                 libraft_node_close(node, &error);
+                 libraft_group_wait_ready(group, NULL, NULL, &error) ||
+                 libraft_group_propose(group, "+1", 2, NULL, NULL, &error) ||
+                 libraft_node_close(node, NULL, NULL, &error);
     if (failed)
         fprintf(stderr, "%s\n", libraft_error_message(error));
     else

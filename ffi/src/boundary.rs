@@ -3,10 +3,11 @@
 use std::ffi::{c_char, CStr};
 use std::panic::{catch_unwind, AssertUnwindSafe};
 use std::path::PathBuf;
+use std::time::Duration;
 
-use libraft::{Code, Error, Result};
+use libraft::{Bytes, Code, Error, Result};
 
-use crate::error::{libraft_error, ErrorObject, LIBRAFT_OK};
+use crate::base::{libraft_error, ErrorObject, LIBRAFT_OK, LIBRAFT_WAIT_FOREVER};
 use crate::handle;
 use crate::sanitizer;
 
@@ -109,7 +110,7 @@ impl<T> Out<T> {
         !self.0.is_null()
     }
 
-    pub fn set(self, value: T) {
+    pub fn set(&self, value: T) {
         if self.is_wanted() {
             // SAFETY: not NULL and aligned. The caller that made `self` guarantees the rest.
             unsafe { self.0.write(value) };
@@ -128,6 +129,15 @@ pub unsafe fn bytes<'a>(
 ) -> Result<&'a [u8]> {
     // SAFETY: the caller guarantees it; bytes have no invalid values.
     unsafe { array(data.cast::<u8>(), length, name) }
+}
+
+/// A copy of the caller's bytes.
+///
+/// # Safety
+/// As [`bytes`].
+pub unsafe fn copy(data: *const std::ffi::c_void, length: usize, name: &str) -> Result<Bytes> {
+    // SAFETY: the caller guarantees it.
+    unsafe { bytes(data, length, name) }.map(Bytes::copy_from_slice)
 }
 
 /// An array of the caller. `data` may be NULL if `count` is 0.
@@ -182,20 +192,6 @@ pub unsafe fn optional_text(pointer: *const c_char, name: &str) -> Result<Option
     unsafe { text(pointer, name) }.map(Some)
 }
 
-/// An array of strings of the caller.
-///
-/// # Safety
-/// As [`array`], and as [`text`] for each element.
-pub unsafe fn texts(data: *const *const c_char, count: usize, name: &str) -> Result<Vec<String>> {
-    // SAFETY: the caller guarantees it.
-    let pointers = unsafe { array(data, count, name) }?;
-    let read = |(pointer, number): (&*const c_char, usize)| {
-        // SAFETY: the caller guarantees it.
-        unsafe { text(*pointer, &format!("item {number} of {count} in {name}")) }
-    };
-    pointers.iter().zip(1..).map(read).collect()
-}
-
 /// A path, which may contain any bytes that the file system accepts; None for NULL.
 ///
 /// # Safety
@@ -219,50 +215,87 @@ pub fn flag(value: i32, name: &str) -> Result<bool> {
 }
 
 /// Checks a reserved field: it must be 0, so that a later version can give it a meaning.
-pub fn zero(value: i32, name: &str) -> Result<()> {
-    if value == 0 {
-        return Ok(());
+pub fn reserved(value: i32) -> Result<()> {
+    match value {
+        0 => Ok(()),
+        _ => Err(invalid(format!("a reserved field is {value}: fill the struct with zeros first"))),
     }
-    Err(invalid(format!("`{name}` is {value}, but must be 0: call ..._init first")))
 }
 
-/// A struct that begins with its size, so that it can grow: a caller that was compiled with another
-/// version of the header has a longer or a shorter one.
+/// The error for a number that is none of the constants with this prefix.
+pub fn unknown(what: &str, value: i32, prefix: &str) -> Error {
+    invalid(format!("{what} is {value}, but must be one of LIBRAFT_{prefix}_..."))
+}
+
+pub fn duration(milliseconds: u64) -> Duration {
+    match milliseconds {
+        LIBRAFT_WAIT_FOREVER => Duration::MAX,
+        _ => Duration::from_millis(milliseconds),
+    }
+}
+
+/// Rounds down, so that the holder of a lease never counts on more than it has.
+pub fn milliseconds(time: Duration) -> u64 {
+    time.as_millis().try_into().unwrap_or(u64::MAX)
+}
+
+/// A struct that the program fills in.
+pub trait Input: Copy {
+    type Read;
+
+    /// # Safety
+    /// Its pointers are as the crate's contract says.
+    unsafe fn read(&self) -> Result<Self::Read>;
+}
+
+/// # Safety
+/// As [`read_sized`] and [`Input::read`].
+pub unsafe fn read<T: Input>(pointer: *const T) -> Result<T::Read> {
+    // SAFETY: the caller guarantees it.
+    unsafe { read_sized(pointer)?.read() }
+}
+
+/// # Safety
+/// As [`read`].
+pub unsafe fn read_or_default<T: Input<Read: Default>>(pointer: *const T) -> Result<T::Read> {
+    if pointer.is_null() {
+        return Ok(T::Read::default());
+    }
+    // SAFETY: the caller guarantees it.
+    unsafe { read(pointer) }
+}
+
+/// Reads an array whose elements are as long as they say.
 ///
 /// # Safety
-/// The struct is `repr(C)` and has no padding. Its first field is a `usize`: the size. All bytes
-/// zero is a valid value. So is every mixture of a caller's bytes and those of `initial`, as long
-/// as the caller's fields have the types of the header.
-pub unsafe trait SizeFirst: Copy {
-    const NAME: &'static str;
-    /// The size of the struct in its first version. No caller has a shorter one.
-    const FIRST_SIZE: usize;
-
-    /// The defaults, or zeros. `..._init` fills these in, and a shorter struct of a caller gets
-    /// them for the fields that it lacks.
-    fn initial() -> Self {
-        // SAFETY: zero is a value, as the trait's contract says.
-        unsafe { std::mem::zeroed() }
-    }
+/// As [`read`], for each of `count` elements.
+pub unsafe fn read_array<T: Input>(first: *const T, count: usize) -> Result<Vec<T::Read>> {
+    // SAFETY: the caller guarantees it.
+    let read = |position: usize| unsafe {
+        let size = size_at(first)?;
+        let element = first.byte_add(position * size);
+        if size_at(element)? != size {
+            return Err(wrong_size::<T>("must have the same `size` throughout an array"));
+        }
+        read(element)
+    };
+    (0..count).map(read).collect()
 }
 
-/// No struct will ever be longer than this. If the size is larger, the caller has not initialized
-/// it.
+/// No struct will ever be longer. If a size is larger, the caller has not initialized it.
 const SIZE_LIMIT: usize = 4096;
 
-/// Copies a caller's struct. Fields that the caller's version lacks get their value from `initial`.
-/// Fields that this version does not know must be zero; otherwise the caller asks for something
-/// that this library cannot do.
+/// Copies a caller's struct, which may be of another version of the header. Fields that it lacks
+/// are zero. Fields that this version does not know must be zero; otherwise the caller asks for
+/// something that this library cannot do.
 ///
 /// # Safety
-/// `pointer` is NULL or valid for reads of as many bytes as its first field says.
-#[inline(never)]
-pub unsafe fn read_sized<T: SizeFirst>(pointer: *const T) -> Result<T> {
+/// `T` is a struct of the header. `pointer` is NULL or valid for reads of as many bytes as its
+/// first field says.
+pub unsafe fn read_sized<T: Copy>(pointer: *const T) -> Result<T> {
     // SAFETY: the caller guarantees it.
-    match unsafe { read_sized_leniently(pointer) }? {
-        (value, None) => Ok(value),
-        (_, Some(refused)) => Err(refused),
-    }
+    let (value, refused) = unsafe { read_sized_leniently(pointer) }?;
+    refused.map_or(Ok(value), Err)
 }
 
 /// Like [`read_sized`], but if unknown fields are not zero, it returns the known fields together
@@ -270,123 +303,61 @@ pub unsafe fn read_sized<T: SizeFirst>(pointer: *const T) -> Result<T> {
 ///
 /// # Safety
 /// As [`read_sized`].
-pub unsafe fn read_sized_leniently<T: SizeFirst>(pointer: *const T) -> Result<(T, Option<Error>)> {
-    let size = sized_header(pointer)?;
-    let known = size.min(size_of::<T>());
-    let mut value = T::initial();
-    // SAFETY: both are valid for `known` bytes and do not overlap; every mixture of a caller's
-    // bytes and the initial ones is a value of `T`.
+pub unsafe fn read_sized_leniently<T: Copy>(pointer: *const T) -> Result<(T, Option<Error>)> {
+    // SAFETY: the caller's struct has the bytes that it says, and zero is valid for every field.
     unsafe {
-        std::ptr::copy_nonoverlapping(pointer.cast::<u8>(), (&raw mut value).cast(), known);
+        let given = std::slice::from_raw_parts(pointer.cast::<u8>(), size_at(pointer)?);
+        let (known, tail) = given.split_at(given.len().min(size_of::<T>()));
+        let mut value: T = std::mem::zeroed();
+        known.as_ptr().copy_to_nonoverlapping((&raw mut value).cast(), known.len());
+        let newer = "uses fields that this version of libraft does not know; use a newer library";
+        Ok((value, tail.iter().any(|byte| *byte != 0).then(|| wrong_size::<T>(newer))))
     }
-    // SAFETY: the caller guarantees `size` bytes.
-    let tail = unsafe { std::slice::from_raw_parts(pointer.cast::<u8>().add(known), size - known) };
-    let refused = tail.iter().any(|byte| *byte != 0).then(|| {
-        Error::rejected(
-            Code::InvalidSize,
-            format!(
-                "{} uses fields that this version of libraft does not know; use a newer library",
-                T::NAME
-            ),
-        )
-    });
-    Ok((value, refused))
 }
 
-/// Writes a struct to a caller's struct, up to the caller's size.
+/// Fills a caller's struct, up to its size, which stays.
 ///
 /// # Safety
-/// `pointer` is NULL or valid for reads and writes of as many bytes as its first field says.
-#[inline(never)]
-pub unsafe fn write_sized<T: SizeFirst>(pointer: *mut T, value: &T) -> Result<()> {
-    let size = sized_header(pointer)?;
-    // SAFETY: the caller guarantees `size` bytes.
-    unsafe { fill(pointer, size, value) };
+/// As [`read_sized`], and `pointer` is valid for writes too.
+pub unsafe fn write_sized<T: Copy>(pointer: *mut T, value: &T) -> Result<()> {
+    // SAFETY: the caller guarantees it.
+    unsafe {
+        let (size, target) = (size_at(pointer)?, pointer.cast::<u8>());
+        target.write_bytes(0, size);
+        target.copy_from((&raw const *value).cast(), size.min(size_of::<T>()));
+        pointer.cast::<usize>().write(size);
+    }
     Ok(())
 }
 
-/// Gives a caller's new struct its initial values: the body of every `..._init_sized`.
-///
 /// # Safety
-/// `pointer` is NULL or valid for writes of `size` bytes.
-pub unsafe fn init_sized<T: SizeFirst>(pointer: *mut T, size: usize) -> i32 {
-    let body = || {
-        check_size(pointer, size)?;
-        // SAFETY: the caller guarantees `size` bytes.
-        unsafe { fill(pointer, size, &T::initial()) };
-        Ok(())
-    };
-    // SAFETY: NULL is allowed.
-    unsafe { run(std::ptr::null_mut(), body) }
-}
-
-/// # Safety
-/// `pointer` is valid for writes of `size` bytes, which hold at least the size itself.
-unsafe fn fill<T: SizeFirst>(pointer: *mut T, size: usize, value: &T) {
-    let target = pointer.cast::<u8>();
-    let known = size.min(size_of::<T>());
-    // SAFETY: never past `size` bytes of the target, nor past a `T`; the size is the first field.
-    unsafe {
-        std::ptr::copy((&raw const *value).cast::<u8>(), target, known);
-        target.add(known).write_bytes(0, size - known);
-        pointer.cast::<usize>().write(size);
-    }
-}
-
-/// Validates an output struct up front, so that the work that fills it is not wasted.
-pub fn check_sized<T: SizeFirst>(pointer: *const T) -> Result<()> {
-    sized_header(pointer).map(|_| ())
-}
-
-fn sized_header<T: SizeFirst>(pointer: *const T) -> Result<usize> {
+/// As [`read_sized`].
+unsafe fn size_at<T>(pointer: *const T) -> Result<usize> {
     if pointer.is_null() || !pointer.is_aligned() {
-        return Err(invalid(format!("{} is NULL or not aligned", T::NAME)));
+        return Err(invalid(format!("{} is NULL or not aligned", name_of::<T>())));
     }
-    // SAFETY: aligned and not NULL; every such struct begins with its size, and callers have at
-    // least that.
+    // SAFETY: the caller guarantees it.
     let size = unsafe { pointer.cast::<usize>().read() };
-    check_size(pointer, size)?;
+    // Eight is the size of a pointer to the struct, and no multiple of it cuts a field in half.
+    if size <= 8 || size > SIZE_LIMIT || size % 8 != 0 {
+        return Err(wrong_size::<T>(&format!("has a `size` of {size}: set it to its sizeof")));
+    }
     Ok(size)
 }
 
-fn check_size<T: SizeFirst>(pointer: *const T, size: usize) -> Result<()> {
-    if pointer.is_null() || !pointer.is_aligned() {
-        return Err(invalid(format!("{} is NULL or not aligned", T::NAME)));
-    }
-    // All structs consist of fields of eight bytes and pairs of four: another size would cut a
-    // field in half.
-    if size < T::FIRST_SIZE || size > SIZE_LIMIT || size % 8 != 0 {
-        return Err(Error::rejected(
-            Code::InvalidSize,
-            format!(
-                "{} says it has {size} bytes, and must have {} to {SIZE_LIMIT}; call {}_init first",
-                T::NAME,
-                T::FIRST_SIZE,
-                T::NAME
-            ),
-        ));
-    }
-    Ok(())
+#[cold]
+fn wrong_size<T>(problem: &str) -> Error {
+    Error::rejected(Code::InvalidSize, format!("{} {problem}", name_of::<T>()))
 }
 
-/// Copies a string into a fixed array of a struct, with a NUL at its end. A string that is too long
-/// is cut between two characters.
-pub fn fixed_text<const N: usize>(text: &str) -> [c_char; N] {
-    let mut end = text.len().min(N - 1);
-    while !text.is_char_boundary(end) {
-        end -= 1;
-    }
-    let mut fixed = [0; N];
-    for (to, from) in fixed.iter_mut().zip(&text.as_bytes()[..end]) {
-        *to = *from as c_char;
-    }
-    fixed
+fn name_of<T>() -> &'static str {
+    std::any::type_name::<T>().rsplit("::").next().unwrap_or_default()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::error::{libraft_error_code, libraft_error_free};
+    use crate::base::{libraft_error_code, libraft_error_free};
 
     #[repr(C)]
     #[derive(Clone, Copy, Debug, PartialEq)]
@@ -394,16 +365,6 @@ mod tests {
         size: usize,
         old: u64,
         new: u64,
-    }
-
-    // SAFETY: integers only, the size first.
-    unsafe impl SizeFirst for sample {
-        const NAME: &'static str = "sample";
-        const FIRST_SIZE: usize = 16;
-
-        fn initial() -> sample {
-            sample { size: 0, old: 5, new: 6 }
-        }
     }
 
     fn read(words: &[usize]) -> Result<sample> {
@@ -435,8 +396,8 @@ mod tests {
     }
 
     #[test]
-    fn what_a_shorter_struct_lacks_has_its_default() {
-        assert_eq!(read(&[16, 7, 77]).unwrap(), sample { size: 16, old: 7, new: 6 });
+    fn what_a_shorter_struct_lacks_is_zero() {
+        assert_eq!(read(&[16, 7, 77]).unwrap(), sample { size: 16, old: 7, new: 0 });
         assert_eq!(read(&[24, 5, 77]).unwrap(), sample { size: 24, old: 5, new: 77 });
     }
 
@@ -457,34 +418,13 @@ mod tests {
     fn filling_never_writes_past_the_size_of_the_caller() {
         for size in [16usize, 24, 32] {
             let mut words = [0xEEEE_EEEE_EEEE_EEEEu64; 5];
+            words[0] = size as u64;
+            let value = sample { size: 24, old: 5, new: 6 };
             // SAFETY: the array is longer than any of the sizes.
-            let code = unsafe { init_sized(words.as_mut_ptr().cast::<sample>(), size) };
-            assert_eq!(code, LIBRAFT_OK);
+            unsafe { write_sized(words.as_mut_ptr().cast(), &value) }.unwrap();
             let mut expected = [size as u64, 5, 6, 0, 0];
             expected[size / 8..].fill(0xEEEE_EEEE_EEEE_EEEE);
             assert_eq!(words, expected, "{size}");
         }
-    }
-
-    #[test]
-    fn no_struct_is_smaller_than_in_its_first_version() {
-        fn check<T: SizeFirst>() {
-            assert!(size_of::<T>() >= T::FIRST_SIZE, "{}", T::NAME);
-        }
-        check::<crate::interface::libraft_node_options>();
-        check::<crate::interface::libraft_group_options>();
-        check::<crate::interface::libraft_node_status>();
-        check::<crate::interface::libraft_group_status>();
-        check::<crate::completion::libraft_completer>();
-        check::<crate::machine::libraft_state_machine>();
-        check::<crate::queue::libraft_queue_options>();
-    }
-
-    #[test]
-    fn a_long_text_is_cut_between_characters() {
-        let fixed: [c_char; 4] = fixed_text("aäö");
-        assert_eq!(fixed.map(|byte| byte as u8), [b'a', 0xC3, 0xA4, 0]);
-        let fixed: [c_char; 4] = fixed_text("abä");
-        assert_eq!(fixed.map(|byte| byte as u8), [b'a', b'b', 0, 0]);
     }
 }

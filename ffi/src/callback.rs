@@ -5,11 +5,8 @@ use std::ffi::c_void;
 
 use libraft::{Code, Error, Result};
 
+use crate::base::libraft_destroy_callback;
 use crate::sanitizer;
-
-/// Frees the `user_data` of a callback. Called exactly once, when the library will never use
-/// `user_data` again. This may happen inside a call of the program to the library.
-pub type libraft_destroy_callback = Option<unsafe extern "C" fn(user_data: *mut c_void)>;
 
 thread_local! {
     /// How many callbacks of the program this thread is inside of.
@@ -42,7 +39,7 @@ pub fn refuse_to_block(what: &str) -> Result<()> {
     if is_running() {
         return Err(Error::rejected(
             Code::WouldDeadlock,
-            format!("{what} blocks, and this is a callback of libraft; use the asynchronous form"),
+            format!("{what} blocks, and this is a callback of libraft; do not wait here"),
         ));
     }
     Ok(())

@@ -14,9 +14,9 @@
 use std::sync::Arc;
 
 use libraft::{Code, Error, Result};
-use libraft_shared::{KEY_BITS, SLOTS_MAX};
+use libraft_shared::{calls, KEY_BITS, SLOTS_MAX};
 
-use crate::fork;
+use crate::{arena, base::*, boundary, experimental::*, fork, sanitizer, store::*};
 
 const EPOCH_SHIFT: u32 = KEY_BITS;
 const KIND_SHIFT: u32 = EPOCH_SHIFT + 8;
@@ -35,30 +35,72 @@ pub trait Handle: Sized + 'static {
     fn table(tables: &Tables) -> &Table<Self::Object>;
 }
 
-/// One table for each kind.
-#[derive(Default)]
-pub struct Tables {
-    pub nodes: Table<crate::node::NodeObject>,
-    pub groups: Table<crate::group::GroupObject>,
-    pub queues: Table<crate::queue::QueueObject>,
-    pub errors: Table<crate::error::ErrorObject>,
-    pub bytes: Table<bytes::Bytes>,
-    pub members: Table<crate::membership::MembersObject>,
-    pub requests: Table<crate::request::RequestObject>,
-    pub results: Table<crate::results::ResultsObject>,
-    pub writers: Table<crate::snapshot::WriterObject>,
-    pub readers: Table<crate::snapshot::ReaderObject>,
-    pub storages: Table<crate::storage::StorageObject>,
-    pub names: Table<crate::names::NamesObject>,
-    pub storage_requests: Table<crate::storage::StorageRequestObject>,
-    pub checkpoint_stores: Table<crate::checkpoint_store::CheckpointStoreObject>,
-    pub lookups: Table<crate::checkpoint_store::LookupObject>,
-    pub inspections: Table<crate::stopped::InspectionObject>,
-    pub connectors: Table<crate::connector::ForeignConnector>,
-    pub catalogs: Table<libraft::Catalog>,
-    pub replicas: Table<crate::catalog::factory::ReplicaObject>,
-    pub leases: Table<crate::store::held::Held<libraft::store::Lease>>,
-    pub locks: Table<crate::store::held::Held<libraft::store::Lock>>,
+macro_rules! handles {
+    ($($handle:ident: $object:ty, $noun:literal;)*) => {
+        pub enum Kind {
+            /// Stores have a table of their own: see `store/registry.rs`.
+            libraft_store = 1,
+            $($handle),*
+        }
+
+        /// One table for each kind, and the results that the program must free.
+        #[derive(Default)]
+        pub struct Tables {
+            $($handle: Table<$object>,)*
+            pub results: arena::Given,
+        }
+
+        $(impl Handle for $handle {
+            type Object = $object;
+            const NOUN: &'static str = $noun;
+            const KIND: u8 = Kind::$handle as u8;
+
+            fn table(tables: &Tables) -> &Table<$object> {
+                &tables.$handle
+            }
+        })*
+    };
+}
+
+handles! {
+    libraft_node: calls::Node, "node";
+    libraft_group: calls::Group, "group";
+    libraft_call: Call, "call";
+    libraft_queue: QueueObject, "queue";
+    libraft_error: ErrorObject, "error object";
+    libraft_request: RequestObject, "request to a state machine";
+    libraft_results: ResultsObject, "results object";
+    libraft_snapshot_writer: WriterObject, "snapshot writer";
+    libraft_snapshot_reader: ReaderObject, "snapshot reader";
+    libraft_storage: calls::Storage, "storage";
+    storage_request: StorageRequestObject, "request to a storage";
+    libraft_names: NamesObject, "names object";
+    libraft_watch: calls::Watch, "watch";
+    libraft_lease: Held, "lease";
+    libraft_extension: Extension, "node extension";
+    libraft_lookup: LookupObject, "lookup";
+    libraft_catalog: calls::Catalog, "catalog";
+    libraft_replica: ReplicaObject, "replica";
+}
+
+/// A handle that the program only borrows. Dropping this invalidates it.
+pub struct Lent<H: Handle>(pub *mut H);
+
+// SAFETY: a handle is a number, and its object is `Send` and `Sync`.
+unsafe impl<H: Handle> Send for Lent<H> {}
+
+impl<H: Handle> Drop for Lent<H> {
+    fn drop(&mut self) {
+        drop(take(self.0));
+    }
+}
+
+/// The body of a function that frees a handle. `end` gets the object, unless the handle is invalid.
+pub fn free<H: Handle>(handle: *const H, end: impl FnOnce(Arc<H::Object>)) {
+    if !handle.is_null() {
+        sanitizer::release();
+        boundary::value((), || drop(take(handle).map(end)));
+    }
 }
 
 /// Registers an object. It lives until [`take`], and as long as a call that has looked it up runs.
@@ -145,11 +187,9 @@ compile_error!("handles need pointers of 64 bits");
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::bytes::libraft_bytes;
-    use crate::error::libraft_error;
 
-    fn handle_of(text: &'static str) -> *mut libraft_bytes {
-        insert::<libraft_bytes>(bytes::Bytes::from_static(text.as_bytes())).unwrap()
+    fn handle_of(text: &'static str) -> *mut libraft_error {
+        insert(ErrorObject::new(boundary::invalid(text))).unwrap()
     }
 
     fn code<T>(result: Result<T>) -> Code {
@@ -159,19 +199,19 @@ mod tests {
     #[test]
     fn a_handle_finds_its_object_until_it_is_taken() {
         let handle = handle_of("seven");
-        assert_eq!(get(handle).unwrap().as_ref(), "seven");
-        assert_eq!(take(handle).unwrap().as_ref(), "seven");
+        assert_eq!(get(handle).unwrap().error.message, "seven");
+        assert_eq!(take(handle).unwrap().error.message, "seven");
         assert_eq!(code(get(handle)), Code::InvalidHandle);
         assert_eq!(code(take(handle)), Code::InvalidHandle);
     }
 
     #[test]
     fn forged_handles_are_refused() {
-        assert_eq!(code(get::<libraft_bytes>(std::ptr::null())), Code::InvalidArgument);
+        assert_eq!(code(get::<libraft_error>(std::ptr::null())), Code::InvalidArgument);
         let local = 5u64;
-        assert_eq!(code(get((&raw const local).cast::<libraft_bytes>())), Code::InvalidHandle);
+        assert_eq!(code(get((&raw const local).cast::<libraft_error>())), Code::InvalidHandle);
         let real = handle_of("x");
-        assert_eq!(code(get(real.cast::<libraft_error>())), Code::InvalidHandle, "another kind");
+        assert_eq!(code(get(real.cast::<libraft_node>())), Code::InvalidHandle, "another kind");
         for flip in 0..KEY_BITS {
             let forged = real.map_addr(|address| address ^ (1 << flip));
             assert_eq!(code(get(forged)), Code::InvalidHandle, "bit {flip}");

@@ -1,8 +1,7 @@
 //! Functions that cause defects, so that a test can see how the library reports them. They are in
 //! no header and no released build: `ffi/tests/injected/defects.c` declares them.
 
-use crate::error::libraft_error;
-use crate::group::libraft_group;
+use crate::base::{libraft_error, libraft_group};
 use crate::{boundary, handle};
 
 /// Panics inside a call, while it holds the handle of a group.
@@ -27,5 +26,5 @@ pub unsafe extern "C" fn libraft_inject_gap(
     error: *mut *mut libraft_error,
 ) -> i32 {
     // SAFETY: `error` is as the crate's contract says.
-    unsafe { boundary::call(error, || handle::get(group)?.group.inject_gap()) }
+    unsafe { boundary::call(error, || handle::get(group)?.core().inject_gap()) }
 }

@@ -30,7 +30,7 @@ function(add_test_in_folder name label)
   file(MAKE_DIRECTORY "${data}/${name}")
   add_test(NAME ${name} COMMAND ${ARGN} WORKING_DIRECTORY "${data}/${name}")
   set_tests_properties(${name} PROPERTIES LABELS ${label} FIXTURES_REQUIRED data
-    ENVIRONMENT "LIBRAFT_TEST_CODES=${data}/${name}/codes;${sanitizer_options}")
+    ENVIRONMENT "${sanitizer_options}")
 endfunction()
 
 # add_test_program(<name> <label> <source>...)
@@ -115,7 +115,7 @@ foreach(source IN LISTS sources)
   list(APPEND programs c-${name})
 endforeach()
 set_tests_properties(c-signals PROPERTIES LABELS process)
-foreach(name propose queue events machine close cluster disk storage store store_locks)
+foreach(name calls queue events machine close records storage store)
   set_property(TEST c-${name} APPEND PROPERTY LABELS threads)
 endforeach()
 
@@ -132,24 +132,20 @@ if(LIBRAFT_TEST_SANITIZER)
 endif()
 
 add_test_program(c-forks process programs/forks.c)
-extract_program(header.c include/libraft.h "${program_in_header}")
+extract_program(header.c include/libraft.h [[/A COMPLETE PROGRAM/,/ LINKING$/s|^//   ||p]])
 add_manual_program(c-header header.c "the sum is 5\n.*the sum is 10")
 add_manual_program(c-hello "${hello}/hello.c" "${counts_runs}")
 add_manual_program(c-hello-store "${hello}/store.c" "${counts_runs}")
 
-# These two print what is missing.
+# This prints what is missing.
 add_test(NAME every-function-is-called COMMAND sh -ec [[
   nm -Dj --defined-only "$0" >exported
   nm -uj "$@" >called
   ! grep -vxFf called exported]] $<TARGET_FILE:libraft::libraft> ${programs})
-# Only an injected defect may cause PANICKED or INTERNAL.
-add_test(NAME every-code-is-observed COMMAND sh -ec [[
-  sed -n 's/^#define LIBRAFT_ERR_\([A-Z0-9_]*\).*/\1/p' "$0" | grep -vxE 'PANICKED|INTERNAL' >defined
-  sort -u data/*/codes >observed
-  sort defined | diff - observed]] "${PROJECT_SOURCE_DIR}/include/libraft.h")
-set_tests_properties(every-function-is-called every-code-is-observed PROPERTIES LABELS checks)
-set_tests_properties(${programs} PROPERTIES FIXTURES_SETUP codes)
-set_tests_properties(every-code-is-observed PROPERTIES FIXTURES_REQUIRED "codes;data")
+add_test(NAME every-function-checks-its-handles
+  COMMAND "${CMAKE_CURRENT_SOURCE_DIR}/handles.py" $<TARGET_FILE:libraft::libraft>)
+set_tests_properties(every-function-is-called every-function-checks-its-handles
+  PROPERTIES LABELS checks)
 
 if(LIBRAFT_TEST_LONG)
   add_test_program(c-memory long programs/memory.c)

@@ -31,22 +31,29 @@ static void count(uint64_t *counter) {
   pthread_mutex_unlock(&lock);
 }
 
-static void completion_seen(void *user_data, const libraft_completion *completions, size_t seen) {
+static void ignore(UNUSED void *user_data, UNUSED const libraft_completion *const *completions,
+                   UNUSED size_t seen) {}
+
+static const libraft_call_options unawaited = {.size = sizeof unawaited, .callback = ignore};
+
+static void completion_seen(void *user_data, const libraft_completion *const *completions,
+                            size_t seen) {
   void *peeked = NULL;
-  uint64_t index = completions[0].index;
+  uint64_t index = completions[0]->index;
   CHECK(seen == 1);
   (void)user_data;
   if (index % 97 == 1) {
-    (void)libraft_group_stop(PEEK(groups[index % NODES]), NULL); /* cannot wait here, but begins the stop */
+    (void)libraft_group_stop(PEEK(groups[index % NODES]), &unawaited, NULL, NULL);
   }
   gate_pass(&completed);
 }
 
 static int32_t apply_anything(void *user_data, libraft_request *request,
-                              const libraft_entry *entries, size_t entries_count,
+                              const libraft_entry *const *entries, size_t entries_count,
                               libraft_results *results) {
   (void)user_data, (void)request;
-  return libraft_results_set(results, entries_count - 1, entries->data, entries->data_len, NULL);
+  return libraft_results_set(results, entries_count - 1, entries[0]->data, entries[0]->data_len,
+                             NULL);
 }
 
 static int32_t save_nothing(void *user_data, libraft_request *request, void *snapshot,
@@ -81,12 +88,11 @@ static void start_some(int i) {
   void *peeked = NULL;
   libraft_group *group = NULL;
   libraft_initial_member members[NODES];
-  libraft_group_options options;
-  libraft_state_machine machine;
-  OK(libraft_group_options_init(&options));
-  OK(libraft_state_machine_init(&machine));
+  libraft_group_options options = {.size = sizeof options};
+  libraft_state_machine machine = {.size = sizeof machine};
   memset(members, 0, sizeof(members));
   for (int k = 0; k < NODES; k++) {
+    members[k].size = sizeof *members;
     members[k].node_id = (uint64_t)k + 1;
     members[k].address = addresses[k];
   }
@@ -94,7 +100,7 @@ static void start_some(int i) {
   options.initial_members = members;
   options.initial_members_count = NODES;
   options.proposal_timeout_ms = 500;
-  options.snapshot_entries = 50;
+  options.tuning = "snapshot_entries=50";
   machine.user_data = malloc(1);
   machine.destroy = count_destroyed;
   machine.apply = apply_anything;
@@ -110,31 +116,30 @@ static void start_some(int i) {
 static void call_some(int i, int what) {
   void *peeked = NULL;
   libraft_group *group = PEEK(groups[i]);
-  libraft_completer completer;
-  OK(libraft_completer_init(&completer));
-  completer.callback = completion_seen;
-  completer.quick = what % 2;
-  int32_t code = what < 10   ? libraft_group_propose(group, "anything", 8, &completer, NULL, NULL)
-                 : what < 12 ? libraft_group_read_index(group, &completer, NULL, NULL)
-                 : what < 13 ? libraft_group_take_snapshot(group, &completer, NULL, NULL)
+  libraft_call_options how = {.size = sizeof how};
+  how.callback = completion_seen;
+  how.quick = what % 2;
+  libraft_call *call = NULL, **out = what % 3 == 0 ? &call : NULL;
+  int32_t code = what < 10   ? libraft_group_propose(group, "anything", 8, &how, out, NULL)
+                 : what < 12 ? libraft_group_read_index(group, &how, out, NULL)
+                 : what < 13 ? libraft_group_take_snapshot(group, &how, out, NULL)
                              : libraft_group_transfer_leadership(group, (uint64_t)what % 4,
-                                                                 &completer, NULL, NULL);
+                                                                 &how, out, NULL);
   if (code == LIBRAFT_OK) {
     count(&accepted);
   }
+  (void)libraft_call_cancel(call, NULL);
+  libraft_call_free(call);
 }
 
-static void queue_some(int i) {
+static void queue_some(int i, int replaces) {
   void *peeked = NULL;
-  size_t taken = 0;
   libraft_queue *queue = NULL;
-  libraft_queue_event events[4];
-  libraft_completer completer;
-  OK(libraft_completer_init(&completer));
-  completer.queue = PEEK(queues[i]);
-  (void)libraft_group_propose(PEEK(groups[i]), "queued", 6, &completer, NULL, NULL);
-  (void)libraft_queue_poll(PEEK(queues[i]), events, 4, 1, &taken, NULL);
-  if (taken == 0) {
+  const libraft_queue_events *events = NULL; /* not read: another thread may free the queue */
+  libraft_call_options how = {.size = sizeof how};
+  how.queue = PEEK(queues[i]);
+  (void)libraft_group_propose(PEEK(groups[i]), "queued", 6, &how, NULL, NULL);
+  if (libraft_queue_poll(PEEK(queues[i]), 4, 1, &events, NULL) != LIBRAFT_OK || replaces) {
     OK(libraft_queue_open(NULL, &queue, &failure));
     libraft_queue_free(put((void **)&queues[i], queue));
   }
@@ -144,11 +149,11 @@ static void queue_some(int i) {
 static int end_some(int i, int what) {
   void *peeked = NULL;
   switch (what) {
-    case 0: (void)libraft_node_close(PEEK(nodes[i]), NULL); return 1;
-    case 1: (void)libraft_node_close_async(PEEK(nodes[i]), NULL, NULL, NULL); return 1;
+    case 0: (void)libraft_node_close(PEEK(nodes[i]), NULL, NULL, NULL); return 1;
+    case 1: (void)libraft_node_close(PEEK(nodes[i]), &unawaited, NULL, NULL); return 1;
     case 2: libraft_node_free(PEEK(nodes[i])); return 1;
-    case 3: (void)libraft_group_stop(PEEK(groups[i]), NULL); return 1;
-    case 4: (void)libraft_group_stop_async(PEEK(groups[i]), NULL, NULL, NULL); return 1;
+    case 3: (void)libraft_group_stop(PEEK(groups[i]), NULL, NULL, NULL); return 1;
+    case 4: (void)libraft_group_stop(PEEK(groups[i]), &unawaited, NULL, NULL); return 1;
     case 5: libraft_group_free(PEEK(groups[i])); return 1;
     default: return 0;
   }
@@ -166,7 +171,7 @@ static void *do_anything(void *argument) {
     switch (what) {
       case 36: open_some(i); break;
       case 37: start_some(i); break;
-      case 38: queue_some(i); break;
+      case 38: queue_some(i, step % 2); break;
       case 39:
         if (libraft_node_group(PEEK(nodes[i]), 1, &group, NULL) == LIBRAFT_OK) {
           libraft_group_free(put((void **)&groups[i], group));
@@ -193,7 +198,7 @@ static void anything_may_happen_at_any_time(void) {
     CHECK(pthread_join(threads[i], NULL) == 0);
   }
   for (int i = 0; i < NODES; i++) {
-    (void)libraft_node_close(nodes[i], NULL);
+    (void)libraft_node_close(nodes[i], NULL, NULL, NULL);
     libraft_node_free(nodes[i]);
     libraft_group_free(groups[i]);
     libraft_queue_free(queues[i]);

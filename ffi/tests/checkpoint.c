@@ -23,11 +23,12 @@ static int compare(const row *r, const uint8_t *key, size_t key_len) {
   return order != 0 ? order : (r->key_len > key_len) - (r->key_len < key_len);
 }
 
-static int is_in(const row *r, const libraft_key_range *keys) {
+static int is_in(const row *r, const libraft_checkpoint_range *keys) {
   return compare(r, keys->start, keys->start_len) >= 0 && compare(r, keys->end, keys->end_len) < 0;
 }
 
-static int32_t store_first(void *user_data, libraft_request *request, const libraft_key_range *keys,
+static int32_t store_first(void *user_data, libraft_request *request,
+                           const libraft_checkpoint_range *keys,
                            libraft_lookup *lookup) {
   store *s = user_data;
   const row *first = NULL;
@@ -50,13 +51,14 @@ static int32_t store_first(void *user_data, libraft_request *request, const libr
 }
 
 static int32_t store_write(void *user_data, libraft_request *request,
-                           const libraft_key_range *deleted, size_t deleted_count,
-                           const libraft_key_value *puts, size_t puts_count) {
+                           const libraft_checkpoint_range *const *deleted, size_t deleted_count,
+                           const libraft_checkpoint_pair *const *puts, size_t puts_count) {
   store *s = user_data;
   (void)request, (void)deleted;
   CHECK_EQ(deleted_count, 0); /* a short log stays in the journal */
   pthread_mutex_lock(&s->mutex);
-  for (const libraft_key_value *put = puts; put < puts + puts_count; put++) {
+  for (size_t i = 0; i < puts_count; i++) {
+    const libraft_checkpoint_pair *put = puts[i];
     row *r = s->rows;
     while (r < s->rows + s->count && compare(r, put->key, put->key_len) != 0) {
       r++;
@@ -78,8 +80,7 @@ static int32_t store_sync(void *user_data, libraft_request *request) {
 static void store_destroy(void *user_data) { gate_pass(&((store *)user_data)->destroyed); }
 
 static libraft_checkpoint_callbacks store_callbacks(store *s) {
-  libraft_checkpoint_callbacks callbacks;
-  OK(libraft_checkpoint_callbacks_init(&callbacks));
+  libraft_checkpoint_callbacks callbacks = {.size = sizeof callbacks};
   callbacks.user_data = s;
   callbacks.destroy = store_destroy;
   callbacks.first = store_first;
@@ -88,16 +89,20 @@ static libraft_checkpoint_callbacks store_callbacks(store *s) {
   return callbacks;
 }
 
+static libraft_extension *extension;
+
 /* Runs a node that applies one entry, and closes it. Returns its options. */
 static libraft_node_options stopped_node(store *s) {
   libraft_checkpoint_callbacks callbacks = store_callbacks(s);
   libraft_node_options options = node_options(1, fresh_directory());
-  OK(libraft_checkpoint_store_open(&callbacks, &options.checkpoint_store, &failure));
+  OK(libraft_checkpoint_store_open(&callbacks, &extension, &failure));
+  options.extensions = &extension;
+  options.extensions_count = 1;
   world w = {NULL, NULL, memory_new()};
   libraft_state_machine machine = memory_machine(w.memory);
   OK(libraft_node_open(&options, &w.node, &failure));
   w.group = start_alone(w.node, 1, &machine);
-  OK(libraft_group_propose_wait(w.group, "x", 1, NULL, NULL, NULL, &failure));
+  OK(libraft_group_propose(w.group, "x", 1, NULL, NULL, &failure));
   close_world(&w);
   return options;
 }
@@ -105,33 +110,26 @@ static libraft_node_options stopped_node(store *s) {
 static void a_stopped_node_is_inspected_and_repaired_with_its_store(void) {
   static store s = STORE;
   libraft_node_options options = stopped_node(&s), without = options;
-  libraft_inspection *found = NULL;
-  libraft_members *members = NULL;
-  without.checkpoint_store = NULL;
-  EXPECT(LIBRAFT_ERR_WRONG_IDENTITY, libraft_stopped_inspect(&without, &found, &failure));
+  const libraft_stopped_node *node = NULL;
+  without.extensions_count = 0;
+  EXPECT(LIBRAFT_ERR_WRONG_IDENTITY, libraft_stopped_inspect(&without, &node, &failure));
   EXPECT(LIBRAFT_ERR_INVALID_ARGUMENT, libraft_stopped_verify(NULL, &failure));
   OK(libraft_stopped_verify(&options, &failure));
   OK(libraft_stopped_lift_mark(&options, &failure));
   OK(libraft_stopped_recover(&options, 1, &failure));
 
-  OK(libraft_stopped_inspect(&options, &found, &failure));
-  const libraft_stopped_node *node = libraft_inspection_node(found);
+  OK(libraft_stopped_inspect(&options, &node, &failure));
   CHECK(strcmp(node->cluster, "tests") == 0 && node->mark[0] == 0 && node->groups_count == 1);
-  const libraft_stopped_group *group = libraft_inspection_group_at(found, 0);
+  const libraft_stopped_group *group = node->groups[0];
   CHECK(group->group_id == 1 && group->recoveries == 1 && group->last_index >= 2);
-  CHECK(libraft_inspection_group_at(found, 1) == NULL);
-  EXPECT(LIBRAFT_ERR_INVALID_ARGUMENT, libraft_inspection_members(found, 1, &members, &failure));
-  OK(libraft_inspection_members(found, 0, &members, &failure));
-  CHECK_EQ(libraft_members_count(members), 1);
-  libraft_members_free(members);
-  libraft_inspection_free(found);
-  CHECK(libraft_inspection_node(found) == NULL);
+  CHECK(group->members_count == 1 && group->members[0]->node_id == 1);
+  libraft_free(node);
 
   EXPECT(LIBRAFT_ERR_MEMBERSHIP_INVALID, libraft_stopped_forget_group(&options, 1, 0, &failure));
   OK(libraft_stopped_forget_group(&options, 1, 1, &failure));
   EXPECT(LIBRAFT_ERR_GROUP_NOT_FOUND, libraft_stopped_recover(&options, 1, &failure));
   CHECK_EQ(gate_passed(&s.destroyed), 0);
-  libraft_checkpoint_store_free(options.checkpoint_store);
+  libraft_extension_free(extension);
   gate_wait(&s.destroyed, 1);
   EXPECT(LIBRAFT_ERR_INVALID_HANDLE, libraft_stopped_verify(&options, &failure));
 }
@@ -151,16 +149,16 @@ static void a_wrong_answer_fails_the_opening_and_is_not_taken_for_lost_data(void
   EXPECT(LIBRAFT_ERR_STORAGE_FAILED, libraft_node_open(&options, &node, &failure));
   s.sync_with = LIBRAFT_OK;
   OK(libraft_node_open(&options, &node, &failure));
-  libraft_checkpoint_store_free(options.checkpoint_store);
+  libraft_extension_free(extension);
   CHECK_EQ(gate_passed(&s.destroyed), 0);
-  OK(libraft_node_close(node, &failure));
+  OK(libraft_node_close(node, NULL, NULL, &failure));
   libraft_node_free(node);
   gate_wait(&s.destroyed, 1);
 }
 
 static void every_callback_is_required_and_a_refused_store_is_destroyed(void) {
   static store s = STORE;
-  libraft_checkpoint_store *handle = NULL;
+  libraft_extension *handle = NULL;
   for (uint64_t missing = 0; missing < 3; missing++) {
     libraft_checkpoint_callbacks callbacks = store_callbacks(&s);
     callbacks.first = missing == 0 ? NULL : callbacks.first;

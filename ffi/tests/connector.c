@@ -4,6 +4,7 @@
 enum { NODES = 2, READY_MS = 600000 };
 
 static libraft_node *nodes[NODES];
+static libraft_credentials credentials = {.size = sizeof credentials};
 static gate destroyed = GATE;
 /* Keeps a callback from using a node that is being freed. */
 static pthread_mutex_t nodes_mutex = PTHREAD_MUTEX_INITIALIZER;
@@ -29,32 +30,34 @@ static void destroy(void *user_data) { gate_pass(user_data); }
 
 /* No name server knows the members' addresses, so only the connector can reach them. */
 static void a_group_forms_over_the_connections_of_a_connector(void) {
-  libraft_initial_member members[NODES] = {{1, "one.invalid:1", {0, 0}}, {2, "two.invalid:1", {0, 0}}};
-  libraft_connector *connector = NULL;
+  libraft_initial_member members[NODES] = {{sizeof(libraft_initial_member), 1, "one.invalid:1"},
+                                           {sizeof(libraft_initial_member), 2, "two.invalid:1"}};
+  libraft_extension *connector = NULL;
   libraft_group *groups[NODES];
   memory *states[NODES];
   OK(libraft_connector_open(connect_pair, &destroyed, destroy, &connector, &failure));
   for (int i = 0; i < NODES; i++) {
     libraft_node_options options = node_options((uint64_t)i + 1, fresh_directory());
-    options.tick_ms = CLUSTER_TICK_MS;
-    options.election_ticks = LONG_ELECTION_TICKS;
+    options.election_timeout_ms = 20000;
     options.advertised_address = members[i].address;
-    options.connector = connector;
+    options.credentials = &credentials;
+    options.extensions = &connector;
+    options.extensions_count = 1;
     OK(libraft_node_open(&options, &nodes[i], &failure));
+    OK(libraft_node_set_credentials(nodes[i], &credentials, &failure));
   }
-  libraft_connector_free(connector);
+  libraft_extension_free(connector);
   for (int i = 0; i < NODES; i++) {
-    libraft_group_options options;
+    libraft_group_options options = {.size = sizeof options};
     states[i] = memory_new();
     libraft_state_machine machine = memory_machine(states[i]);
-    OK(libraft_group_options_init(&options));
     options.group_id = 1;
     options.initial_members = members;
     options.initial_members_count = NODES;
     OK(libraft_group_start(nodes[i], &options, &machine, &groups[i], &failure));
   }
   for (int i = 0; i < NODES; i++) {
-    OK(libraft_group_wait_ready(groups[i], READY_MS, &failure));
+    OK(libraft_group_wait_ready(groups[i], WITHIN(READY_MS), NULL, &failure));
   }
   CHECK_EQ(gate_passed(&destroyed), 0);
   for (int i = 0; i < NODES; i++) {
@@ -62,7 +65,7 @@ static void a_group_forms_over_the_connections_of_a_connector(void) {
     pthread_mutex_lock(&nodes_mutex);
     nodes[i] = NULL;
     pthread_mutex_unlock(&nodes_mutex);
-    OK(libraft_node_close(node, &failure));
+    OK(libraft_node_close(node, NULL, NULL, &failure));
     libraft_group_free(groups[i]);
     libraft_node_free(node);
     memory_free(states[i]);
@@ -72,13 +75,14 @@ static void a_group_forms_over_the_connections_of_a_connector(void) {
 
 static void a_connector_without_a_callback_is_refused_and_destroyed(void) {
   gate refused = GATE;
-  libraft_connector *connector = NULL;
-  EXPECT(LIBRAFT_ERR_INVALID_ARGUMENT, libraft_connector_open(NULL, &refused, destroy, &connector, &failure));
+  libraft_extension *connector = NULL;
+  EXPECT(LIBRAFT_ERR_INVALID_ARGUMENT,
+         libraft_connector_open(NULL, &refused, destroy, &connector, &failure));
   CHECK_EQ(gate_passed(&refused), 1);
 }
 
 int main(void) {
-  OK(libraft_generate_cluster_key(cluster_key, sizeof cluster_key, &failure));
+  OK(libraft_generate_cluster_key(&credentials.cluster_key, &failure));
   RUN(a_group_forms_over_the_connections_of_a_connector);
   RUN(a_connector_without_a_callback_is_refused_and_destroyed);
   return 0;

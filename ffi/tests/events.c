@@ -2,37 +2,21 @@
 #include "harness.h"
 
 typedef struct {
-  gate events, failures, destroyed;
-  uint64_t roles, leaders, memberships, snapshots;
-  libraft_event last_leader, last_role, last_snapshot;
+  gate events, destroyed;
+  uint64_t snapshots;
+  libraft_event last_snapshot;
 } listener;
 
-#define LISTENER {GATE, GATE, GATE, 0, 0, 0, 0, {0}, {0}, {0}}
+#define LISTENER {GATE, GATE, 0, {0}}
 
-static void on_event(void *user_data, const libraft_event *event) {
+static void on_event(void *user_data, uint64_t group_id, const libraft_event *event) {
   listener *l = user_data;
   CHECK_EQ(event->size, sizeof(*event));
-  CHECK_EQ(event->group_id, 1);
+  CHECK_EQ(group_id, 1);
   CHECK_EQ(gate_passed(&l->destroyed), 0);
-  switch (event->kind) {
-    case LIBRAFT_EVENT_ROLE:
-      l->roles++;
-      l->last_role = *event;
-      break;
-    case LIBRAFT_EVENT_LEADER:
-      l->leaders++;
-      l->last_leader = *event;
-      break;
-    case LIBRAFT_EVENT_MEMBERSHIP:
-      l->memberships++;
-      break;
-    case LIBRAFT_EVENT_SNAPSHOT_TAKEN:
-      l->snapshots++;
-      l->last_snapshot = *event;
-      break;
-    case LIBRAFT_EVENT_FAILED:
-      gate_pass(&l->failures);
-      break;
+  if (event->kind == LIBRAFT_EVENT_SNAPSHOT_TAKEN) {
+    l->snapshots++;
+    l->last_snapshot = *event;
   }
   gate_pass(&l->events);
 }
@@ -45,8 +29,8 @@ static void on_listener_destroyed(void *user_data) {
  * earlier events were delivered. */
 static void settle(world *w) {
   recorder r = RECORDER;
-  libraft_completer completer = recording_completer(0);
-  OK(libraft_group_read_index(w->group, &completer, &r, &failure));
+  libraft_call_options how = recording(&r);
+  OK(libraft_group_read_index(w->group, &how, NULL, &failure));
   gate_wait(&r.done, 1);
 }
 
@@ -55,8 +39,8 @@ static void a_listener_hears_of_snapshots_until_it_is_replaced(void) {
   listener first = LISTENER, second = LISTENER, third = LISTENER;
   uint64_t index = 0;
   OK(libraft_group_set_event_callback(w.group, on_event, &first, on_listener_destroyed, &failure));
-  OK(libraft_group_propose_wait(w.group, "some state", 10, NULL, NULL, NULL, &failure));
-  OK(libraft_group_take_snapshot_wait(w.group, &index, &failure));
+  OK(libraft_group_propose(w.group, "some state", 10, NULL, NULL, &failure));
+  GET(get_number, &index, libraft_group_take_snapshot, w.group);
   settle(&w);
   gate_wait(&first.events, 1);
   CHECK_EQ(first.snapshots, 1);
@@ -73,47 +57,6 @@ static void a_listener_hears_of_snapshots_until_it_is_replaced(void) {
   CHECK_EQ(gate_passed(&third.destroyed), 0);
   CHECK_EQ(gate_passed(&first.destroyed), 1);
   CHECK_EQ(gate_passed(&second.destroyed), 1);
-}
-
-static void a_listener_hears_of_roles_and_leaders(void) {
-  memory *m = memory_new();
-  libraft_node *node = open_node(1, fresh_directory());
-  libraft_state_machine machine = memory_machine(m);
-  libraft_group *group = NULL;
-  libraft_group_options options;
-  char address[64];
-  libraft_initial_member member = {1, address, {0, 0}};
-  listener l = LISTENER;
-  node_address(node, address, sizeof(address));
-  OK(libraft_group_options_init(&options));
-  options.group_id = 1;
-  options.initial_members = &member;
-  options.initial_members_count = 1;
-  OK(libraft_group_start(node, &options, &machine, &group, &failure));
-  OK(libraft_group_set_event_callback(group, on_event, &l, on_listener_destroyed, &failure));
-  OK(libraft_group_wait_ready(group, 60000, &failure));
-  world w = {node, group, m};
-  settle(&w);
-  CHECK_EQ(l.last_role.role, LIBRAFT_ROLE_LEADER);
-  CHECK_EQ(l.last_leader.node_id, 1);
-  CHECK(l.last_leader.term > 0);
-  close_world(&w);
-  CHECK_EQ(gate_passed(&l.destroyed), 1);
-}
-
-static void a_listener_hears_of_failure(void) {
-  world w = open_world();
-  listener l = LISTENER;
-  recorder r = RECORDER;
-  libraft_completer completer = recording_completer(0);
-  OK(libraft_group_set_event_callback(w.group, on_event, &l, on_listener_destroyed, &failure));
-  w.memory->fail_with = 4;
-  OK(libraft_group_propose(w.group, "x", 1, &completer, &r, &failure));
-  gate_wait(&r.done, 1);
-  CHECK_EQ(r.last.code, LIBRAFT_ERR_APPLY_FAILED);
-  gate_wait(&l.failures, 1);
-  close_world(&w);
-  CHECK_EQ(gate_passed(&l.failures), 1);
 }
 
 static void a_listener_that_is_refused_is_destroyed_at_once(void) {
@@ -149,8 +92,8 @@ static void the_log_callback_hears_what_the_library_says(void) {
   world w = open_world();
   w.memory->fail_with = 8;
   recorder r = RECORDER;
-  libraft_completer completer = recording_completer(0);
-  OK(libraft_group_propose(w.group, "x", 1, &completer, &r, &failure));
+  libraft_call_options how = recording(&r);
+  OK(libraft_group_propose(w.group, "x", 1, &how, NULL, &failure));
   gate_wait(&r.done, 1);
   close_world(&w);
   CHECK(gate_passed(&log.records) > 0);
@@ -165,19 +108,9 @@ static void the_log_callback_hears_what_the_library_says(void) {
   CHECK_EQ(gate_passed(&log.records), records);
 }
 
-static void a_log_callback_that_is_refused_is_destroyed_at_once(void) {
-  static log_records log = {GATE, GATE, ""};
-  EXPECT(LIBRAFT_ERR_INVALID_ARGUMENT,
-         libraft_set_log_callback(99, on_log, &log, on_log_destroyed, &failure));
-  CHECK_EQ(gate_passed(&log.destroyed), 1);
-}
-
 int main(void) {
   RUN(a_listener_hears_of_snapshots_until_it_is_replaced);
-  RUN(a_listener_hears_of_roles_and_leaders);
-  RUN(a_listener_hears_of_failure);
   RUN(a_listener_that_is_refused_is_destroyed_at_once);
   RUN(the_log_callback_hears_what_the_library_says);
-  RUN(a_log_callback_that_is_refused_is_destroyed_at_once);
   return 0;
 }

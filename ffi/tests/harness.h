@@ -1,5 +1,5 @@
-/* Shared by the C tests: assertions, a record of observed error codes, gates to wait on, and a
- * state machine that records its callbacks. */
+/* Shared by the C tests: assertions, gates to wait on, and a state machine that records its
+ * callbacks. */
 #ifndef HARNESS_H
 #define HARNESS_H
 
@@ -17,7 +17,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "libraft.h"
+#include "libraft_experimental.h"
 
 #define UNUSED __attribute__((unused))
 
@@ -55,20 +55,20 @@
 
 #define OK(call) EXPECT(LIBRAFT_OK, call)
 
-/* Writes the code to a file, from which ctest finds the codes that no test observes. */
-static inline void record_code(int32_t code) {
-  const char *path = getenv("LIBRAFT_TEST_CODES");
-  if (code != LIBRAFT_OK && path != NULL) {
-    FILE *file = fopen(path, "a");
-    CHECK(file != NULL);
-    fprintf(file, "%s\n", libraft_code_name(code));
-    CHECK(fclose(file) == 0);
-  }
-}
+/* The options of a call with this timeout. */
+#define WITHIN(ms) (&(libraft_call_options){.size = sizeof(libraft_call_options), .timeout_ms = ms})
+
+/* Makes a call, and gets its result, which is valid until the next GET. */
+static libraft_call *last_call UNUSED;
+#define GET(getter, result, function, ...)                                            \
+  do {                                                                                \
+    libraft_call_free(last_call);                                                     \
+    OK(function(__VA_ARGS__, WITHIN(60000), &last_call, &failure));                   \
+    OK(libraft_call_##getter(last_call, result, &failure));                           \
+  } while (0)
 
 static inline void check_code(int32_t expected, int32_t returned, const libraft_error *failure,
                               const char *call, const char *file, int line) {
-  record_code(returned);
   if (returned != expected) {
     fprintf(stderr, "%s:%d: %s returned %s (%s), not %s\n", file, line, call,
             libraft_code_name(returned), libraft_error_message(failure),
@@ -150,29 +150,30 @@ static inline memory *memory_new(void) {
 }
 
 /* The result of an entry is the entry itself, with a '!' in front. */
-static inline void memory_apply_entries(memory *m, const libraft_entry *entries, size_t count,
+static inline void memory_apply_entries(memory *m, const libraft_entry *const *entries,
+                                        size_t count,
                                         libraft_results *results) {
   pthread_mutex_lock(&m->mutex);
   for (size_t i = 0; i < count; i++) {
     char result[64] = "!";
-    size_t length = entries[i].data_len < sizeof(result) - 1 ? entries[i].data_len : 62;
-    CHECK(entries[i].index > m->last_index);
-    CHECK(entries[i].term > 0);
-    CHECK(entries[i].reserved == 0);
-    m->last_index = entries[i].index;
+    size_t length = entries[i]->data_len < sizeof(result) - 1 ? entries[i]->data_len : 62;
+    CHECK(entries[i]->index > m->last_index);
+    CHECK(entries[i]->term > 0);
+    CHECK(entries[i]->size == sizeof(libraft_entry));
+    m->last_index = entries[i]->index;
     m->entries++;
-    if (m->length + entries[i].data_len <= sizeof(m->bytes)) {
-      memcpy(m->bytes + m->length, entries[i].data, entries[i].data_len);
-      m->length += entries[i].data_len;
+    if (m->length + entries[i]->data_len <= sizeof(m->bytes)) {
+      memcpy(m->bytes + m->length, entries[i]->data, entries[i]->data_len);
+      m->length += entries[i]->data_len;
     }
-    memcpy(result + 1, entries[i].data, length);
+    memcpy(result + 1, entries[i]->data, length);
     OK(libraft_results_set(results, i, result, length + 1, &failure));
   }
   pthread_mutex_unlock(&m->mutex);
 }
 
 static inline int32_t memory_apply(void *user_data, libraft_request *request,
-                                   const libraft_entry *entries, size_t count,
+                                   const libraft_entry *const *entries, size_t count,
                                    libraft_results *results) {
   memory *m = user_data;
   CHECK(request != NULL && count > 0);
@@ -224,8 +225,7 @@ static inline void memory_free(memory *m) {
 }
 
 static inline libraft_state_machine memory_machine(memory *m) {
-  libraft_state_machine machine;
-  OK(libraft_state_machine_init(&machine));
+  libraft_state_machine machine = {.size = sizeof machine};
   machine.user_data = m;
   machine.destroy = memory_destroy;
   machine.apply = memory_apply;
@@ -251,31 +251,19 @@ static inline const char *fresh_address(void) {
   static char names[64][32];
   unsigned process = (unsigned)getpid();
   CHECK(count < 64);
-  snprintf(names[count], sizeof(names[count]), "127.%u.%u.%u:%d", 1 + (process >> 16) % 250, (process >> 8) & 255,
+  snprintf(names[count], sizeof(names[count]), "127.%u.%u.%u:%d", 1 + (process >> 16) % 250,
+           (process >> 8) & 255,
            process & 255, 20000 + count);
   return names[count++];
 }
 
-/* The cluster key of all nodes; empty for plain connections. */
-static char cluster_key[LIBRAFT_CLUSTER_KEY_BYTES];
-
-/* Clusters have slower ticks, since under valgrind their heartbeats would saturate a
- * busy processor. */
-enum { CLUSTER_TICK_MS = 100 };
-/* The election timeouts of clusters. With the long one, 20 s, a busy host or a slow sync does not
- * cause a leader change. A new group does not wait for it. A test that uses the short one must
- * expect a new leader at any time. */
-enum { LONG_ELECTION_TICKS = 200, SHORT_ELECTION_TICKS = 10 };
-
 static inline libraft_node_options node_options(uint64_t node_id, const char *directory) {
-  libraft_node_options options;
-  OK(libraft_node_options_init(&options));
+  libraft_node_options options = {.size = sizeof options};
   options.cluster = "tests";
   options.node_id = node_id;
   options.directory = directory;
-  options.tick_ms = 20;
-  options.segment_bytes = 4 << 20;
-  options.cluster_key = cluster_key;
+  options.election_timeout_ms = 200;
+  options.tuning = "segment_bytes=4194304";
   return options;
 }
 
@@ -289,39 +277,38 @@ static inline libraft_node *open_node(uint64_t node_id, const char *directory) {
 
 /* The address at which a node listens. */
 static inline void node_address(libraft_node *node, char *address, size_t capacity) {
-  libraft_node_status info;
-  OK(libraft_node_status_init(&info));
+  const libraft_node_status *info = NULL;
   OK(libraft_node_get_status(node, &info, &failure));
-  CHECK(strlen(info.address) < capacity);
-  strcpy(address, info.address);
+  CHECK(strlen(info->address) < capacity);
+  strcpy(address, info->address);
+  libraft_free(info);
 }
 
 /* Starts group 1 with this node as its only member, or resumes an existing group 1. */
-static inline libraft_group *start_alone_keeping(libraft_node *node, uint64_t node_id,
-                                                 const libraft_state_machine *machine,
-                                                 uint64_t retained_entries) {
+static inline libraft_group *start_alone_tuned(libraft_node *node, uint64_t node_id,
+                                               const libraft_state_machine *machine,
+                                               const char *tuning) {
   static char addresses[64][64];
   static int used;
   libraft_group *group = NULL;
-  libraft_group_options options;
-  OK(libraft_group_options_init(&options));
+  libraft_group_options options = {.size = sizeof options};
   options.group_id = 1;
-  libraft_initial_member member = {node_id, NULL, {0, 0}};
+  libraft_initial_member member = {sizeof(libraft_initial_member), node_id, NULL};
   CHECK(used < 64);
   node_address(node, addresses[used], sizeof(addresses[used]));
   member.address = addresses[used++];
   options.initial_members = &member;
   options.initial_members_count = 1;
-  options.retained_entries = retained_entries;
+  options.tuning = tuning;
   options.proposal_timeout_ms = 60000;
   OK(libraft_group_start(node, &options, machine, &group, &failure));
-  OK(libraft_group_wait_ready(group, 60000, &failure));
+  OK(libraft_group_wait_ready(group, WITHIN(60000), NULL, &failure));
   return group;
 }
 
 static inline libraft_group *start_alone(libraft_node *node, uint64_t node_id,
                                          const libraft_state_machine *machine) {
-  return start_alone_keeping(node, node_id, machine, 10000);
+  return start_alone_tuned(node, node_id, machine, NULL);
 }
 
 /* A node with one group, and a state machine that records its callbacks. */
@@ -341,7 +328,7 @@ static inline world open_world(void) {
 }
 
 static inline void close_world(world *w) {
-  OK(libraft_node_close(w->node, &failure));
+  OK(libraft_node_close(w->node, NULL, NULL, &failure));
   libraft_group_free(w->group);
   libraft_node_free(w->node);
   memory_free(w->memory);
@@ -355,23 +342,22 @@ typedef struct {
   uint64_t completions;
 } recorder;
 
-static inline void record_completions(void *user_data, const libraft_completion *completions,
+static inline void record_completions(void *user_data, const libraft_completion *const *completions,
                                       size_t count) {
   recorder *r = user_data;
   for (size_t i = 0; i < count; i++) {
-    CHECK(completions[i].user_data == user_data);
-    CHECK_EQ(completions[i].position, i);
-    CHECK((completions[i].code == LIBRAFT_OK) ==
-          (completions[i].outcome == LIBRAFT_OUTCOME_APPLIED));
-    CHECK((completions[i].error != NULL) == (completions[i].code != LIBRAFT_OK));
-    CHECK(completions[i].reserved[0] == 0);
-    record_code(completions[i].code);
-    if (completions[i].error != NULL) {
-      CHECK_EQ(libraft_error_code(completions[i].error), completions[i].code);
-      CHECK_EQ(libraft_error_outcome(completions[i].error), completions[i].outcome);
+    CHECK(completions[i]->user_data == user_data);
+    CHECK_EQ(completions[i]->position, i);
+    CHECK((completions[i]->code == LIBRAFT_OK) ==
+          (completions[i]->outcome == LIBRAFT_OUTCOME_APPLIED));
+    CHECK((completions[i]->error != NULL) == (completions[i]->code != LIBRAFT_OK));
+    CHECK(completions[i]->count == count);
+    if (completions[i]->error != NULL) {
+      CHECK_EQ(libraft_error_code(completions[i]->error), completions[i]->code);
+      CHECK_EQ(libraft_error_outcome(completions[i]->error), completions[i]->outcome);
     }
   }
-  r->last = completions[count - 1];
+  r->last = *completions[count - 1];
   r->completions += count;
   memset(r->result, 0, sizeof(r->result));
   if (r->last.result_len > 0 && r->last.result_len < sizeof(r->result)) {
@@ -380,42 +366,28 @@ static inline void record_completions(void *user_data, const libraft_completion 
   gate_pass(&r->done);
 }
 
-static inline libraft_completer recording_completer(int32_t quick) {
-  libraft_completer completer;
-  OK(libraft_completer_init(&completer));
-  completer.callback = record_completions;
-  completer.quick = quick;
-  return completer;
-}
-
 #define RECORDER {GATE, {0}, "", 0}
 
-/* Blocks a node's event loop inside a quick completion until the gate `go_on` is passed. */
-typedef struct {
-  gate blocked, go_on;
-} blocker;
-
-#define BLOCKER {GATE, GATE}
-
-static inline void block(void *user_data, const libraft_completion *completions, size_t count) {
-  blocker *b = user_data;
-  CHECK(count == 1 && completions[0].code != LIBRAFT_OK);
-  gate_pass(&b->blocked);
-  gate_wait(&b->go_on, 1);
+static inline libraft_call_options recording(recorder *r) {
+  libraft_call_options how = {.size = sizeof how, .callback = record_completions, .user_data = r};
+  return how;
 }
 
-static inline void begin_to_block(libraft_group *group, blocker *b) {
-  libraft_completer completer;
-  OK(libraft_completer_init(&completer));
-  completer.callback = block;
-  completer.quick = 1;
-  /* No member has this id, so the call fails at once. */
-  OK(libraft_group_transfer_leadership(group, 77777, &completer, b, &failure));
+/* Options with a queue of their own. */
+static inline libraft_call_options queueing(void) {
+  libraft_call_options how = {.size = sizeof how};
+  OK(libraft_queue_open(NULL, &how.queue, &failure));
+  return how;
 }
 
-static inline void block_event_loop(libraft_group *group, blocker *b) {
-  begin_to_block(group, b);
-  gate_wait(&b->blocked, 1);
+/* The call of the queue's next completion, which must have this code. */
+static inline libraft_call *next_call(const libraft_call_options *how, int32_t code) {
+  const libraft_queue_events *events = NULL;
+  OK(libraft_queue_poll(how->queue, 1, 60000, &events, &failure));
+  CHECK_EQ(events->completions_count, 1);
+  const libraft_completion *done = events->completions[0];
+  check_code(code, done->code, done->error, "the completion", __FILE__, __LINE__);
+  return done->call;
 }
 
 #endif

@@ -26,16 +26,15 @@ static void in_child(void (*body)(world *), world *w) {
 
 static void use_handles_of_the_parent(world *w) {
   enum { E = LIBRAFT_ERR_FORKED };
-  libraft_node_status info;
+  const libraft_node_status *info = NULL;
   libraft_error *error = NULL;
-  libraft_completer completer = recording_completer(0);
-  EXPECT(E, libraft_group_propose(w->group, "x", 1, &completer, NULL, &failure));
-  EXPECT(E, libraft_group_propose_wait(w->group, "x", 1, NULL, NULL, NULL, &failure));
-  EXPECT(E, libraft_group_stop(w->group, &failure));
-  EXPECT(E, libraft_node_close(w->node, &failure));
-  OK(libraft_node_status_init(&info));
+  libraft_call_options how = recording(NULL);
+  EXPECT(E, libraft_group_propose(w->group, "x", 1, &how, NULL, &failure));
+  EXPECT(E, libraft_group_propose(w->group, "x", 1, NULL, NULL, &failure));
+  EXPECT(E, libraft_group_stop(w->group, NULL, NULL, &failure));
+  EXPECT(E, libraft_node_close(w->node, NULL, NULL, &failure));
   EXPECT(E, libraft_node_get_status(w->node, &info, &failure));
-  CHECK_EQ(libraft_node_close(w->node, &error), E);
+  CHECK_EQ(libraft_node_close(w->node, NULL, NULL, &error), E);
   CHECK(strstr(libraft_error_message(error), "fork") != NULL);
   libraft_error_free(error);
   libraft_group_free(w->group);
@@ -45,7 +44,7 @@ static void use_handles_of_the_parent(world *w) {
 static void a_forked_child_cannot_use_its_parents_handles(void) {
   world w = open_world();
   in_child(use_handles_of_the_parent, &w);
-  OK(libraft_group_propose_wait(w.group, "x", 1, NULL, NULL, NULL, &failure));
+  OK(libraft_group_propose(w.group, "x", 1, NULL, NULL, &failure));
   close_world(&w);
 }
 
@@ -68,7 +67,7 @@ static void a_forked_child_cannot_open_a_node_if_its_parent_did(void) {
 static void open_a_world(world *parent) {
   world w = open_world();
   (void)parent;
-  OK(libraft_group_propose_wait(w.group, "child", 5, NULL, NULL, NULL, &failure));
+  OK(libraft_group_propose(w.group, "child", 5, NULL, NULL, &failure));
   close_world(&w);
 }
 
@@ -118,7 +117,7 @@ static void reopen_beside_an_orphan(world *parent) {
   CHECK(waitpid(killed, &status, 0) == killed);
   CHECK(WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL);
   OK(libraft_node_open(&options, &node, &failure));
-  OK(libraft_node_close(node, &failure));
+  OK(libraft_node_close(node, NULL, NULL, &failure));
   libraft_node_free(node);
   close(lifeline[0]);
   close(lifeline[1]);
@@ -146,7 +145,7 @@ static void a_node_closes_and_opens_again_while_a_forked_child_lives(void) {
       execl("/bin/true", "true", (char *)NULL);
       _exit(1);
     }
-    OK(libraft_node_close(node, &failure));
+    OK(libraft_node_close(node, NULL, NULL, &failure));
     libraft_node_free(node);
   }
   close(lifeline[0]);

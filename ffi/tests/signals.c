@@ -51,7 +51,7 @@ static uint64_t blocked(void) {
 
 static void on_crash(int number) { _exit(number == SIGSEGV ? PASSED : 1); }
 
-static int32_t crash(void *page, libraft_request *request, const libraft_entry *entries,
+static int32_t crash(void *page, libraft_request *request, const libraft_entry *const *entries,
                      size_t count, libraft_results *results) {
   (void)request, (void)entries, (void)count, (void)results;
   return *(volatile int32_t *)page;
@@ -64,7 +64,7 @@ static void crash_in_apply(const char *directory) {
   signal(SIGSEGV, on_crash);
   block_only(FAULTS);
   libraft_group *group = start_alone(open_node(1, directory), 1, &machine);
-  OK(libraft_group_propose_wait(group, "x", 1, NULL, NULL, NULL, &failure));
+  OK(libraft_group_propose(group, "x", 1, NULL, NULL, &failure));
   CHECK(!"apply has crashed");
 }
 
@@ -86,7 +86,7 @@ static void propose_without_writes(const char *directory) {
   libraft_state_machine machine = memory_machine(memory_new());
   libraft_group *group = start_alone(open_node(1, directory), 1, &machine);
   forbid_writes();
-  CHECK(libraft_group_propose_wait(group, "x", 1, NULL, NULL, NULL, NULL) != LIBRAFT_OK);
+  CHECK(libraft_group_propose(group, "x", 1, NULL, NULL, NULL) != LIBRAFT_OK);
 }
 
 static void a_write_beyond_the_file_size_limit_is_an_error_on_any_thread(void) {
@@ -102,7 +102,7 @@ static void check_mask(void) {
 }
 
 static int32_t check_in_apply(void *user_data, libraft_request *request,
-                              const libraft_entry *entries, size_t count,
+                              const libraft_entry *const *entries, size_t count,
                               libraft_results *results) {
   check_mask();
   return memory_apply(user_data, request, entries, count, results);
@@ -114,7 +114,7 @@ static int32_t check_in_save(void *user_data, libraft_request *request, void *sn
   return memory_save(user_data, request, snapshot, writer);
 }
 
-static void check_in_completion(void *user_data, const libraft_completion *completions,
+static void check_in_completion(void *user_data, const libraft_completion *const *completions,
                                 size_t count) {
   (void)user_data, (void)completions, (void)count;
   check_mask();
@@ -131,12 +131,12 @@ static void callbacks_have_the_mask_with_which_the_node_was_opened(void) {
   block_only(BIT(SIGUSR2));
   w.group = start_alone(w.node, 1, &machine);
   for (int quick = 0; quick < 2; quick++) {
-    libraft_completer completer = recording_completer(quick);
-    completer.callback = check_in_completion;
-    OK(libraft_group_propose(w.group, "x", 1, &completer, NULL, &failure));
+    libraft_call_options how = {.size = sizeof how, .quick = quick};
+    how.callback = check_in_completion;
+    OK(libraft_group_propose(w.group, "x", 1, &how, NULL, &failure));
     gate_wait(&checked, quick ? 4 : 2);
   }
-  OK(libraft_group_take_snapshot_wait(w.group, NULL, &failure));
+  OK(libraft_group_take_snapshot(w.group, NULL, NULL, &failure));
   gate_wait(&checked, 5);
   close_world(&w);
   block_only(0);
@@ -151,7 +151,7 @@ static void a_signal_that_was_blocked_before_the_open_is_left_to_sigwait(void) {
   block_only(BIT(SIGTERM));
   w = open_world();
   CHECK(kill(getpid(), SIGTERM) == 0);
-  OK(libraft_group_propose_wait(w.group, "x", 1, NULL, NULL, NULL, &failure));
+  OK(libraft_group_propose(w.group, "x", 1, NULL, NULL, &failure));
   CHECK(sigpending(&set) == 0 && sigismember(&set, SIGTERM) && sigwait(&set, &number) == 0);
   close_world(&w);
   block_only(0);
@@ -182,10 +182,9 @@ static void *interrupt_all_threads(void *done) {
 static libraft_group *start_without_members(libraft_node *node, memory *m) {
   libraft_state_machine machine = memory_machine(m);
   libraft_group *group = NULL;
-  libraft_group_options options;
-  OK(libraft_group_options_init(&options));
+  libraft_group_options options = {.size = sizeof options};
   options.group_id = 1;
-  options.retained_entries = 0;
+  options.tuning = "retained_entries=0";
   OK(libraft_group_start(node, &options, &machine, &group, &failure));
   return group;
 }
@@ -199,20 +198,20 @@ static void a_snapshot_reaches_a_new_member_while_signals_interrupt_every_thread
   CHECK(pthread_create(&interrupter, NULL, interrupt_all_threads, &done) == 0);
   world w = open_world(), added = {open_node(2, fresh_directory()), NULL, memory_new()};
   /* A group of one grows only when it is started without initial members. */
-  OK(libraft_group_stop(w.group, &failure));
+  OK(libraft_group_stop(w.group, NULL, NULL, &failure));
   libraft_group_free(w.group);
   memory_free(w.memory);
   w.memory = memory_new();
   w.group = start_without_members(w.node, w.memory);
-  OK(libraft_group_wait_ready(w.group, 60000, &failure));
-  OK(libraft_group_propose_wait(w.group, "state", 5, NULL, NULL, NULL, &failure));
-  OK(libraft_group_take_snapshot_wait(w.group, NULL, &failure));
+  OK(libraft_group_wait_ready(w.group, WITHIN(60000), NULL, &failure));
+  OK(libraft_group_propose(w.group, "state", 5, NULL, NULL, &failure));
+  OK(libraft_group_take_snapshot(w.group, NULL, NULL, &failure));
 
   added.group = start_without_members(added.node, added.memory);
   node_address(added.node, address, sizeof(address));
-  libraft_change change = {LIBRAFT_CHANGE_ADD_LEARNER, 0, 2, address, {0}, 0};
-  OK(libraft_group_change_membership_wait(w.group, &change, 1, &failure));
-  OK(libraft_group_wait_ready(added.group, 60000, &failure));
+  libraft_member_change change = {sizeof change, LIBRAFT_CHANGE_ADD_LEARNER, 0, 2, address, NULL};
+  OK(libraft_group_change_membership(w.group, &change, 1, NULL, NULL, &failure));
+  OK(libraft_group_wait_ready(added.group, WITHIN(60000), NULL, &failure));
   CHECK(added.memory->restores == 1 && added.memory->length == 5);
   close_world(&added);
   close_world(&w);

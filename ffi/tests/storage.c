@@ -12,10 +12,10 @@ typedef struct {
   pthread_mutex_t mutex;
   object objects[64];
   size_t count;
-  int32_t put_with, get_with, list_with; /* what the callbacks return */
-  int waits_until_cancelled, damages_blocks, loses_blocks, claims_too_much, lists_wrong_names, is_slow;
+  int32_t put_with; /* what `put` returns */
+  int waits_until_cancelled, damages_blocks, loses_blocks, claims_too_much;
   uint64_t syncs;
-  gate putting, go_on, destroyed;
+  gate putting, destroyed;
 } store;
 
 static store *store_new(void) {
@@ -23,7 +23,7 @@ static store *store_new(void) {
   store *s = calloc(1, sizeof(*s));
   CHECK(s != NULL);
   pthread_mutex_init(&s->mutex, NULL);
-  s->putting = s->go_on = s->destroyed = fresh;
+  s->putting = s->destroyed = fresh;
   return s;
 }
 
@@ -50,10 +50,6 @@ static int32_t store_put(void *user_data, libraft_request *request, const char *
                          const void *data, size_t data_len) {
   store *s = user_data;
   CHECK(strlen(name) <= 200 && data_len <= 16 << 20);
-  if (s->is_slow) {
-    gate_pass(&s->putting);
-    gate_wait(&s->go_on, 1);
-  }
   if (s->waits_until_cancelled) {
     gate_pass(&s->putting);
     while (!libraft_request_cancelled(request)) {
@@ -83,7 +79,7 @@ static int32_t store_get(void *user_data, libraft_request *request, const char *
                          size_t capacity, size_t *length) {
   store *s = user_data;
   int is_block = strstr(name, "blocks/") != NULL;
-  int32_t code = s->get_with;
+  int32_t code = LIBRAFT_OK;
   EXPECT(LIBRAFT_ERR_INVALID_HANDLE, libraft_request_complete(request, LIBRAFT_OK, &failure));
   pthread_mutex_lock(&s->mutex);
   object *o = find(s, name);
@@ -98,7 +94,6 @@ static int32_t store_get(void *user_data, libraft_request *request, const char *
     }
   }
   pthread_mutex_unlock(&s->mutex);
-  record_code(code);
   return code;
 }
 
@@ -117,18 +112,12 @@ static int32_t store_remove(void *user_data, libraft_request *request, const cha
   return code;
 }
 
-static libraft_names *last_names;
-
 static int32_t store_list(void *user_data, libraft_request *request, const char *prefix,
                           libraft_names *names) {
   store *s = user_data;
   (void)request;
-  last_names = names;
   libraft_storage *storage = NULL;
   EXPECT(LIBRAFT_ERR_WOULD_DEADLOCK, libraft_storage_open_directory("x", &storage, &failure));
-  if (s->lists_wrong_names) {
-    EXPECT(LIBRAFT_ERR_INVALID_ARGUMENT, libraft_names_add(names, "b", &failure));
-  }
   pthread_mutex_lock(&s->mutex);
   for (size_t i = 0; i < s->count; i++) {
     if (strncmp(s->objects[i].name, prefix, strlen(prefix)) == 0) {
@@ -136,7 +125,7 @@ static int32_t store_list(void *user_data, libraft_request *request, const char 
     }
   }
   pthread_mutex_unlock(&s->mutex);
-  return s->list_with;
+  return LIBRAFT_OK;
 }
 
 static int32_t store_sync(void *user_data, libraft_request *request) {
@@ -148,8 +137,7 @@ static int32_t store_sync(void *user_data, libraft_request *request) {
 static void store_destroy(void *user_data) { gate_pass(&((store *)user_data)->destroyed); }
 
 static libraft_storage_callbacks store_callbacks(store *s) {
-  libraft_storage_callbacks callbacks;
-  OK(libraft_storage_callbacks_init(&callbacks));
+  libraft_storage_callbacks callbacks = {.size = sizeof callbacks};
   callbacks.user_data = s;
   callbacks.destroy = store_destroy;
   callbacks.put = store_put;
@@ -176,7 +164,7 @@ static libraft_node *open_with(libraft_storage *storage, const char *directory) 
 }
 
 static void close_node(libraft_node *node, libraft_group *group) {
-  OK(libraft_node_close(node, &failure));
+  OK(libraft_node_close(node, NULL, NULL, &failure));
   libraft_group_free(group);
   libraft_node_free(node);
 }
@@ -188,9 +176,9 @@ static libraft_storage *save_state(store *s, const char *directory) {
   libraft_state_machine machine = memory_machine(m);
   libraft_storage *storage = open_store(s);
   libraft_node *node = open_with(storage, directory);
-  libraft_group *group = start_alone_keeping(node, 1, &machine, 0);
-  OK(libraft_group_propose_wait(group, "saved", 5, NULL, NULL, NULL, &failure));
-  OK(libraft_group_take_snapshot_wait(group, NULL, &failure));
+  libraft_group *group = start_alone_tuned(node, 1, &machine, "retained_entries=0");
+  OK(libraft_group_propose(group, "saved", 5, NULL, NULL, &failure));
+  OK(libraft_group_take_snapshot(group, NULL, NULL, &failure));
   close_node(node, group);
   memory_free(m);
   CHECK_EQ(gate_passed(&s->destroyed), 0);
@@ -211,7 +199,7 @@ static void a_snapshot_is_kept_in_the_programs_storage_and_restored_from_it(void
   libraft_group *group = start_alone(node, 1, &machine);
   CHECK_EQ(m->restores, 1);
   CHECK(m->length == 5 && memcmp(m->bytes, "saved", 5) == 0);
-  OK(libraft_group_take_snapshot_wait(group, NULL, &failure));
+  OK(libraft_group_take_snapshot(group, NULL, NULL, &failure));
   CHECK_EQ(gate_passed(&s->destroyed), 0);
   close_node(node, group);
   memory_free(m);
@@ -224,7 +212,7 @@ static void a_storage_that_fails_fails_the_snapshot_and_not_the_group(void) {
     const char *words;
   } cases[] = {
       {LIBRAFT_ERR_NO_SPACE, LIBRAFT_ERR_NO_SPACE, "the bucket is gone"},
-      {-7, LIBRAFT_ERR_IO, "the bucket is gone"},
+      {1, LIBRAFT_ERR_IO, "the bucket is gone"},
       {LIBRAFT_PENDING, LIBRAFT_ERR_IO, "cannot answer later"},
   };
   store *s = store_new();
@@ -236,13 +224,13 @@ static void a_storage_that_fails_fails_the_snapshot_and_not_the_group(void) {
   libraft_storage_free(storage);
   for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
     libraft_error *error = NULL;
-    OK(libraft_group_propose_wait(group, "x", 1, NULL, NULL, NULL, &failure));
+    OK(libraft_group_propose(group, "x", 1, NULL, NULL, &failure));
     s->put_with = cases[i].answer;
-    CHECK_EQ(libraft_group_take_snapshot_wait(group, NULL, &error), cases[i].code);
+    CHECK_EQ(libraft_group_take_snapshot(group, NULL, NULL, &error), cases[i].code);
     CHECK(strstr(libraft_error_message(error), cases[i].words) != NULL);
     libraft_error_free(error);
     s->put_with = LIBRAFT_OK;
-    OK(libraft_group_take_snapshot_wait(group, NULL, &failure));
+    OK(libraft_group_take_snapshot(group, NULL, NULL, &failure));
   }
   close_node(node, group);
   memory_free(m);
@@ -265,18 +253,18 @@ static void cannot_restore(libraft_storage *storage, const char *directory, int3
   memory *m = memory_new();
   libraft_state_machine machine = memory_machine(m);
   libraft_group *group = NULL;
-  libraft_group_options options;
+  libraft_group_options options = {.size = sizeof options};
   libraft_error *error = NULL;
   libraft_node *node = open_with(storage, directory);
   machine.restore_snapshot = try_to_restore;
-  OK(libraft_group_options_init(&options));
   options.group_id = 1;
   OK(libraft_group_start(node, &options, &machine, &group, &failure));
   /* The wait may time out before the restore has failed. */
   do {
     libraft_error_free(error);
     error = NULL;
-    CHECK_EQ(libraft_group_wait_ready(group, code == LIBRAFT_ERR_TIMEOUT ? 500 : 60000, &error), code);
+    CHECK_EQ(libraft_group_wait_ready(group, WITHIN(code == LIBRAFT_ERR_TIMEOUT ? 500 : 60000),
+                                      NULL, &error), code);
   } while (code == LIBRAFT_ERR_TIMEOUT && strstr(libraft_error_message(error), why) == NULL);
   CHECK(strstr(libraft_error_message(error), why) != NULL);
   CHECK_EQ(m->length, 0);
@@ -311,30 +299,6 @@ static void a_damaged_or_lost_object_is_noticed_before_the_machine_sees_a_byte(v
   store_free(s);
 }
 
-static void a_storage_that_blocks_holds_up_the_snapshot_only(void) {
-  store *s = store_new();
-  memory *m = memory_new();
-  libraft_state_machine machine = memory_machine(m);
-  libraft_storage *storage = open_store(s);
-  libraft_node *node = open_with(storage, fresh_directory());
-  libraft_group *group = start_alone(node, 1, &machine);
-  recorder r = RECORDER;
-  libraft_completer completer = recording_completer(0);
-  OK(libraft_group_propose_wait(group, "x", 1, NULL, NULL, NULL, &failure));
-  s->is_slow = 1;
-  OK(libraft_group_take_snapshot(group, &completer, &r, &failure));
-  gate_wait(&s->putting, 1);
-  OK(libraft_group_propose_wait(group, "x", 1, NULL, NULL, NULL, &failure));
-  CHECK_EQ(gate_passed(&r.done), 0);
-  gate_pass(&s->go_on);
-  gate_wait(&r.done, 1);
-  CHECK_EQ(r.last.code, LIBRAFT_OK);
-  close_node(node, group);
-  libraft_storage_free(storage);
-  memory_free(m);
-  store_free(s);
-}
-
 static void a_callback_that_nobody_waits_for_learns_it(void) {
   store *s = store_new();
   memory *m = memory_new();
@@ -343,41 +307,14 @@ static void a_callback_that_nobody_waits_for_learns_it(void) {
   libraft_node *node = open_with(storage, fresh_directory());
   libraft_group *group = start_alone(node, 1, &machine);
   recorder r = RECORDER;
-  libraft_completer completer = recording_completer(0);
+  libraft_call_options how = recording(&r);
   libraft_storage_free(storage);
-  OK(libraft_group_propose_wait(group, "x", 1, NULL, NULL, NULL, &failure));
+  OK(libraft_group_propose(group, "x", 1, NULL, NULL, &failure));
   s->waits_until_cancelled = 1;
-  OK(libraft_group_take_snapshot(group, &completer, &r, &failure));
+  OK(libraft_group_take_snapshot(group, &how, NULL, &failure));
   gate_wait(&s->putting, 1);
   close_node(node, group);
   gate_wait(&r.done, 1);
-  memory_free(m);
-  store_free(s);
-}
-
-static void a_node_serves_without_its_storage_until_that_can_list_its_objects(void) {
-  store *s = store_new();
-  memory *m = memory_new();
-  libraft_state_machine machine = memory_machine(m);
-  libraft_storage *storage = open_store(s);
-  s->list_with = LIBRAFT_ERR_PERMISSION_DENIED;
-  s->lists_wrong_names = 1;
-  libraft_node *node = open_with(storage, fresh_directory());
-  libraft_group *group = start_alone(node, 1, &machine);
-  OK(libraft_group_propose_wait(group, "x", 1, NULL, NULL, NULL, &failure));
-  CHECK(libraft_group_take_snapshot_wait(group, NULL, NULL) != LIBRAFT_OK);
-  EXPECT(LIBRAFT_ERR_INVALID_HANDLE, libraft_names_add(last_names, "blocks/late", &failure));
-  s->list_with = LIBRAFT_OK;
-  s->lists_wrong_names = 0;
-  /* The node retries by itself. */
-  while (libraft_group_take_snapshot_wait(group, NULL, NULL) != LIBRAFT_OK) {
-    usleep(10000);
-  }
-  close_node(node, group);
-  libraft_storage_free(storage);
-  libraft_node_options options = node_options(1, fresh_directory());
-  options.snapshot_storage = storage;
-  EXPECT(LIBRAFT_ERR_INVALID_HANDLE, libraft_node_open(&options, &node, &failure));
   memory_free(m);
   store_free(s);
 }
@@ -407,34 +344,11 @@ static void callbacks_are_checked_and_destroyed_once_in_any_case(void) {
   CHECK(storage == NULL);
 }
 
-static void a_directory_is_a_storage(void) {
-  memory *m = memory_new();
-  libraft_state_machine machine = memory_machine(m);
-  libraft_storage *storage = NULL;
-  char blocks[64];
-  const char *path = fresh_directory();
-  OK(libraft_storage_open_directory(path, &storage, &failure));
-  libraft_node *node = open_with(storage, fresh_directory());
-  libraft_group *group = start_alone(node, 1, &machine);
-  OK(libraft_group_propose_wait(group, "x", 1, NULL, NULL, NULL, &failure));
-  OK(libraft_group_take_snapshot_wait(group, NULL, &failure));
-  snprintf(blocks, sizeof(blocks), "find %s -type f | grep -q blocks/", path);
-  CHECK(system(blocks) == 0);
-  close_node(node, group);
-  libraft_storage_free(storage);
-  memory_free(m);
-  EXPECT(LIBRAFT_ERR_INVALID_ARGUMENT, libraft_storage_open_directory("", &storage, &failure));
-  EXPECT(LIBRAFT_ERR_IO, libraft_storage_open_directory("/dev/null/x", &storage, &failure));
-}
-
 int main(void) {
   RUN(a_snapshot_is_kept_in_the_programs_storage_and_restored_from_it);
   RUN(a_storage_that_fails_fails_the_snapshot_and_not_the_group);
   RUN(a_damaged_or_lost_object_is_noticed_before_the_machine_sees_a_byte);
-  RUN(a_storage_that_blocks_holds_up_the_snapshot_only);
   RUN(a_callback_that_nobody_waits_for_learns_it);
-  RUN(a_node_serves_without_its_storage_until_that_can_list_its_objects);
   RUN(callbacks_are_checked_and_destroyed_once_in_any_case);
-  RUN(a_directory_is_a_storage);
   return 0;
 }

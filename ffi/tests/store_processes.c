@@ -33,11 +33,10 @@ static void expect_success(pid_t child) {
 /* Tells the parent that the store is open, holds a lock, and waits to be killed. */
 static void run_the_node(const char *directory, int opened) {
   libraft_store *store = open_store(directory);
-  libraft_lock *lock = NULL;
-  libraft_lock_options options;
-  OK(libraft_lock_options_init(&options));
+  libraft_lease *lock = NULL;
+  libraft_store_lock_options options = {.size = sizeof options};
   options.ttl_ms = 3000;
-  OK(libraft_store_lock_wait(store, TEXT("job"), &options, &lock, &failure));
+  GET(take_lease, &lock, libraft_store_lock, store, TEXT("job"), &options);
   CHECK(write(opened, "", 1) == 1);
   for (;;) {
     pause();
@@ -61,39 +60,41 @@ static pid_t start_runner(const char *directory) {
 /* Goes on counting through the death of the node's process, and then runs the node itself. */
 static void count_and_take_over(libraft_store *store, pid_t runner) {
   enum { WRITES = 64 };
-  libraft_completer to = queueing(), watching = queueing();
-  libraft_range last = range_of(LIBRAFT_RANGE_KEY, "last");
+  libraft_call_options to = queueing(), watching = queueing();
+  libraft_store_key_range last = range_of(LIBRAFT_STORE_RANGE_KEY, "last");
   libraft_group *group = NULL;
-  libraft_lock *lock = NULL;
+  libraft_lease *lock = NULL;
   EXPECT(LIBRAFT_ERR_NOT_FOUND, libraft_store_group(store, &group, &failure));
   OK(libraft_store_changes(store, &last, 1, LIBRAFT_WAIT_FOREVER, &watching, NULL, &failure));
 
-  libraft_operation increment = {LIBRAFT_OPERATION_INCREMENT, 0, range_of(0, "n"), .amount = 1};
-  libraft_txn txn;
-  OK(libraft_txn_init(&txn));
+  libraft_store_operation increment = {.size = sizeof increment, .key = "n", .key_len = 1};
+  increment.kind = LIBRAFT_STORE_OPERATION_INCREMENT, increment.amount = 1;
+  libraft_store_transaction txn = {.size = sizeof txn};
   txn.then = &increment, txn.then_count = 1;
   for (int i = 0; i < WRITES; i++) {
     txn.idempotency_key = &i, txn.idempotency_key_len = sizeof(i);
     OK(libraft_store_txn(store, &txn, &to, NULL, &failure));
     if (i == WRITES / 2) {
-      completed(&to, LIBRAFT_OK);
+      next_call(&to, LIBRAFT_OK);
       CHECK(kill(runner, SIGKILL) == 0);
     }
   }
   for (int i = 1; i < WRITES; i++) {
-    completed(&to, LIBRAFT_OK);
+    next_call(&to, LIBRAFT_OK);
   }
-  OK(libraft_store_lock_wait(store, TEXT("job"), NULL, &lock, &failure));
+  GET(take_lease, &lock, libraft_store_lock, store, TEXT("job"), NULL);
   CHECK(has(store, "n", "64"));
   OK(libraft_store_group(store, &group, &failure));
   put(store, "last", "x");
-  const libraft_changes *changes = completed(&watching, LIBRAFT_OK);
+  const libraft_store_change_list *changes = NULL;
+  OK(libraft_call_get_changes(next_call(&watching, LIBRAFT_OK), &changes, &failure));
   if (changes->events_count == 0) { /* the takeover has reported progress */
-    OK(libraft_store_changes(store, &last, changes->revision, LIBRAFT_WAIT_FOREVER, &watching, NULL, &failure));
-    changes = completed(&watching, LIBRAFT_OK);
+    OK(libraft_store_changes(store, &last, changes->revision, LIBRAFT_WAIT_FOREVER, &watching, NULL,
+                             &failure));
+    OK(libraft_call_get_changes(next_call(&watching, LIBRAFT_OK), &changes, &failure));
   }
   CHECK_EQ(changes->events_count, 1);
-  libraft_lock_free(lock);
+  libraft_lease_free(lock);
   close_store(store);
 }
 
@@ -123,11 +124,12 @@ static void a_program_can_exit_with_an_open_store_a_held_lock_and_a_waiting_call
   pid_t child = fork_child();
   if (child == 0) {
     libraft_store *store = open_store(directory);
-    libraft_range range = range_of(LIBRAFT_RANGE_KEY, "never");
-    libraft_lock *held = NULL, *waiting = NULL;
-    OK(libraft_store_lock_wait(store, TEXT("job"), NULL, &held, &failure));
-    OK(libraft_store_lock(store, TEXT("job"), NULL, &waiting, NULL, NULL, &failure));
-    OK(libraft_store_changes(store, &range, 1, LIBRAFT_WAIT_FOREVER, NULL, NULL, &failure));
+    libraft_store_key_range range = range_of(LIBRAFT_STORE_RANGE_KEY, "never");
+    libraft_lease *held = NULL;
+    libraft_call *waiting = NULL;
+    GET(take_lease, &held, libraft_store_lock, store, TEXT("job"), NULL);
+    OK(libraft_store_lock(store, TEXT("job"), NULL, NULL, &waiting, &failure));
+    OK(libraft_store_changes(store, &range, 1, LIBRAFT_WAIT_FOREVER, NULL, &waiting, &failure));
     put(store, "a", "x");
     exit(0);
   }
@@ -139,45 +141,40 @@ static void a_program_can_exit_with_an_open_store_a_held_lock_and_a_waiting_call
 
 static void a_forked_child_uses_the_store_but_inherits_no_lock_or_lease(void) {
   const char *directory = fresh_directory();
-  libraft_store *store = open_store(directory), *attached = NULL, *other = NULL;
-  libraft_lock *lock = NULL;
+  libraft_store *store = open_store(directory), *attached = NULL;
+  libraft_lease *lock = NULL;
   libraft_lease *lease = NULL;
-  libraft_completer to = queueing();
-  libraft_range range = range_of(LIBRAFT_RANGE_KEY, "from");
+  libraft_call_options to = queueing();
+  libraft_store_key_range range = range_of(LIBRAFT_STORE_RANGE_KEY, "from");
   OK(libraft_store_attach(directory, 1, &attached, &failure));
-  OK(libraft_store_cancellable(store, &other, &failure));
-  OK(libraft_store_lock_wait(store, TEXT("job"), NULL, &lock, &failure));
-  OK(libraft_store_lease_wait(store, 60000, 1, &lease, &failure));
-  OK(libraft_store_changes(other, &range, 1, LIBRAFT_WAIT_FOREVER, &to, NULL, &failure));
+  GET(take_lease, &lock, libraft_store_lock, store, TEXT("job"), NULL);
+  GET(take_lease, &lease, libraft_store_lease, store, 60000, NULL);
+  OK(libraft_store_changes(store, &range, 1, LIBRAFT_WAIT_FOREVER, &to, NULL, &failure));
   pid_t child = fork_child();
   if (child == 0) {
-    libraft_lock *own = NULL;
-    CHECK(libraft_lock_valid_for_ms(lock) == 0 && libraft_lease_valid_for_ms(lease) == 0);
-    EXPECT(LIBRAFT_ERR_FORKED, libraft_lock_unlock_wait(lock, NULL, &failure));
-    EXPECT(LIBRAFT_ERR_FORKED, libraft_lease_revoke_wait(lease, &failure));
+    libraft_lease *own = NULL;
+    CHECK(libraft_lease_valid_for_ms(lock) == 0 && libraft_lease_valid_for_ms(lease) == 0);
+    EXPECT(LIBRAFT_ERR_FORKED, libraft_lease_release(lock, NULL, NULL, &failure));
+    EXPECT(LIBRAFT_ERR_FORKED, libraft_lease_release(lease, NULL, NULL, &failure));
     EXPECT(LIBRAFT_ERR_FORKED, libraft_store_revision(store, &to, NULL, &failure));
-    libraft_lock_free(lock);
-    OK(libraft_store_try_lock_wait(store, TEXT("job"), NULL, &own, &failure));
+    libraft_lease_free(lock);
+    GET(take_lease, &own, libraft_store_try_lock, store, TEXT("job"), NULL);
     CHECK(own == NULL);
-    /* An inherited handle cancels the waits of the child. */
-    to = queueing();
-    OK(libraft_store_changes(other, &range, 1, LIBRAFT_WAIT_FOREVER, &to, NULL, &failure));
-    OK(libraft_store_cancel(other, &failure));
-    completed(&to, LIBRAFT_ERR_STOPPED);
     put(attached, "from", "child");
     close_store(attached);
     close_store(store);
     end_child();
   }
   expect_success(child);
-  completed(&to, LIBRAFT_OK);
+  next_call(&to, LIBRAFT_OK);
   CHECK(has(store, "from", "child") && has(attached, "from", "child"));
-  wait_for_keys(store, "job/", 1);
-  OK(libraft_lease_renew_wait(lease, &failure));
+  const libraft_store_item *holder = NULL;
+  GET(get_item, &holder, libraft_store_holder, store, TEXT("job"));
+  CHECK(holder != NULL && holder->create_revision == libraft_lease_token(lock));
+  OK(libraft_lease_renew(lease, NULL, NULL, &failure));
   libraft_lease_free(lease);
-  libraft_lock_free(lock);
+  libraft_lease_free(lock);
   libraft_queue_free(to.queue);
-  libraft_store_free(other);
   close_store(attached);
   close_store(store);
 }
@@ -187,20 +184,20 @@ static void a_store_on_the_parents_own_node_is_refused_in_a_child(void) {
   libraft_store *store = NULL;
   char address[64];
   node_address(node, address, sizeof(address));
-  libraft_initial_member member = {1, address, {0, 0}};
+  libraft_initial_member member = {sizeof(libraft_initial_member), 1, address};
   libraft_group_options options = store_options(&member);
   OK(libraft_store_start(node, &options, &store, &failure));
   pid_t child = fork_child();
   if (child == 0) {
-    EXPECT(LIBRAFT_ERR_FORKED, libraft_store_revision_wait(store, NULL, &failure));
-    EXPECT(LIBRAFT_ERR_FORKED, libraft_store_close(store, &failure));
+    EXPECT(LIBRAFT_ERR_FORKED, libraft_store_revision(store, NULL, NULL, &failure));
+    EXPECT(LIBRAFT_ERR_FORKED, libraft_store_close(store, NULL, NULL, &failure));
     libraft_store_free(store);
     end_child();
   }
   expect_success(child);
   put(store, "a", "x");
   close_store(store);
-  OK(libraft_node_close(node, &failure));
+  OK(libraft_node_close(node, NULL, NULL, &failure));
   libraft_node_free(node);
 }
 
@@ -209,9 +206,9 @@ static gate forked = GATE;
 static void *use_handles(void *store) {
   while (gate_passed(&forked) == 0) {
     for (int i = 0; i < 100; i++) {
-      libraft_store *other = NULL;
-      OK(libraft_store_cancellable(store, &other, &failure));
-      libraft_store_free(other);
+      libraft_group *group = NULL;
+      OK(libraft_store_group(store, &group, &failure));
+      libraft_group_free(group);
     }
     sched_yield();
   }
@@ -225,7 +222,7 @@ static void a_fork_is_safe_while_other_threads_use_the_handles(void) {
   for (int i = 0; i < 16; i++) {
     pid_t child = fork_child();
     if (child == 0) {
-      OK(libraft_store_increment_wait(store, TEXT("n"), 1, NONE, NULL, &failure));
+      OK(libraft_store_increment(store, TEXT("n"), 1, NULL, NULL, NULL, &failure));
       end_child();
     }
     expect_success(child);

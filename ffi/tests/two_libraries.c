@@ -13,7 +13,7 @@ static void both_libraries_work_in_one_process(void) {
   CHECK(strlen(raft_strerror(1)) > 0);
   world w = open_world();
   CHECK_EQ(raft_digest("one text", 1), raft_digest("one text", 1));
-  OK(libraft_group_propose_wait(w.group, "ours", 4, NULL, NULL, NULL, &failure));
+  OK(libraft_group_propose(w.group, "ours", 4, NULL, NULL, &failure));
   CHECK(strlen(raft_strerror(2)) > 0);
   close_world(&w);
 }

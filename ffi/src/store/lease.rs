@@ -1,261 +1,289 @@
-//! Leases that this process holds.
+//! Leases and locks. In C, a lock is a lease that has a token.
 
-use std::ffi::c_void;
+use std::ffi::{c_char, c_void};
 use std::time::Duration;
 
-use bytes::Bytes;
-use libraft::store::{Lease, Renewal};
-use libraft::{Pending, Result};
+use libraft::Bytes;
+use libraft_shared::calls::{Lease, LeaseOptions, Lock};
 
-use super::held::{self, Held};
-use super::{libraft_store, registry};
-use crate::boundary::{self, Out};
-use crate::completion::libraft_completer;
-use crate::error::libraft_error;
-use crate::handle::{self, Handle, Table, Tables};
-use crate::reply;
-use crate::wait;
+use super::{libraft_store, libraft_store_compare, libraft_store_lock_options, registry};
+use super::{LIBRAFT_STORE_RELATION_EQUAL, LIBRAFT_STORE_TARGET_CREATE_REVISION};
+use crate::arena::{Arena, Record};
+use crate::base::{call, libraft_call, libraft_call_options, libraft_error, submit};
+use crate::boundary::{self, invalid, Input, Out};
+use crate::handle;
 
-/// A lease that this process holds. Keys that are put with its id are deleted when it ends. A
-/// forked child does not hold it.
-pub struct libraft_lease {
-    _opaque: [u8; 0],
+/// A lease or a lock that this process holds: see LEASES AND LOCKS.
+pub struct libraft_lease;
+
+pub enum Held {
+    Lease(Lease),
+    Lock { lock: Lock, key: Bytes, ttl: Duration },
 }
 
-impl Handle for libraft_lease {
-    type Object = Held<Lease>;
-    const NOUN: &'static str = "lease";
-    const KIND: u8 = 19;
-
-    fn table(tables: &Tables) -> &Table<Held<Lease>> {
-        &tables.leases
+impl Held {
+    fn lock(lock: Lock, ttl: Duration) -> Held {
+        Held::Lock { key: lock.key(), lock, ttl }
     }
 }
 
-/// Takes a lease that ends when it has not been renewed for `ttl_ms` milliseconds: from 100 to one
-/// year, and best at least five election timeouts. If `auto_renew` is 1, the library renews it on
-/// its own thread. If it is 0, the program calls libraft_lease_renew, and loses the lease if it
-/// hangs.
-///
-/// **Threads**: any thread; never blocks.
-/// **Ownership**: the caller owns `*lease`, and frees it with libraft_lease_free, even if the
-/// completion has an error. The handle is stored before the call can complete, and is usable once
-/// the lease is granted.
-/// **Errors**: LIBRAFT_ERR_QUOTA_EXCEEDED; those of every call of a store.
+/// The options of a lease.
+#[repr(C)]
+#[derive(Clone, Copy)]
+pub struct libraft_store_lease_options {
+    pub size: usize,
+    /// 1 if the program calls libraft_lease_renew, and so loses the lease if it hangs. By default
+    /// the library renews it, on its own thread.
+    pub manual_renewal: i32,
+    pub reserved0: i32,
+}
+
+impl Input for libraft_store_lease_options {
+    type Read = LeaseOptions;
+
+    unsafe fn read(&self) -> libraft::Result<LeaseOptions> {
+        boundary::reserved(self.reserved0)?;
+        Ok(LeaseOptions { auto_renew: !boundary::flag(self.manual_renewal, "manual_renewal")? })
+    }
+}
+
+/// One key in a list of keys.
+#[repr(C)]
+#[derive(Clone, Copy)]
+pub struct libraft_bytes {
+    pub size: usize,
+    pub data: *const c_char,
+    pub data_len: usize,
+}
+
+// SAFETY: the struct has its size first, and only numbers and pointers.
+unsafe impl Record for Bytes {
+    type Raw = libraft_bytes;
+
+    fn describe(&self, raw: &mut libraft_bytes, arena: &mut Arena) {
+        (raw.data, raw.data_len) = (arena.text(self), self.len());
+    }
+}
+
+/// Takes a lease that ends when it has not been renewed for `ttl_ms`: from 100 to a year, and best
+/// at least five election timeouts. Result: libraft_call_take_lease.
 #[no_mangle]
 pub unsafe extern "C" fn libraft_store_lease(
     store: *mut libraft_store,
     ttl_ms: u64,
-    auto_renew: i32,
-    lease: *mut *mut libraft_lease,
-    completer: *const libraft_completer,
-    user_data: *mut c_void,
+    options: *const libraft_store_lease_options,
+    how: *const libraft_call_options,
+    call: *mut *mut libraft_call,
     error: *mut *mut libraft_error,
 ) -> i32 {
     // SAFETY: the pointers are as the crate's contract says.
     unsafe {
         boundary::call(error, || {
-            let call = (grant(store, ttl_ms, auto_renew)?, None);
-            held::ask(call, lease, completer, user_data, |lease| (Some(lease), Bytes::new()))
+            let (store, options) = (registry::get(store)?, boundary::read_or_default(options)?);
+            let asking = store.lease(boundary::duration(ttl_ms), options);
+            submit::acquisition(asking.map(|lease| Ok(Some(Held::Lease(lease?)))), how, call)
         })
     }
 }
 
-/// Like libraft_store_lease, but waits for the result.
-///
-/// **Threads**: any thread, but not in a callback. Blocks.
-/// **Ownership**: the caller owns `*lease`, and frees it with libraft_lease_free.
-/// **Errors**: as libraft_store_lease; LIBRAFT_ERR_WOULD_DEADLOCK.
+/// Completes when this call holds the lock `name`, also through elections and outages. Waiters
+/// acquire it in the order of their arrival. A lock is not reentrant. By default the call has no
+/// timeout. If it fails or is cancelled, it holds nothing. Result: libraft_call_take_lease.
 #[no_mangle]
-pub unsafe extern "C" fn libraft_store_lease_wait(
+pub unsafe extern "C" fn libraft_store_lock(
     store: *mut libraft_store,
-    ttl_ms: u64,
-    auto_renew: i32,
+    name: *const c_void,
+    name_len: usize,
+    options: *const libraft_store_lock_options,
+    how: *const libraft_call_options,
+    call: *mut *mut libraft_call,
+    error: *mut *mut libraft_error,
+) -> i32 {
+    // SAFETY: the pointers are as the crate's contract says.
+    unsafe {
+        boundary::call(error, || {
+            let (store, options) = (registry::get(store)?, boundary::read_or_default(options)?);
+            let (name, ttl) = (boundary::copy(name, name_len, "name")?, options.ttl);
+            let asking = store.lock(name, options).map(move |it| Ok(Some(Held::lock(it?, ttl))));
+            submit::acquisition(asking, how, call)
+        })
+    }
+}
+
+/// Acquires the lock `name` if it is free. Fails with LIBRAFT_ERR_BUSY while no lock is granted
+/// after a restore or a recovery. Result: libraft_call_take_lease; NULL if it has another holder.
+#[no_mangle]
+pub unsafe extern "C" fn libraft_store_try_lock(
+    store: *mut libraft_store,
+    name: *const c_void,
+    name_len: usize,
+    options: *const libraft_store_lock_options,
+    how: *const libraft_call_options,
+    call: *mut *mut libraft_call,
+    error: *mut *mut libraft_error,
+) -> i32 {
+    // SAFETY: the pointers are as the crate's contract says.
+    unsafe {
+        boundary::call(error, || {
+            let (store, options) = (registry::get(store)?, boundary::read_or_default(options)?);
+            let (name, ttl) = (boundary::copy(name, name_len, "name")?, options.ttl);
+            let held = move |lock| Held::lock(lock, ttl);
+            let asking = store.try_lock(name, options).map(move |lock| Ok(lock?.map(held)));
+            submit::acquisition(asking, how, call)
+        })
+    }
+}
+
+/// Waits for a call, and takes its lease or lock, which the caller then owns. NULL if it was taken
+/// before. One that is never taken is freed with the call.
+#[no_mangle]
+pub unsafe extern "C" fn libraft_call_take_lease(
+    call: *mut libraft_call,
     lease: *mut *mut libraft_lease,
     error: *mut *mut libraft_error,
 ) -> i32 {
     // SAFETY: the pointers are as the crate's contract says.
     unsafe {
         boundary::call(error, || {
-            let out = Out::required(lease, "lease")?;
-            let call = grant(store, ttl_ms, auto_renew)?;
-            let lease = wait::until_done("libraft_store_lease_wait", call)?;
-            out.set(handle::insert(Held::granted(lease))?);
+            Out::required(lease, "lease")?.set(call::take(call)?);
             Ok(())
         })
     }
 }
 
-fn grant(
-    store: *mut libraft_store,
-    ttl_ms: u64,
-    auto_renew: i32,
-) -> Result<Pending<'static, Lease>> {
-    let is_automatic = boundary::flag(auto_renew, "auto_renew")?;
-    let renewal = if is_automatic { Renewal::Automatic } else { Renewal::Manual };
-    Ok(registry::get(store)?.store.lease(Duration::from_millis(ttl_ms), renewal))
-}
-
-/// Rounds down, so that a holder never counts on more than it has.
-pub(super) fn milliseconds(time: Duration) -> u64 {
-    time.as_millis().try_into().unwrap_or(u64::MAX)
-}
-
-/// The id of a lease, for a put.
-///
-/// **Threads**: any thread; never blocks.
-/// **Ownership**: not transferred.
-/// **Errors**: none; 0 if the lease was not granted, or the handle is not valid.
+/// The id of a lease, for a put. If the handle is invalid, it is UINT64_MAX, so that the put fails.
 #[no_mangle]
 pub unsafe extern "C" fn libraft_lease_id(lease: *const libraft_lease) -> u64 {
-    held::number(lease, Lease::id)
+    number(lease, u64::MAX, |held| match held {
+        Held::Lease(lease) => lease.id(),
+        Held::Lock { lock, .. } => lock.lease_id(),
+    })
 }
 
-/// The TTL that was granted, in milliseconds.
-///
-/// **Threads**: any thread; never blocks.
-/// **Ownership**: not transferred.
-/// **Errors**: none; 0 if the lease was not granted, or the handle is not valid.
+/// The TTL of a lease. 0 if the handle is invalid.
 #[no_mangle]
 pub unsafe extern "C" fn libraft_lease_ttl_ms(lease: *const libraft_lease) -> u64 {
-    held::number(lease, |lease| milliseconds(lease.ttl()))
+    number(lease, 0, |held| match held {
+        Held::Lease(lease) => boundary::milliseconds(lease.ttl()),
+        Held::Lock { ttl, .. } => boundary::milliseconds(*ttl),
+    })
 }
 
-/// For how many more milliseconds the lease is certain to exist, unless it is revoked, or the group
-/// is restored or recovered. 0 once it is lost. It does not use the network.
-///
-/// **Threads**: any thread; never blocks.
-/// **Ownership**: not transferred.
-/// **Errors**: none; 0 if the lease was not granted, or the handle is not valid.
+/// How much longer the lease is certain to last, unless it is revoked, the key of its lock is
+/// deleted, or the group is restored or recovered. 0 once it is lost, or if the handle is invalid.
 #[no_mangle]
 pub unsafe extern "C" fn libraft_lease_valid_for_ms(lease: *const libraft_lease) -> u64 {
-    held::number(lease, |lease| milliseconds(lease.valid_for()))
+    number(lease, 0, |held| match held {
+        Held::Lease(lease) => boundary::milliseconds(lease.valid_for()),
+        Held::Lock { lock, .. } => boundary::milliseconds(lock.valid_for()),
+    })
 }
 
-/// Renews a lease, and so extends libraft_lease_valid_for_ms.
-///
-/// **Threads**: any thread; never blocks.
-/// **Ownership**: not transferred.
-/// **Errors**: LIBRAFT_ERR_LEASE_LOST, also if the renewal came too late; those of every call of a
-/// store.
+/// The fencing token of a lock. Every later holder has a higher one. 0 for any other handle.
+#[no_mangle]
+pub unsafe extern "C" fn libraft_lease_token(lock: *const libraft_lease) -> u64 {
+    number(lock, 0, |held| match held {
+        Held::Lease(_) => 0,
+        Held::Lock { lock, .. } => lock.token(),
+    })
+}
+
+fn number(lease: *const libraft_lease, if_invalid: u64, get: fn(&Held) -> u64) -> u64 {
+    boundary::value(if_invalid, || handle::get(lease).map_or(if_invalid, |held| get(&held)))
+}
+
+/// Fills in a comparison that holds as long as the store counts this as the holder of the lock. Set
+/// its `size` first. Its `key` is the holder's key in the store, and belongs to the lock.
+#[no_mangle]
+pub unsafe extern "C" fn libraft_lease_guard(
+    lock: *const libraft_lease,
+    guard: *mut libraft_store_compare,
+    error: *mut *mut libraft_error,
+) -> i32 {
+    // SAFETY: the pointers are as the crate's contract says.
+    unsafe {
+        boundary::call(error, || {
+            let held = handle::get(lock)?;
+            let Held::Lock { lock, key, .. } = &*held else {
+                return Err(invalid("this lease is no lock, so it has no guard"));
+            };
+            let compare = libraft_store_compare {
+                target: LIBRAFT_STORE_TARGET_CREATE_REVISION,
+                relation: LIBRAFT_STORE_RELATION_EQUAL,
+                key: key.as_ptr().cast(),
+                key_len: key.len(),
+                number: lock.token(),
+                ..std::mem::zeroed()
+            };
+            boundary::write_sized(guard, &compare)
+        })
+    }
+}
+
+/// Renews a lease that is no lock. Fails with LIBRAFT_ERR_LEASE_LOST if it has ended, or the
+/// renewal came too late.
 #[no_mangle]
 pub unsafe extern "C" fn libraft_lease_renew(
     lease: *mut libraft_lease,
-    completer: *const libraft_completer,
-    user_data: *mut c_void,
+    how: *const libraft_call_options,
+    call: *mut *mut libraft_call,
     error: *mut *mut libraft_error,
 ) -> i32 {
     // SAFETY: the pointers are as the crate's contract says.
     unsafe {
-        boundary::call(error, || {
-            reply::submit(held::with(lease, Lease::renew)?, completer, user_data, reply::nothing)
+        boundary::call(error, || match &*handle::get(lease)? {
+            Held::Lease(lease) => submit::call(lease.renew(), how, call),
+            Held::Lock { .. } => Err(invalid("only the library renews a lock")),
         })
     }
 }
 
-/// Like libraft_lease_renew, but waits for the result.
-///
-/// **Threads**: any thread, but not in a callback. Blocks.
-/// **Ownership**: not transferred.
-/// **Errors**: as libraft_lease_renew; LIBRAFT_ERR_WOULD_DEADLOCK.
+/// Ends a lease and deletes its keys, which unlocks a lock. It counts as lost from the start of the
+/// call. The call waits no longer than it was still valid; if the call fails, it expires. Result:
+/// libraft_call_get_flag, whether it was still valid.
 #[no_mangle]
-pub unsafe extern "C" fn libraft_lease_renew_wait(
+pub unsafe extern "C" fn libraft_lease_release(
     lease: *mut libraft_lease,
+    how: *const libraft_call_options,
+    call: *mut *mut libraft_call,
     error: *mut *mut libraft_error,
 ) -> i32 {
     // SAFETY: the pointers are as the crate's contract says.
     unsafe {
-        boundary::call(error, || {
-            wait::until_done("libraft_lease_renew_wait", held::with(lease, Lease::renew)?)
+        boundary::call(error, || match &*handle::get(lease)? {
+            Held::Lease(lease) => {
+                let was_valid = !lease.valid_for().is_zero();
+                submit::call(lease.revoke().map(move |done| done.and(Ok(was_valid))), how, call)
+            }
+            Held::Lock { lock, .. } => submit::call(lock.unlock(), how, call),
         })
     }
 }
 
-/// Ends a lease, and deletes its keys. It counts as lost from the start of the call, and expires if
-/// the call fails. Revoking a lease that has ended does nothing.
-///
-/// **Threads**: any thread; never blocks.
-/// **Ownership**: not transferred.
-/// **Errors**: those of every call of a store.
-#[no_mangle]
-pub unsafe extern "C" fn libraft_lease_revoke(
-    lease: *mut libraft_lease,
-    completer: *const libraft_completer,
-    user_data: *mut c_void,
-    error: *mut *mut libraft_error,
-) -> i32 {
-    // SAFETY: the pointers are as the crate's contract says.
-    unsafe {
-        boundary::call(error, || {
-            reply::submit(held::with(lease, Lease::revoke)?, completer, user_data, reply::nothing)
-        })
-    }
-}
-
-/// Like libraft_lease_revoke, but waits for the result.
-///
-/// **Threads**: any thread, but not in a callback. Blocks.
-/// **Ownership**: not transferred.
-/// **Errors**: as libraft_lease_revoke; LIBRAFT_ERR_WOULD_DEADLOCK.
-#[no_mangle]
-pub unsafe extern "C" fn libraft_lease_revoke_wait(
-    lease: *mut libraft_lease,
-    error: *mut *mut libraft_error,
-) -> i32 {
-    // SAFETY: the pointers are as the crate's contract says.
-    unsafe {
-        boundary::call(error, || {
-            wait::until_done("libraft_lease_revoke_wait", held::with(lease, Lease::revoke)?)
-        })
-    }
-}
-
-/// Completes when the lease is lost, for whatever reason: also if it is revoked or freed, or its
-/// store closed. It has no timeout.
-///
-/// **Threads**: any thread; never blocks.
-/// **Ownership**: not transferred.
-/// **Errors**: those of every call of a store.
+/// Completes when the lease is lost, for whatever reason: also if it is released or freed, or its
+/// store closed. By default the call has no timeout.
 #[no_mangle]
 pub unsafe extern "C" fn libraft_lease_lost(
     lease: *mut libraft_lease,
-    completer: *const libraft_completer,
-    user_data: *mut c_void,
+    how: *const libraft_call_options,
+    call: *mut *mut libraft_call,
     error: *mut *mut libraft_error,
 ) -> i32 {
     // SAFETY: the pointers are as the crate's contract says.
     unsafe {
         boundary::call(error, || {
-            reply::submit(held::with(lease, Lease::lost)?, completer, user_data, reply::nothing)
+            // The wait must not keep the lease alive.
+            let lost = match &*handle::get(lease)? {
+                Held::Lease(lease) => lease.lost(),
+                Held::Lock { lock, .. } => lock.lost(),
+            };
+            submit::call(lost, how, call)
         })
     }
 }
 
-/// Like libraft_lease_lost, but waits for the result.
-///
-/// **Threads**: any thread, but not in a callback. Blocks.
-/// **Ownership**: not transferred.
-/// **Errors**: as libraft_lease_lost; LIBRAFT_ERR_WOULD_DEADLOCK.
-#[no_mangle]
-pub unsafe extern "C" fn libraft_lease_lost_wait(
-    lease: *mut libraft_lease,
-    error: *mut *mut libraft_error,
-) -> i32 {
-    // SAFETY: the pointers are as the crate's contract says.
-    unsafe {
-        boundary::call(error, || {
-            wait::until_done("libraft_lease_lost_wait", held::with(lease, Lease::lost)?)
-        })
-    }
-}
-
-/// Frees the handle of a lease, and stops its renewals, so that it expires. To end it at once,
-/// first call libraft_lease_revoke. NULL is allowed.
-///
-/// **Threads**: any thread; never blocks.
-/// **Ownership**: takes the handle.
-/// **Errors**: none; an invalid handle is ignored.
+/// Frees the handle. A lock begins to unlock. Any other lease is no longer renewed, and expires.
 #[no_mangle]
 pub unsafe extern "C" fn libraft_lease_free(lease: *mut libraft_lease) {
-    held::free(lease);
+    handle::free(lease, drop);
 }

@@ -8,48 +8,18 @@ use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::mem::ManuallyDrop;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::Arc;
 
 use libraft::lock::{Mutex, MutexGuard};
-use libraft::store::Canceller;
-use libraft::{Code, Error, Result, Store};
+
+use libraft::{Code, Error, Result};
+use libraft_shared::calls::Store;
 use libraft_shared::SLOTS_MAX;
 
 use super::libraft_store;
 use crate::handle;
 
-const KIND: u8 = 18;
+const KIND: u8 = handle::Kind::libraft_store as u8;
 const NOUN: &str = "store";
-
-/// One handle of a store.
-pub struct StoreObject {
-    /// Its waits end with `canceller`.
-    pub store: Store,
-    pub canceller: Canceller,
-    pub origin: Origin,
-    /// The same store without a canceller, whose lock a child might inherit while it is held.
-    plain: Store,
-}
-
-#[derive(Clone, Copy)]
-pub struct Origin {
-    /// False for a store on the program's own node.
-    pub survives_fork: bool,
-    /// Whether freeing the handle closes the store.
-    pub is_owner: bool,
-}
-
-impl StoreObject {
-    pub fn new(plain: Store, origin: Origin) -> StoreObject {
-        let (store, canceller) = plain.cancellable();
-        StoreObject { store, canceller, origin, plain }
-    }
-
-    /// Another handle, whose waits are cancelled separately.
-    pub fn sibling(&self) -> StoreObject {
-        StoreObject::new(self.plain.clone(), Origin { is_owner: false, ..self.origin })
-    }
-}
 
 struct Stores {
     entries: BTreeMap<u64, Entry>,
@@ -58,34 +28,34 @@ struct Stores {
 }
 
 struct Entry {
-    object: Arc<StoreObject>,
+    store: Store,
+    /// False for a store on the program's own node.
+    survives_fork: bool,
     is_inherited: bool,
 }
 
 static STORES: Mutex<Stores> = Mutex::new(Stores { entries: BTreeMap::new(), last_number: 0 });
 
 /// **Errors**: `Busy` when a million handles are open.
-pub fn insert(object: StoreObject) -> Result<*mut libraft_store> {
-    // Declared first, so that a refused store is dropped after the lock is released.
-    let object = Arc::new(object);
+pub fn insert(store: Store, survives_fork: bool) -> Result<*mut libraft_store> {
     let mut stores = stores();
     if stores.entries.len() >= SLOTS_MAX as usize {
         return Err(handle::too_many(NOUN));
     }
     stores.last_number += 1;
     let number = stores.last_number;
-    stores.entries.insert(number, Entry { object, is_inherited: false });
+    stores.entries.insert(number, Entry { store, survives_fork, is_inherited: false });
     Ok(handle::encode(KIND, number))
 }
 
 /// **Errors**: as [`handle::get`].
-pub fn get(store: *const libraft_store) -> Result<Arc<StoreObject>> {
+pub fn get(store: *const libraft_store) -> Result<Store> {
     let number = handle::number_of(store, KIND, NOUN)?;
     stores().find(number)
 }
 
 /// Invalidates a handle, and returns its object.
-pub fn take(store: *const libraft_store) -> Result<Arc<StoreObject>> {
+pub fn take(store: *const libraft_store) -> Result<Store> {
     let number = handle::number_of(store, KIND, NOUN)?;
     let mut stores = stores();
     let object = stores.find(number)?;
@@ -94,20 +64,14 @@ pub fn take(store: *const libraft_store) -> Result<Arc<StoreObject>> {
 }
 
 impl Stores {
-    fn find(&mut self, number: u64) -> Result<Arc<StoreObject>> {
-        let entry = self.entries.get_mut(&number).ok_or_else(|| handle::stale(NOUN))?;
-        if entry.is_inherited {
-            if !entry.object.origin.survives_fork {
-                let message = "this store runs on a node of the process before fork(); call \
+    fn find(&self, number: u64) -> Result<Store> {
+        let entry = self.entries.get(&number).ok_or_else(|| handle::stale(NOUN))?;
+        if entry.is_inherited && !entry.survives_fork {
+            let message = "this store runs on a node of the process before fork(); call \
                                libraft_store_attach in the child";
-                return Err(Error::rejected(Code::Forked, message));
-            }
-            let object = StoreObject::new(entry.object.plain.clone(), entry.object.origin);
-            // The old canceller belongs to the parent's waits.
-            std::mem::forget(std::mem::replace(&mut entry.object, Arc::new(object)));
-            entry.is_inherited = false;
+            return Err(Error::rejected(Code::Forked, message));
         }
-        Ok(entry.object.clone())
+        Ok(entry.store.clone())
     }
 }
 

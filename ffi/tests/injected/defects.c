@@ -11,12 +11,11 @@ static void a_panic_becomes_an_error_of_the_call(void) {
   world w = open_world();
   libraft_error *error = NULL;
   CHECK_EQ(libraft_inject_panic(w.group, &error), LIBRAFT_ERR_PANICKED);
-  record_code(libraft_error_code(error));
   CHECK(strstr(libraft_error_message(error), "injected, as the test asked for") != NULL);
   CHECK_EQ(libraft_error_outcome(error), LIBRAFT_OUTCOME_UNKNOWN);
   CHECK_EQ(libraft_error_retriable(error), 0);
   libraft_error_free(error);
-  OK(libraft_group_propose_wait(w.group, "and on", 6, NULL, NULL, NULL, &failure));
+  OK(libraft_group_propose(w.group, "and on", 6, NULL, NULL, &failure));
   close_world(&w);
 }
 
@@ -25,22 +24,18 @@ static void a_panic_becomes_an_error_of_the_call(void) {
  * are intact when the directory is reopened. */
 static void a_broken_invariant_takes_the_node_out_of_service_and_loses_nothing(void) {
   world w = open_world(), other = open_world();
-  libraft_node_status info;
-  libraft_error *why = NULL;
-  OK(libraft_group_propose_wait(w.group, "kept", 4, NULL, NULL, NULL, &failure));
+  const libraft_node_status *info = NULL;
+  OK(libraft_group_propose(w.group, "kept", 4, NULL, NULL, &failure));
   OK(libraft_inject_gap(w.group, &failure));
   EXPECT(LIBRAFT_ERR_INTERNAL,
-         libraft_group_propose_wait(w.group, "after the gap", 13, NULL, NULL, NULL, &failure));
-  OK(libraft_node_status_init(&info));
+         libraft_group_propose(w.group, "after the gap", 13, NULL, NULL, &failure));
   OK(libraft_node_get_status(w.node, &info, &failure));
-  CHECK_EQ(info.failure_code, LIBRAFT_ERR_INTERNAL);
-  OK(libraft_node_failure(w.node, &why, &failure));
-  CHECK_EQ(libraft_error_code(why), LIBRAFT_ERR_INTERNAL);
-  CHECK(strstr(libraft_error_message(why), "would leave a gap") != NULL);
-  libraft_error_free(why);
-  OK(libraft_group_propose_wait(other.group, "fine", 4, NULL, NULL, NULL, &failure));
+  CHECK_EQ(libraft_error_code(info->failure), LIBRAFT_ERR_INTERNAL);
+  CHECK(strstr(libraft_error_message(info->failure), "would leave a gap") != NULL);
+  libraft_free(info);
+  OK(libraft_group_propose(other.group, "fine", 4, NULL, NULL, &failure));
   close_world(&other);
-  EXPECT(LIBRAFT_ERR_INTERNAL, libraft_node_close(w.node, &failure));
+  EXPECT(LIBRAFT_ERR_INTERNAL, libraft_node_close(w.node, NULL, NULL, &failure));
   libraft_group_free(w.group);
   libraft_node_free(w.node);
   memory_free(w.memory);
@@ -50,7 +45,7 @@ static void a_broken_invariant_takes_the_node_out_of_service_and_loses_nothing(v
   libraft_node *node = open_node(1, "data-1");
   libraft_group *group = start_alone(node, 1, &machine);
   CHECK(again->length == 4 && memcmp(again->bytes, "kept", 4) == 0);
-  OK(libraft_node_close(node, &failure));
+  OK(libraft_node_close(node, NULL, NULL, &failure));
   libraft_group_free(group);
   libraft_node_free(node);
   memory_free(again);

@@ -8,12 +8,13 @@ static gate called = GATE;
 
 /* This call waits for nothing, so it does not synchronise the threads. */
 static void look(libraft_node *node) {
-  libraft_node_status status;
-  OK(libraft_node_status_init(&status));
+  const libraft_node_status *status = NULL;
   OK(libraft_node_get_status(node, &status, &failure));
+  libraft_free(status);
 }
 
-static void count(void *user_data, const libraft_completion *completions, size_t completions_count) {
+static void count(void *user_data, const libraft_completion *const *completions,
+                  size_t completions_count) {
   (void)completions;
   look(user_data);
   unguarded += completions_count;
@@ -22,10 +23,10 @@ static void count(void *user_data, const libraft_completion *completions, size_t
 
 int main(void) {
   world w = open_world();
-  libraft_completer completer;
-  OK(libraft_completer_init(&completer));
-  completer.callback = count;
-  OK(libraft_group_propose(w.group, "x", 1, &completer, w.node, &failure));
+  libraft_call_options how = {.size = sizeof how};
+  how.callback = count;
+  how.user_data = w.node;
+  OK(libraft_group_propose(w.group, "x", 1, &how, NULL, &failure));
   unguarded++;
   look(w.node);
   gate_wait(&called, 1);

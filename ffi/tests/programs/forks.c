@@ -11,15 +11,15 @@ enum { ENTRY_BYTES = 64 << 10, ENTRIES = 48, SEGMENT_BYTES = 1 << 20, ROWS_MAX =
 
 /* The checkpoint store of a child. It outlives the child's node, but not the child. */
 static pthread_mutex_t rows_mutex = PTHREAD_MUTEX_INITIALIZER;
-static libraft_key_value rows[ROWS_MAX];
+static libraft_checkpoint_pair rows[ROWS_MAX];
 static size_t row_count;
 
-static int compare(const libraft_key_value *row, const uint8_t *key, size_t key_len) {
+static int compare(const libraft_checkpoint_pair *row, const uint8_t *key, size_t key_len) {
   int order = memcmp(row->key, key, row->key_len < key_len ? row->key_len : key_len);
   return order != 0 ? order : (row->key_len > key_len) - (row->key_len < key_len);
 }
 
-static int is_in(const libraft_key_value *row, const libraft_key_range *keys) {
+static int is_in(const libraft_checkpoint_pair *row, const libraft_checkpoint_range *keys) {
   return compare(row, keys->start, keys->start_len) >= 0 &&
          compare(row, keys->end, keys->end_len) < 0;
 }
@@ -31,10 +31,10 @@ static const uint8_t *copy(const uint8_t *bytes, size_t length) {
 }
 
 static int32_t store_first(UNUSED void *user_data, UNUSED libraft_request *request,
-                           const libraft_key_range *keys, libraft_lookup *lookup) {
-  const libraft_key_value *first = NULL;
+                           const libraft_checkpoint_range *keys, libraft_lookup *lookup) {
+  const libraft_checkpoint_pair *first = NULL;
   pthread_mutex_lock(&rows_mutex);
-  for (const libraft_key_value *row = rows; row < rows + row_count; row++) {
+  for (const libraft_checkpoint_pair *row = rows; row < rows + row_count; row++) {
     if (is_in(row, keys) && (first == NULL || compare(row, first->key, first->key_len) < 0)) {
       first = row;
     }
@@ -48,24 +48,24 @@ static int32_t store_first(UNUSED void *user_data, UNUSED libraft_request *reque
 }
 
 static int32_t store_write(UNUSED void *user_data, UNUSED libraft_request *request,
-                           const libraft_key_range *deleted, size_t deleted_count,
-                           const libraft_key_value *puts, size_t puts_count) {
+                           const libraft_checkpoint_range *const *deleted, size_t deleted_count,
+                           const libraft_checkpoint_pair *const *puts, size_t puts_count) {
   pthread_mutex_lock(&rows_mutex);
   for (size_t range = 0; range < deleted_count; range++) {
     for (size_t at = row_count; at-- > 0;) {
-      if (is_in(&rows[at], &deleted[range])) {
+      if (is_in(&rows[at], deleted[range])) {
         rows[at] = rows[--row_count];
       }
     }
   }
   for (size_t put = 0; put < puts_count; put++) {
-    libraft_key_value *row = rows;
-    while (row < rows + row_count && compare(row, puts[put].key, puts[put].key_len) != 0) {
+    libraft_checkpoint_pair *row = rows;
+    while (row < rows + row_count && compare(row, puts[put]->key, puts[put]->key_len) != 0) {
       row++;
     }
     row_count += row == rows + row_count;
     CHECK(row_count < ROWS_MAX);
-    *row = puts[put];
+    *row = *puts[put];
     row->key = copy(row->key, row->key_len);
     row->value = copy(row->value, row->value_len);
   }
@@ -87,31 +87,29 @@ static void count_record(UNUSED void *user_data, UNUSED const libraft_log_record
 static world open_without_snapshots(libraft_node_options options) {
   world w = {NULL, NULL, memory_new()};
   libraft_state_machine machine = memory_machine(w.memory);
-  libraft_initial_member member = {1, NULL, {0, 0}};
-  libraft_group_options group;
+  libraft_initial_member member = {sizeof(libraft_initial_member), 1, NULL};
+  libraft_group_options group = {.size = sizeof group};
   char address[64];
-  options.segment_bytes = SEGMENT_BYTES;
-  options.segments_max = 2;
+  options.tuning = "segment_bytes=1048576 segments_max=2";
   OK(libraft_node_open(&options, &w.node, &failure));
   node_address(w.node, address, sizeof(address));
   member.address = address;
-  OK(libraft_group_options_init(&group));
   group.group_id = 1;
   group.initial_members = &member;
   group.initial_members_count = 1;
-  group.snapshot_entries = group.snapshot_log_bytes = 0;
+  group.tuning = "snapshot_entries=0 snapshot_log_bytes=0";
   group.proposal_timeout_ms = 60000;
   OK(libraft_group_start(w.node, &group, &machine, &w.group, &failure));
-  OK(libraft_group_wait_ready(w.group, 60000, &failure));
+  OK(libraft_group_wait_ready(w.group, WITHIN(60000), NULL, &failure));
   return w;
 }
 
 static void propose(world *w, size_t bytes) {
   static const char entry[ENTRY_BYTES];
   int32_t code;
-  while ((code = libraft_group_propose_wait(w->group, entry, bytes, NULL, NULL, NULL, NULL)) ==
+  while ((code = libraft_group_propose(w->group, entry, bytes, NULL, NULL, NULL)) ==
          LIBRAFT_ERR_BUSY) {
-    OK(libraft_group_wait_for_room(w->group, 60000, &failure));
+    OK(libraft_group_wait_for_room(w->group, WITHIN(60000), NULL, &failure));
   }
   CHECK_EQ(code, LIBRAFT_OK);
 }
@@ -119,7 +117,8 @@ static void propose(world *w, size_t bytes) {
 static void run_child(void) {
   char directory[32];
   libraft_node *refused = NULL;
-  libraft_checkpoint_callbacks callbacks;
+  libraft_extension *extension = NULL;
+  libraft_checkpoint_callbacks callbacks = {.size = sizeof callbacks};
   size_t stored_bytes = 0;
   prctl(PR_SET_PDEATHSIG, SIGKILL);
   alarm(300); /* a hang is a failure */
@@ -129,11 +128,12 @@ static void run_child(void) {
 
   records = 0;
   OK(libraft_set_log_callback(LIBRAFT_LOG_DEBUG, count_record, NULL, NULL, &failure));
-  OK(libraft_checkpoint_callbacks_init(&callbacks));
   callbacks.first = store_first;
   callbacks.write = store_write;
   callbacks.sync = store_sync;
-  OK(libraft_checkpoint_store_open(&callbacks, &options.checkpoint_store, &failure));
+  OK(libraft_checkpoint_store_open(&callbacks, &extension, &failure));
+  options.extensions = &extension;
+  options.extensions_count = 1;
   world w = open_without_snapshots(options);
   for (int i = 0; i < ENTRIES; i++) {
     propose(&w, ENTRY_BYTES);

@@ -9,28 +9,24 @@
 
 static gate called = GATE;
 
-static void on_completions(void *user_data, const libraft_completion *completions, size_t count) {
+static void on_completions(void *user_data, const libraft_completion *const *completions,
+                           size_t count) {
   (void)user_data;
   for (size_t i = 0; i < count; i++) {
-    CHECK_EQ(completions[i].code, LIBRAFT_OK);
+    CHECK_EQ(completions[i]->code, LIBRAFT_OK);
     gate_pass(&called);
   }
 }
 
-static void on_event(void *user_data, const libraft_event *event) {
+static void on_event(void *user_data, UNUSED uint64_t group_id, const libraft_event *event) {
   (void)user_data, (void)event;
 }
 
 static void drain(libraft_queue *queue, size_t wanted) {
-  libraft_queue_event events[16];
-  while (wanted > 0) {
-    size_t count = 0;
-    OK(libraft_queue_poll(queue, events, 16, 60000, &count, &failure));
-    CHECK(count > 0);
-    for (size_t i = 0; i < count; i++) {
-      CHECK(events[i].completions_count <= wanted);
-      wanted -= events[i].completions_count;
-    }
+  const libraft_queue_events *events = NULL;
+  for (; wanted > 0; wanted -= events->completions_count) {
+    OK(libraft_queue_poll(queue, 16, 60000, &events, &failure));
+    CHECK(events->completions_count > 0 && events->completions_count <= wanted);
   }
 }
 
@@ -38,11 +34,9 @@ static void drain(libraft_queue *queue, size_t wanted) {
  * some invalid calls. */
 static uint64_t round_of_proposals(libraft_group *group, libraft_queue *queue, const char *data,
                                    const size_t *offsets) {
-  libraft_completer by_callback, by_queue;
+  libraft_call_options by_callback = {.size = sizeof by_callback}, by_queue = by_callback;
   uint64_t before = gate_passed(&called);
-  OK(libraft_completer_init(&by_callback));
   by_callback.callback = on_completions;
-  OK(libraft_completer_init(&by_queue));
   by_queue.queue = queue;
   for (size_t i = 0; i < BATCH; i++) {
     OK(libraft_group_propose(group, VALUE, strlen(VALUE), &by_callback, NULL, &failure));
@@ -59,17 +53,14 @@ static uint64_t round_of_proposals(libraft_group *group, libraft_queue *queue, c
 
 static libraft_group *start(libraft_node *node, const libraft_state_machine *machine) {
   libraft_group *group = NULL;
-  libraft_group_options options;
-  libraft_initial_member member = {1, "127.0.0.1:0", {0, 0}};
-  OK(libraft_group_options_init(&options));
+  libraft_group_options options = {.size = sizeof options};
+  libraft_initial_member member = {sizeof(libraft_initial_member), 1, "127.0.0.1:0"};
   options.group_id = 1;
   options.initial_members = &member;
   options.initial_members_count = 1;
-  options.snapshot_entries = 20000;
-  options.retained_entries = 1000;
-  options.entry_cache_bytes = 1 << 20;
+  options.tuning = "snapshot_entries=20000 retained_entries=1000 entry_cache_bytes=1048576";
   OK(libraft_group_start(node, &options, machine, &group, &failure));
-  OK(libraft_group_wait_ready(group, 60000, &failure));
+  OK(libraft_group_wait_ready(group, WITHIN(60000), NULL, &failure));
   OK(libraft_group_set_event_callback(group, on_event, NULL, NULL, &failure));
   return group;
 }
@@ -97,7 +88,7 @@ int main(void) {
   int steady = least_growth(least) <= GROWTH_BYTES_MAX;
   printf("%s memory: a fifth of %" PRIu64 " proposals adds %" PRIu64 " bytes to %" PRIu64 " KiB\n",
          steady ? "ok" : "FAILED", proposals, least_growth(least), least[TENTHS - 1] >> 10);
-  OK(libraft_node_close(node, &failure));
+  OK(libraft_node_close(node, NULL, NULL, &failure));
   libraft_queue_free(queue);
   libraft_group_free(group);
   libraft_node_free(node);

@@ -5,5 +5,5 @@
 int main(void)
 {
     printf("libraft %s\n", libraft_version());
-    return libraft_abi_version() == 0;
+    return libraft_version_number() != LIBRAFT_VERSION_NUMBER;
 }

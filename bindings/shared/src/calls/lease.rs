@@ -53,7 +53,7 @@ impl Lease {
 
     /// Completes when the lease is lost, for whatever reason. By default the call has no timeout.
     #[doc(hidden)]
-    pub fn lost(&self) -> Pending<'_, ()> {
+    pub fn lost(&self) -> Pending<'static, ()> {
         self.inner.lost()
     }
 
@@ -116,7 +116,7 @@ impl Lock {
 
     /// Completes when the lock is lost or unlocked. By default the call has no timeout.
     #[doc(hidden)]
-    pub fn lost(&self) -> Pending<'_, ()> {
+    pub fn lost(&self) -> Pending<'static, ()> {
         self.inner.lost()
     }
 

@@ -18,14 +18,14 @@ static pthread_mutex_t counter_mutex = PTHREAD_MUTEX_INITIALIZER;
 static uint64_t count;
 static uint32_t crc;
 
-static int32_t apply(void *user_data, libraft_request *request, const libraft_entry *entries,
+static int32_t apply(void *user_data, libraft_request *request, const libraft_entry *const *entries,
                      size_t entries_count, libraft_results *results) {
   (void)user_data, (void)request;
   int32_t code = LIBRAFT_OK;
   pthread_mutex_lock(&counter_mutex);
   for (size_t i = 0; i < entries_count && code == LIBRAFT_OK; i++) {
     count++;
-    crc = crc32_add(crc, entries[i].data, entries[i].data_len);
+    crc = crc32_add(crc, entries[i]->data, entries[i]->data_len);
     const uint32_t result[] = {(uint32_t)count, crc};
     code = libraft_results_set(results, i, result, sizeof result, NULL);
   }
@@ -120,12 +120,12 @@ static double quantile_us(double share) {
 
 static void propose(struct call *call);
 
-static void completed(void *user_data, const libraft_completion *completions, size_t done) {
+static void completed(void *user_data, const libraft_completion *const *completions, size_t done) {
   struct call *call = user_data;
   uint64_t time = now();
   pthread_mutex_lock(&load.mutex);
   for (size_t i = 0; i < done; i++) {
-    load.failure = completions[i].code == LIBRAFT_OK ? load.failure : completions[i].code;
+    load.failure = completions[i]->code == LIBRAFT_OK ? load.failure : completions[i]->code;
   }
   int over = load.failure != LIBRAFT_OK || time - load.started >= load.end;
   if (!over && time - load.started >= load.warm_up) {
@@ -144,19 +144,19 @@ static void completed(void *user_data, const libraft_completion *completions, si
 }
 
 static void propose(struct call *call) {
-  libraft_completer completer;
-  libraft_completer_init(&completer);
-  completer.callback = completed;
-  completer.quick = 1;
+  libraft_call_options how = {.size = sizeof how};
+  how.callback = completed;
+  how.quick = 1;
+  how.user_data = call;
   call->begun = now();
   int32_t code =
       load.batch == 0
-          ? libraft_group_propose(load.group, load.payload, load.bytes, &completer, call, NULL)
+          ? libraft_group_propose(load.group, load.payload, load.bytes, &how, NULL, NULL)
           : libraft_group_propose_batch(load.group, load.payload, load.offsets, load.batch,
-                                        &completer, call, NULL);
+                                        &how, NULL, NULL);
   if (code != LIBRAFT_OK) {
-    const libraft_completion refused = {.code = code};
-    completed(call, &refused, 1);
+    const libraft_completion refused = {.code = code}, *only = &refused;
+    completed(call, &only, 1);
   }
 }
 
@@ -201,27 +201,26 @@ static void must(const char *what, int32_t code, libraft_error *const *error) {
 }
 
 static libraft_group *start(libraft_node *node, char *members) {
-  libraft_initial_member initial[16] = {{0, NULL, {0, 0}}};
-  libraft_group_options options;
-  libraft_state_machine table;
+  libraft_initial_member initial[16] = {{0}};
+  libraft_group_options options = {.size = sizeof options};
+  libraft_state_machine table = {.size = sizeof table};
   libraft_group *group = NULL;
   libraft_error *error = NULL;
-  libraft_group_options_init(&options);
   options.group_id = 1;
   options.initial_members = initial;
   for (char *part; options.initial_members_count < 16 && (part = strsep(&members, " "));) {
     char *equals = strchr(part, '=');
     libraft_initial_member *member = &initial[options.initial_members_count++];
+    member->size = sizeof *member;
     member->node_id = strtoull(part, NULL, 10);
     member->address = equals == NULL ? "" : equals + 1;
   }
-  libraft_state_machine_init(&table);
   table.quick = 1;
   table.apply = apply;
   table.save_snapshot = save;
   table.restore_snapshot = restore;
   must("start", libraft_group_start(node, &options, &table, &group, &error), &error);
-  must("wait_ready", libraft_group_wait_ready(group, 60000, &error), &error);
+  must("wait_ready", libraft_group_wait_ready(group, WITHIN(60000), NULL, &error), &error);
   return group;
 }
 
@@ -241,10 +240,10 @@ static void serve_line(libraft_node *node, libraft_group **group, char *line) {
     *group = start(node, line + 6);
     strcpy(answer, "started");
   } else if (strcmp(line, "role") == 0) {
-    libraft_group_status info;
-    libraft_group_status_init(&info);
+    const libraft_group_status *info = NULL;
     must("role", libraft_group_get_status(*group, &info, &error), &error);
-    strcpy(answer, info.role == LIBRAFT_ROLE_LEADER ? "Leader" : "Other");
+    strcpy(answer, info->role == LIBRAFT_ROLE_LEADER ? "Leader" : "Other");
+    libraft_free(info);
   } else if (sscanf(line, "run %zu %zu %31s %lf", &bytes, &in_flight, mode, &seconds) == 4) {
     measure(*group, bytes, in_flight, mode, seconds);
     snprintf(answer, sizeof answer, "%" PRIu64 " %.3f %.3f %.3f", load.total,
@@ -267,24 +266,23 @@ int run_bench_member(uint64_t node_id, const char *directory) {
   libraft_error *error = NULL;
   libraft_node *node = NULL;
   libraft_group *group = NULL;
-  libraft_node_options options;
-  libraft_node_status info;
+  libraft_node_options options = {.size = sizeof options};
+  const libraft_node_status *info = NULL;
   crc32_prepare();
-  libraft_node_options_init(&options);
   options.cluster = "bench";
   options.node_id = node_id;
   options.directory = directory;
   options.listen_address = "127.0.0.1:0";
   must("open", libraft_node_open(&options, &node, &error), &error);
-  libraft_node_status_init(&info);
   must("status", libraft_node_get_status(node, &info, &error), &error);
-  print_text(info.address);
+  print_text(info->address);
+  libraft_free(info);
   char *line = NULL;
   size_t capacity = 0;
   while (getline(&line, &capacity, stdin) > 0) {
     line[strcspn(line, "\n")] = '\0';
     serve_line(node, &group, line);
   }
-  must("close", libraft_node_close(node, &error), &error);
+  must("close", libraft_node_close(node, NULL, NULL, &error), &error);
   return 0;
 }

@@ -47,18 +47,20 @@ static void answer_applied(const char *id, uint64_t index, uint64_t term, const 
   answer_end(&answer);
 }
 
-static void completed(void *user_data, const libraft_completion *completion, size_t count) {
-  struct call *call = user_data;
+/* Answers a call that has completed, and frees it. `done` is NULL unless it has a completion. */
+static void finish(struct call *call, const libraft_error *error, const libraft_completion *done,
+                   libraft_call *handle) {
   struct request *request = call->request;
-  (void)count;
-  if (completion->code != LIBRAFT_OK) {
-    answer_error(request->id, completion->code, completion->error);
+  if (error != NULL) {
+    answer_error(request->id, libraft_error_code(error), error);
   } else if (is_command(request, "propose")) {
-    answer_applied(request->id, completion->index, completion->term, completion->result,
-                   completion->result_len);
-  } else if (is_command(request, "read") || is_command(request, "read_index") ||
-             is_command(request, "take_snapshot")) {
-    answer_read(call, completion->index);
+    answer_applied(request->id, done->index, done->term, done->result, done->result_len);
+  } else if (is_command(request, "read") || is_command(request, "read_index")) {
+    answer_read(call, done->index);
+  } else if (is_command(request, "take_snapshot")) {
+    uint64_t index = 0;
+    libraft_call_get_number(handle, &index, NULL);
+    answer_read(call, index);
   } else {
     answer_ok(request->id);
   }
@@ -66,12 +68,18 @@ static void completed(void *user_data, const libraft_completion *completion, siz
   free(call);
 }
 
-static void completed_batch(void *user_data, const libraft_completion *completions, size_t count) {
+static void completed(void *call, const libraft_completion *const *done, size_t count) {
+  (void)count;
+  finish(call, done[0]->error, done[0], done[0]->call);
+}
+
+static void completed_batch(void *user_data, const libraft_completion *const *completions,
+                            size_t count) {
   struct call *call = user_data;
   struct answer answer;
   answer_begin(&answer, call->request->id, "ok");
   for (size_t i = 0; i < count; i++) {
-    const libraft_completion *done = &completions[i];
+    const libraft_completion *done = completions[i];
     if (done->code == LIBRAFT_OK) {
       fprintf(answer.out, " r=%" PRIu64 ":%" PRIu64 ":", done->index, done->term);
       print_hex(answer.out, done->result, done->result_len);
@@ -84,7 +92,7 @@ static void completed_batch(void *user_data, const libraft_completion *completio
   free(call);
 }
 
-static int32_t propose_batch(struct call *call, const libraft_completer *completer,
+static int32_t propose_batch(struct call *call, const libraft_call_options *how, libraft_call **out,
                              libraft_error **error) {
   const char *text = request_text(call->request, "data");
   size_t capacity = strlen(text) + 2, count = 0;
@@ -102,23 +110,23 @@ static int32_t propose_batch(struct call *call, const libraft_completer *complet
     }
     text += length + 1;
   }
-  int32_t code = libraft_group_propose_batch(call->hosted.group, data, offsets, count, completer,
-                                             call, error);
+  int32_t code = libraft_group_propose_batch(call->hosted.group, data, offsets, count, how, out,
+                                             error);
   free(data);
   free(offsets);
   return code;
 }
 
 /* Reads the steps of a membership change, which point into `list`; returns how many. */
-static size_t read_steps(char *list, libraft_change *steps) {
+static size_t read_steps(char *list, libraft_member_change *steps) {
   static const char *const verbs[] = {"",        "add_learner", "add_voter",  "promote",
                                       "demote", "remove",      "set_address"};
   size_t count = 0;
   char *part;
   while ((part = next_part(&list)) != NULL && count < STEPS_MAX) {
     char *verb = strsep(&part, ":");
-    libraft_change *step = &steps[count++];
-    memset(step, 0, sizeof *step);
+    libraft_member_change *step = &steps[count++];
+    *step = (libraft_member_change){.size = sizeof *step};
     for (int32_t kind = 1; kind <= LIBRAFT_CHANGE_SET_ADDRESS; kind++) {
       step->kind = strcmp(verb, verbs[kind]) == 0 ? kind : step->kind;
     }
@@ -129,82 +137,58 @@ static size_t read_steps(char *list, libraft_change *steps) {
   return count;
 }
 
-static int32_t begin_call(struct call *call, libraft_completer *completer, libraft_error **error) {
+static int32_t begin_call(struct call *call, libraft_call_options *how, libraft_call **out,
+                          libraft_error **error) {
   const struct request *request = call->request;
   libraft_group *group = call->hosted.group;
+  how->timeout_ms = request_number(request, "timeout_ms");
   if (is_command(request, "propose")) {
     struct bytes data = request_bytes(request, "data");
-    int32_t code = libraft_group_propose(group, data.data, data.length, completer, call, error);
+    int32_t code = libraft_group_propose(group, data.data, data.length, how, out, error);
     free(data.data);
     return code;
   }
   if (is_command(request, "propose_batch")) {
-    completer->callback = completed_batch;
-    return propose_batch(call, completer, error);
+    how->callback = completed_batch;
+    return propose_batch(call, how, out, error);
   }
   if (is_command(request, "take_snapshot")) {
-    return libraft_group_take_snapshot(group, completer, call, error);
+    return libraft_group_take_snapshot(group, how, out, error);
   }
   if (is_command(request, "transfer_leadership")) {
-    return libraft_group_transfer_leadership(group, request_number(request, "to"), completer, call,
-                                             error);
+    return libraft_group_transfer_leadership(group, request_number(request, "to"), how, out, error);
   }
   if (is_command(request, "change_membership")) {
-    libraft_change steps[STEPS_MAX];
+    libraft_member_change steps[STEPS_MAX];
     char *list = present(strdup(request_text(request, "steps")));
-    int32_t code = libraft_group_change_membership(group, steps, read_steps(list, steps), completer,
-                                                   call, error);
+    int32_t code = libraft_group_change_membership(group, steps, read_steps(list, steps), how, out,
+                                                   error);
     free(list);
     return code;
   }
-  return libraft_group_read_index(group, completer, call, error); /* read, too */
+  return libraft_group_read_index(group, how, out, error); /* read, too */
 }
 
-/* Makes the same calls in their blocking form. */
-static void *call_and_wait(void *context) {
-  struct call *call = context;
-  struct request *request = call->request;
-  libraft_group *group = call->hosted.group;
+static void *call_and_wait(void *call) {
+  libraft_call_options how = {.size = sizeof how};
+  libraft_call *handle = NULL;
   libraft_error *error = NULL;
-  uint64_t index = 0, term = 0;
-  int32_t code;
-  if (is_command(request, "propose")) {
-    struct bytes data = request_bytes(request, "data");
-    libraft_bytes *result = NULL;
-    code = libraft_group_propose_wait(group, data.data, data.length, &index, &term, &result,
-                                      &error);
-    if (code == LIBRAFT_OK) {
-      answer_applied(request->id, index, term, libraft_bytes_data(result),
-                     libraft_bytes_len(result));
-    }
-    libraft_bytes_free(result);
-    free(data.data);
-  } else if (is_command(request, "transfer_leadership") ||
-             is_command(request, "change_membership")) {
-    libraft_change steps[STEPS_MAX];
-    char *list = present(strdup(request_text(request, "steps")));
-    code = is_command(request, "change_membership")
-               ? libraft_group_change_membership_wait(group, steps, read_steps(list, steps), &error)
-               : libraft_group_transfer_leadership_wait(group, request_number(request, "to"),
-                                                        &error);
-    free(list);
-    if (code == LIBRAFT_OK) {
-      answer_ok(request->id);
-    }
-  } else {
-    code = is_command(request, "take_snapshot")
-               ? libraft_group_take_snapshot_wait(group, &index, &error)
-               : libraft_group_read_index_wait(group, &index, &error);
-    if (code == LIBRAFT_OK) {
-      answer_read(call, index);
-    }
+  const libraft_completion *done = NULL;
+  if (begin_call(call, &how, &handle, &error) == LIBRAFT_OK) {
+    libraft_call_get_completion(handle, 0, &done, &error);
   }
-  if (code != LIBRAFT_OK) {
-    answer_code(request->id, code, error);
-  }
-  request_free(request);
-  free(call);
+  finish(call, error, done, handle);
+  libraft_error_free(error);
+  libraft_call_free(handle);
   return NULL;
+}
+
+int32_t close_and_wait(libraft_node *node) {
+  libraft_call *call = NULL;
+  int32_t code = libraft_node_close(node, NULL, &call, NULL);
+  code = code == LIBRAFT_OK ? libraft_call_wait(call, NULL) : code;
+  libraft_call_free(call);
+  return code;
 }
 
 void make_call(struct request *request, const struct hosted_group *hosted) {
@@ -214,11 +198,11 @@ void make_call(struct request *request, const struct hosted_group *hosted) {
     detach(call_and_wait, call);
     return;
   }
-  libraft_completer completer;
+  libraft_call_options how = {.size = sizeof how};
   libraft_error *error = NULL;
-  libraft_completer_init(&completer);
-  completer.callback = completed;
-  int32_t code = begin_call(call, &completer, &error);
+  how.callback = completed;
+  how.user_data = call;
+  int32_t code = begin_call(call, &how, NULL, &error);
   if (code != LIBRAFT_OK) { /* then there is no completion */
     answer_code(request->id, code, error);
     request_free(request);

@@ -22,6 +22,9 @@ struct call {
 /* Makes the call that the request asks for; answers and frees the request when it is done. */
 void make_call(struct request *request, const struct hosted_group *hosted);
 
+/* In a callback, the close begins, and only the wait is refused. */
+int32_t close_and_wait(libraft_node *node);
+
 int is_command(const struct request *request, const char *name);
 /* Splits the next element off a list `A,B,...` in place; NULL at the end. */
 char *next_part(char **rest);

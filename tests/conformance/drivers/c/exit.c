@@ -6,7 +6,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "machine.h"
+#include "call.h"
 #include "modes.h"
 
 enum { IN_FLIGHT = 64, BEFORE_ENDING = 300, TIMEOUT_MS = 60000 };
@@ -25,25 +25,23 @@ static void must(const char *what, int32_t code, libraft_error *const *error) {
 }
 
 static libraft_node_options node_options(const char *directory) {
-  libraft_node_options options;
-  libraft_node_options_init(&options);
+  libraft_node_options options = {.size = sizeof options};
   options.cluster = "exit";
   options.node_id = 1;
   options.directory = directory;
   options.listen_address = "127.0.0.1:0";
-  options.tick_ms = 20;
+  options.election_timeout_ms = 200;
   return options;
 }
 
 static void begin(const char *directory, int is_async, const char *fail) {
   libraft_error *error = NULL;
   libraft_node_options options = node_options(directory);
-  libraft_group_options group_options;
-  libraft_initial_member member = {1, "127.0.0.1:0", {0, 0}};
+  libraft_group_options group_options = {.size = sizeof group_options};
+  libraft_initial_member member = {sizeof(libraft_initial_member), 1, "127.0.0.1:0"};
   machine = machine_new(LIBRAFT_MACHINE_IN_MEMORY, is_async, 0, "");
   machine_set_fail(machine, fail);
   libraft_state_machine table = machine_table(machine);
-  libraft_group_options_init(&group_options);
   group_options.group_id = 1;
   group_options.initial_members = &member;
   group_options.initial_members_count = 1;
@@ -69,17 +67,19 @@ static void acknowledge(const uint8_t *result) {
 static void propose_one(void) {
   char payload[32];
   libraft_error *error = NULL;
-  libraft_bytes *result = NULL;
+  libraft_call *call = NULL;
+  const libraft_completion *done = NULL;
   size_t length = next_payload(payload, sizeof payload);
   must("propose",
-       libraft_group_propose_wait(group, payload, length, NULL, NULL, &result, &error), &error);
-  acknowledge(libraft_bytes_data(result));
-  libraft_bytes_free(result);
+       libraft_group_propose(group, payload, length, NULL, &call, &error), &error);
+  must("propose", libraft_call_get_completion(call, 0, &done, &error), &error);
+  acknowledge(done->result);
+  libraft_call_free(call);
 }
 
 static void propose_a_hundred(void) {
   libraft_error *error = NULL;
-  must("wait_ready", libraft_group_wait_ready(group, TIMEOUT_MS, &error), &error);
+  must("wait_ready", libraft_group_wait_ready(group, WITHIN(TIMEOUT_MS), NULL, &error), &error);
   for (int i = 0; i < 100; i++) {
     propose_one();
   }
@@ -95,25 +95,25 @@ static uint64_t load_acknowledged;
 static void propose_with(libraft_completion_callback callback) {
   static pthread_mutex_t order = PTHREAD_MUTEX_INITIALIZER;
   char payload[32];
-  libraft_completer completer;
-  libraft_completer_init(&completer);
-  completer.callback = callback;
+  libraft_call_options how = {.size = sizeof how};
+  how.callback = callback;
   pthread_mutex_lock(&order);
-  libraft_group_propose(group, payload, next_payload(payload, sizeof payload), &completer, NULL,
+  libraft_group_propose(group, payload, next_payload(payload, sizeof payload), &how, NULL,
                         NULL);
   pthread_mutex_unlock(&order);
 }
 
-static void ignore_completion(void *user_data, const libraft_completion *done, size_t count) {
+static void ignore_completion(void *user_data, const libraft_completion *const *done,
+                              size_t count) {
   (void)user_data, (void)done, (void)count;
 }
 
-static void load_completed(void *user_data, const libraft_completion *done, size_t count) {
+static void load_completed(void *user_data, const libraft_completion *const *done, size_t count) {
   (void)user_data, (void)count;
-  if (done->code != LIBRAFT_OK) {
+  if (done[0]->code != LIBRAFT_OK) {
     return; /* the program ends */
   }
-  acknowledge(done->result);
+  acknowledge(done[0]->result);
   propose_with(load_completed);
   pthread_mutex_lock(&load_mutex);
   load_acknowledged++;
@@ -143,7 +143,7 @@ static void print_failed(int32_t code, libraft_error *error) {
 
 static int end_closed(void) {
   struct answer line;
-  answer_begin(&line, "closed", libraft_code_name(libraft_node_close(node, NULL)));
+  answer_begin(&line, "closed", libraft_code_name(libraft_node_close(node, NULL, NULL, NULL)));
   answer_end(&line);
   return 0;
 }
@@ -152,8 +152,7 @@ static int apply_error(void) {
   const char payload[] = "xplanned failure of apply";
   libraft_error *error = NULL;
   print_text("ending");
-  int32_t code = libraft_group_propose_wait(group, payload, sizeof payload - 1, NULL, NULL, NULL,
-                                            &error);
+  int32_t code = libraft_group_propose(group, payload, sizeof payload - 1, NULL, NULL, &error);
   print_failed(code, error);
   return end_closed();
 }
@@ -162,23 +161,23 @@ static int save_error(void) {
   libraft_error *error = NULL;
   print_text("ending");
   machine_set_fail(machine, "save");
-  int32_t code = libraft_group_take_snapshot_wait(group, NULL, &error);
+  int32_t code = libraft_group_take_snapshot(group, NULL, NULL, &error);
   print_failed(code, error);
   return end_closed();
 }
 
 static int restore_error(const char *directory) {
   libraft_error *error = NULL;
-  must("take_snapshot", libraft_group_take_snapshot_wait(group, NULL, &error), &error);
+  must("take_snapshot", libraft_group_take_snapshot(group, NULL, NULL, &error), &error);
   for (int i = 0; i < 10; i++) {
     propose_one();
   }
-  must("close", libraft_node_close(node, &error), &error);
+  must("close", libraft_node_close(node, NULL, NULL, &error), &error);
   libraft_group_free(group);
   libraft_node_free(node);
   begin(directory, 0, "restore");
   print_text("ending");
-  int32_t code = libraft_group_wait_ready(group, TIMEOUT_MS, &error);
+  int32_t code = libraft_group_wait_ready(group, WITHIN(TIMEOUT_MS), NULL, &error);
   print_failed(code, error);
   return end_closed();
 }
@@ -191,7 +190,7 @@ static int32_t closed_with;
 
 static void enter(void *action) {
   if (strcmp(action, "close") == 0) {
-    closed_with = libraft_node_close(node, NULL);
+    closed_with = close_and_wait(node);
   }
   pthread_mutex_lock(&inside_mutex);
   is_inside = 1;
@@ -220,7 +219,7 @@ static int close_in_callback(void) {
   answer_begin(&line, "failed", libraft_code_name(closed_with));
   fputs(" -", line.out);
   answer_end(&line);
-  libraft_node_close(node, NULL);
+  libraft_node_close(node, NULL, NULL, NULL);
   return 0;
 }
 
@@ -232,8 +231,8 @@ static int fork_case(const char *directory) {
   if (child == 0) {
     char line[128];
     libraft_node *other = NULL;
-    int32_t proposed = libraft_group_propose_wait(group, "x", 1, NULL, NULL, NULL, NULL);
-    int32_t closed = libraft_node_close(node, NULL);
+    int32_t proposed = libraft_group_propose(group, "x", 1, NULL, NULL, NULL);
+    int32_t closed = libraft_node_close(node, NULL, NULL, NULL);
     int32_t opened = libraft_node_open(&options, &other, NULL);
     snprintf(line, sizeof line, "child %s %s %s", libraft_code_name(proposed),
              libraft_code_name(closed), libraft_code_name(opened));
@@ -245,7 +244,7 @@ static int fork_case(const char *directory) {
     return 70;
   }
   propose_one();
-  must("close", libraft_node_close(node, &error), &error);
+  must("close", libraft_node_close(node, NULL, NULL, &error), &error);
   return 0;
 }
 
@@ -294,7 +293,7 @@ int run_exit(const char *name, const char *directory) {
   propose_a_hundred();
   if (strcmp(name, "close") == 0) {
     print_text("ending");
-    must("close", libraft_node_close(node, &error), &error);
+    must("close", libraft_node_close(node, NULL, NULL, &error), &error);
     return 0;
   }
   if (strcmp(name, "exit_under_load") == 0 || strcmp(name, "exit_in_thread") == 0) {

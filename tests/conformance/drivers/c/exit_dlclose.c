@@ -10,10 +10,6 @@
 #include "modes.h"
 
 /* The functions that the program calls in the library that it loads. */
-static __typeof__(&libraft_node_options_init_sized) node_options_init;
-static __typeof__(&libraft_group_options_init_sized) group_options_init;
-static __typeof__(&libraft_state_machine_init_sized) state_machine_init;
-static __typeof__(&libraft_completer_init_sized) completer_init;
 static __typeof__(&libraft_node_open) node_open;
 static __typeof__(&libraft_group_start) group_start;
 static __typeof__(&libraft_group_wait_ready) group_wait_ready;
@@ -38,10 +34,6 @@ static void *load_library(void) {
     const char *name;
     void *place;
   } functions[] = {
-      {"libraft_node_options_init_sized", &node_options_init},
-      {"libraft_group_options_init_sized", &group_options_init},
-      {"libraft_state_machine_init_sized", &state_machine_init},
-      {"libraft_completer_init_sized", &completer_init},
       {"libraft_node_open", &node_open},
       {"libraft_group_start", &group_start},
       {"libraft_group_wait_ready", &group_wait_ready},
@@ -56,12 +48,12 @@ static void *load_library(void) {
   return library;
 }
 
-static int32_t apply(void *user_data, libraft_request *request, const libraft_entry *entries,
+static int32_t apply(void *user_data, libraft_request *request, const libraft_entry *const *entries,
                      size_t count, libraft_results *results) {
   (void)user_data, (void)request;
   for (size_t i = 0; i < count; i++) {
     uint8_t result[8];
-    ledger_apply(&ledger, &entries[i]);
+    ledger_apply(&ledger, entries[i]);
     put_number(result, ledger.count, 8);
     results_set(results, i, result, sizeof result, NULL);
   }
@@ -84,16 +76,17 @@ static int32_t restore(void *user_data, libraft_request *request, libraft_snapsh
 
 static void propose(void);
 
-static void completed(void *user_data, const libraft_completion *done, size_t count) {
+static void completed(void *user_data, const libraft_completion *const *done, size_t count) {
   (void)user_data, (void)count;
-  if (done->code != LIBRAFT_OK) {
+  if (done[0]->code != LIBRAFT_OK) {
     return;
   }
   char line[48];
+  const uint8_t *result = done[0]->result;
   pthread_mutex_lock(&mutex);
-  snprintf(line, sizeof line, "acknowledged %" PRIu64, (uint64_t)done->result[0] |
-                                                           (uint64_t)done->result[1] << 8 |
-                                                           (uint64_t)done->result[2] << 16);
+  snprintf(line, sizeof line, "acknowledged %" PRIu64, (uint64_t)result[0] |
+                                                           (uint64_t)result[1] << 8 |
+                                                           (uint64_t)result[2] << 16);
   print_text(line);
   acknowledged++;
   pthread_cond_signal(&changed);
@@ -103,13 +96,12 @@ static void completed(void *user_data, const libraft_completion *done, size_t co
 
 static void propose(void) {
   char payload[32];
-  libraft_completer completer;
-  completer_init(&completer, sizeof completer);
-  completer.callback = completed;
+  libraft_call_options how = {.size = sizeof how};
+  how.callback = completed;
   pthread_mutex_lock(&mutex);
   size_t length = (size_t)snprintf(payload, sizeof payload, "s\1k%" PRIu64, next_value++);
   pthread_mutex_unlock(&mutex);
-  group_propose(group, payload, length, &completer, NULL, NULL);
+  group_propose(group, payload, length, &how, NULL, NULL);
 }
 
 static void wait_for(uint64_t count) {
@@ -122,33 +114,30 @@ static void wait_for(uint64_t count) {
 
 int run_exit_dlclose(const char *directory) {
   libraft_node *node = NULL;
-  libraft_node_options options;
-  libraft_group_options group_options;
-  libraft_initial_member member = {1, "127.0.0.1:0", {0, 0}};
-  libraft_state_machine table;
+  libraft_node_options options = {.size = sizeof options};
+  libraft_group_options group_options = {.size = sizeof group_options};
+  libraft_initial_member member = {sizeof(libraft_initial_member), 1, "127.0.0.1:0"};
+  libraft_state_machine table = {.size = sizeof table};
   void *library = load_library();
   if (library == NULL) {
     fprintf(stderr, "exit: %s\n", dlerror());
     return 70;
   }
   ledger = ledger_new();
-  node_options_init(&options, sizeof options);
   options.cluster = "exit";
   options.node_id = 1;
   options.directory = directory;
   options.listen_address = "127.0.0.1:0";
-  options.tick_ms = 20;
-  group_options_init(&group_options, sizeof group_options);
+  options.election_timeout_ms = 200;
   group_options.group_id = 1;
   group_options.initial_members = &member;
   group_options.initial_members_count = 1;
-  state_machine_init(&table, sizeof table);
   table.apply = apply;
   table.save_snapshot = save;
   table.restore_snapshot = restore;
   if (node_open(&options, &node, NULL) != LIBRAFT_OK ||
       group_start(node, &group_options, &table, &group, NULL) != LIBRAFT_OK ||
-      group_wait_ready(group, 60000, NULL) != LIBRAFT_OK) {
+      group_wait_ready(group, WITHIN(60000), NULL, NULL) != LIBRAFT_OK) {
     return 70;
   }
   for (int i = 0; i < 64; i++) {

@@ -69,25 +69,21 @@ static char *hex_text(const struct request *request, const char *name) {
 
 static void *open_node(void *context) {
   struct request *request = context;
-  libraft_node_options options;
+  libraft_node_options options = {.size = sizeof options};
   libraft_error *error = NULL;
   libraft_node *node = NULL;
-  libraft_node_status info;
+  const libraft_node_status *info = NULL;
   char *directory = hex_text(request, "directory"), *listen = hex_text(request, "listen"),
        *advertise = hex_text(request, "advertise");
-  libraft_node_options_init(&options);
   options.cluster = request_text(request, "cluster");
   options.node_id = request_number(request, "node");
   options.directory = directory;
   options.listen_address = listen;
   options.advertised_address = advertise;
-  request_set(request, "tick_ms", &options.tick_ms);
-  request_set(request, "election_ticks", &options.election_ticks);
-  request_set(request, "heartbeat_ticks", &options.heartbeat_ticks);
-  request_set(request, "segment_bytes", &options.segment_bytes);
+  char tuning[TUNING_BYTES];
+  options.tuning = request_tuning(request, 1, tuning);
   options.insecure_transport = request_is(request, "insecure", "1");
   int32_t code = libraft_node_open(&options, &node, &error);
-  libraft_node_status_init(&info);
   if (code == LIBRAFT_OK && (code = libraft_node_get_status(node, &info, &error)) == LIBRAFT_OK) {
     forget_node(options.node_id);
     pthread_mutex_lock(&mutex);
@@ -97,7 +93,8 @@ static void *open_node(void *context) {
     pthread_mutex_unlock(&mutex);
     struct answer answer;
     answer_begin(&answer, request->id, "ok");
-    print_hex_text(answer.out, "address", info.address);
+    print_hex_text(answer.out, "address", info->address);
+    libraft_free(info);
     answer_end(&answer);
   } else {
     answer_code(request->id, code, error);
@@ -116,28 +113,20 @@ static int32_t kind_of(const struct request *request) {
 }
 
 static void start_group(const struct request *request, libraft_node *node) {
-  libraft_group_options options;
-  libraft_initial_member members[STEPS_MAX] = {{0, NULL, {0, 0}}};
+  libraft_group_options options = {.size = sizeof options};
+  libraft_initial_member members[STEPS_MAX] = {{0}};
   libraft_error *error = NULL;
   libraft_group *group = NULL;
   char *list = present(strdup(request_text(request, "members"))), *rest = list, *part;
-  libraft_group_options_init(&options);
   options.group_id = request_number(request, "group");
   options.initial_members = members;
   while ((part = next_part(&rest)) != NULL && options.initial_members_count < STEPS_MAX) {
     libraft_initial_member *member = &members[options.initial_members_count++];
+    member->size = sizeof *member;
     split_address(part, &member->node_id, &member->address);
   }
-  request_set(request, "proposal_bytes_max", &options.proposal_bytes_max);
-  request_set(request, "pending_bytes_max", &options.pending_bytes_max);
-  request_set(request, "pending_count_max", &options.pending_count_max);
-  request_set(request, "snapshot_entries", &options.snapshot_entries);
-  request_set(request, "snapshot_log_bytes", &options.snapshot_log_bytes);
-  request_set(request, "retained_entries", &options.retained_entries);
-  request_set(request, "proposal_timeout_ms", &options.proposal_timeout_ms);
-  request_set(request, "snapshot_transfer_timeout_ms", &options.snapshot_transfer_timeout_ms);
-  request_set(request, "snapshot_restore_timeout_ms", &options.snapshot_restore_timeout_ms);
-  request_set(request, "state_comparison_interval_ms", &options.state_comparison_interval_ms);
+  char tuning[TUNING_BYTES];
+  options.tuning = request_tuning(request, 0, tuning);
   char *folder = hex_text(request, "state");
   struct machine *machine =
       machine_new(kind_of(request), request_is(request, "style", "async"),
@@ -176,15 +165,15 @@ static void *wait_for(void *context) {
   libraft_error *error = NULL;
   int32_t code;
   if (is_command(request, "wait_ready")) {
-    code = libraft_group_wait_ready(call->hosted.group, request_number(request, "timeout_ms"),
-                                    &error);
+    code = libraft_group_wait_ready(call->hosted.group,
+                                    WITHIN(request_number(request, "timeout_ms")), NULL, &error);
   } else if (is_command(request, "wait_for_room")) {
-    code = libraft_group_wait_for_room(call->hosted.group, request_number(request, "timeout_ms"),
-                                       &error);
+    code = libraft_group_wait_for_room(call->hosted.group,
+                                       WITHIN(request_number(request, "timeout_ms")), NULL, &error);
   } else if (is_command(request, "stop")) {
-    code = libraft_group_stop(call->hosted.group, &error);
+    code = libraft_group_stop(call->hosted.group, NULL, NULL, &error);
   } else {
-    code = libraft_node_close(call->node, &error);
+    code = libraft_node_close(call->node, NULL, NULL, &error);
   }
   answer_code(request->id, code, error);
   request_free(request);
@@ -209,14 +198,17 @@ static void closed(void *context, int32_t code, const libraft_error *error) {
   request_free(request);
 }
 
+static void on_closed(void *request, const libraft_completion *const *done, size_t count) {
+  (void)count;
+  closed(request, done[0]->code, done[0]->error);
+}
+
 static void close_node(struct request *request, libraft_node *node) {
   libraft_error *error = NULL;
   if (request_is(request, "how", "async")) {
-    int32_t code = libraft_node_close_async(node, closed, request, &error);
-    if (code == LIBRAFT_ERR_CLOSED) { /* already: there is nothing to wait for */
-      libraft_error_free(error);
-      closed(request, LIBRAFT_OK, NULL);
-    } else if (code != LIBRAFT_OK) {
+    libraft_call_options how = {.size = sizeof how, .callback = on_closed, .user_data = request};
+    int32_t code = libraft_node_close(node, &how, NULL, &error);
+    if (code != LIBRAFT_OK) {
       closed(request, code, error);
       libraft_error_free(error);
     }
@@ -234,7 +226,7 @@ static void close_inside(void *context) {
   struct request *request = context;
   struct answer answer;
   answer_begin(&answer, request->id, "ok");
-  fprintf(answer.out, " code=%s", libraft_code_name(libraft_node_close(find_node(request), NULL)));
+  fprintf(answer.out, " code=%s", libraft_code_name(close_and_wait(find_node(request))));
   answer_end(&answer);
   request_free(request);
 }
@@ -298,40 +290,37 @@ static void misuse(const struct request *request, const struct hosted_group *hos
   const char *id = request->id, *what = request_text(request, "what");
   libraft_error *error = NULL;
   libraft_node *node = find_node(request);
-  libraft_node_options options;
-  libraft_node_options_init(&options);
+  libraft_node_options options = {.size = sizeof options};
   options.node_id = 99;
   options.directory = "never-made";
   int32_t code = LIBRAFT_OK;
   if (strcmp(what, "null") == 0) {
-    code = libraft_group_propose_wait(hosted->group, NULL, 8, NULL, NULL, NULL, &error);
+    code = libraft_group_propose(hosted->group, NULL, 8, NULL, NULL, &error);
   } else if (strcmp(what, "null_in_batch") == 0) {
     const size_t offsets[] = {0, 4, 8};
     code = libraft_group_propose_batch(hosted->group, NULL, offsets, 2, NULL, NULL, &error);
   } else if (strcmp(what, "forged_handle") == 0) {
-    code = libraft_group_propose_wait((libraft_group *)(uintptr_t)0x7777777777777777, "x", 1, NULL,
-                                      NULL, NULL, &error);
+    code = libraft_group_propose((libraft_group *)(uintptr_t)0x7777777777777777, "x", 1, NULL, NULL,
+                                 &error);
   } else if (strcmp(what, "null_option") == 0 || strcmp(what, "not_utf8") == 0 ||
              strcmp(what, "wrong_size") == 0) {
     options.cluster = strcmp(what, "not_utf8") == 0 ? "\xff" : NULL;
     options.size = strcmp(what, "wrong_size") == 0 ? 3 : options.size;
     code = libraft_node_open(&options, &node, &error);
   } else if (strcmp(what, "no_machine") == 0 || strcmp(what, "wrong_machine") == 0) {
-    libraft_group_options group_options;
+    libraft_group_options group_options = {.size = sizeof group_options};
     libraft_state_machine table = machine_table(hosted->machine);
     libraft_group *group = NULL;
-    libraft_group_options_init(&group_options);
     group_options.group_id = 99;
     table.apply = NULL;
     table.destroy = NULL;
     code = libraft_group_start(node, &group_options, what[0] == 'n' ? NULL : &table, &group,
                                &error);
   } else if (strcmp(what, "wrong_step") == 0) {
-    libraft_change step;
-    memset(&step, 0, sizeof step);
+    libraft_member_change step = {.size = sizeof step};
     step.kind = 77;
     step.node_id = 1;
-    code = libraft_group_change_membership_wait(hosted->group, &step, 1, &error);
+    code = libraft_group_change_membership(hosted->group, &step, 1, NULL, NULL, &error);
   } else {
     answer_invalid_request(id, "there is no such misuse in C");
     return;

@@ -13,7 +13,7 @@ void answer_node_status(const char *id, libraft_node *node);
 void answer_group_status(const char *id, libraft_group *group);
 void answer_members(const char *id, libraft_group *group);
 /* Prints the line for an event; `node_id` is the callback's user_data. */
-void print_event(void *node_id, const libraft_event *event);
+void print_event(void *node_id, uint64_t group_id, const libraft_event *event);
 
 /* The value of an item, as an answer to `read`. */
 void answer_value(const char *id, struct machine *machine, const struct bytes *key, uint64_t index);

@@ -62,10 +62,22 @@ uint64_t request_number(const struct request *request, const char *name) {
   return strtoull(request_text(request, name), NULL, 10);
 }
 
-void request_set(const struct request *request, const char *name, uint64_t *value) {
-  if (request_find(request, name) != NULL) {
-    *value = request_number(request, name);
+const char *request_tuning(const struct request *request, int of_node, char tuning[TUNING_BYTES]) {
+  static const char *const node[] = {"tick_ms", "election_ticks", "heartbeat_ticks",
+                                     "segment_bytes", NULL};
+  static const char *const group[] = {
+      "proposal_bytes_max", "pending_bytes_max", "pending_count_max", "snapshot_entries",
+      "snapshot_log_bytes", "retained_entries", "proposal_timeout_ms",
+      "snapshot_transfer_timeout_ms", "snapshot_restore_timeout_ms",
+      "state_comparison_interval_ms", NULL};
+  tuning[0] = '\0';
+  for (const char *const *name = of_node ? node : group; *name != NULL; name++) {
+    size_t used = strlen(tuning);
+    if (request_find(request, *name) != NULL) {
+      snprintf(tuning + used, TUNING_BYTES - used, " %s=%s", *name, request_text(request, *name));
+    }
   }
+  return tuning;
 }
 
 static unsigned digit(char letter) {

@@ -2,10 +2,13 @@
 #ifndef DRIVER_LINE_H
 #define DRIVER_LINE_H
 
-#include <libraft.h>
+#include <libraft_store.h>
 #include <stdio.h>
 
-enum { ARGUMENTS_MAX = 32 };
+enum { ARGUMENTS_MAX = 32, TUNING_BYTES = 1024 };
+
+/* The options of a call with this timeout. */
+#define WITHIN(ms) (&(libraft_call_options){.size = sizeof(libraft_call_options), .timeout_ms = ms})
 
 /* A request of the suite. The strings point into `line`. */
 struct request {
@@ -33,8 +36,8 @@ const char *request_find(const struct request *request, const char *name);
 const char *request_text(const struct request *request, const char *name);
 int request_is(const struct request *request, const char *name, const char *value);
 uint64_t request_number(const struct request *request, const char *name);
-/* Overrides a default, if the argument is present. */
-void request_set(const struct request *request, const char *name, uint64_t *value);
+/* Writes the arguments that are tuning to `tuning`: those of a node, or those of a group. */
+const char *request_tuning(const struct request *request, int of_node, char tuning[TUNING_BYTES]);
 /* The argument's bytes, in hexadecimal; the caller frees `data`. */
 struct bytes request_bytes(const struct request *request, const char *name);
 struct bytes unhex(const char *text, size_t length);

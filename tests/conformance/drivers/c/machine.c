@@ -60,7 +60,7 @@ struct task {
   struct machine *machine;
   libraft_request *request;
   int32_t (*run)(struct task *task);
-  const libraft_entry *entries;
+  const libraft_entry *const *entries;
   size_t entries_count;
   libraft_results *results;
   struct bytes state; /* what is to be saved */
@@ -127,8 +127,8 @@ static int32_t respond(struct task task) {
 static int32_t apply_entries(struct task *task) {
   struct machine *machine = task->machine;
   for (size_t i = 0; i < task->entries_count; i++) {
-    const libraft_entry *entry = &task->entries[i];
-    if (entry->data_len > 0 && entry->data[0] == 'x') {
+    const libraft_entry *entry = task->entries[i];
+    if (entry->data_len > 0 && *(const char *)entry->data == 'x') {
       char *message = present(strndup((const char *)entry->data + 1, entry->data_len - 1));
       int32_t code = fail(task->request, LIBRAFT_ERR_APPLY_FAILED, message);
       free(message);
@@ -170,7 +170,7 @@ static int32_t run_apply(struct task *task) {
   return code;
 }
 
-static int32_t apply(void *user_data, libraft_request *request, const libraft_entry *entries,
+static int32_t apply(void *user_data, libraft_request *request, const libraft_entry *const *entries,
                      size_t count, libraft_results *results) {
   return respond((struct task){.machine = user_data,
                                .request = request,
@@ -333,12 +333,12 @@ static void destroy(void *user_data) {
 }
 
 libraft_state_machine machine_table(struct machine *machine) {
-  libraft_state_machine table;
-  libraft_state_machine_init(&table);
+  libraft_state_machine table = {.size = sizeof table};
   table.user_data = machine;
   table.destroy = destroy;
   table.kind = machine->kind;
   table.quick = machine->is_quick;
+  table.restores_asynchronously = machine->is_async;
   table.open = open_machine;
   table.apply = apply;
   table.save_snapshot = save;

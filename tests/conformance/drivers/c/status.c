@@ -9,82 +9,101 @@ static const char *const ROLES[] = {"forming", "follower", "pre_candidate", "can
                                     "leader",  "learner",  "stopped"};
 static const char *const MEMBER_ROLES[] = {"voter", "learner", "outgoing"};
 
-static void print_error(FILE *out, const char *name, int32_t code, libraft_error *error) {
-  fprintf(out, " %s_code=%s", name, libraft_code_name(code));
+static void print_error(FILE *out, const char *name, const libraft_error *error) {
+  fprintf(out, " %s_code=%s", name, error ? libraft_code_name(libraft_error_code(error)) : "OK");
   print_hex_text(out, name, libraft_error_message(error));
-  libraft_error_free(error);
+}
+
+/* What follows the next field with this name; empty if there is none. */
+static const char *field(const char *json, const char *name) {
+  char key[64];
+  int length = snprintf(key, sizeof key, "\"%s\":", name);
+  const char *found = strstr(json, key);
+  return found == NULL ? "" : found + length;
+}
+
+/* Prints numbers that only the diagnostics have, and frees those. */
+static void print_diagnostics(FILE *out, const char *json, const char *const *names) {
+  for (; *names != NULL; names++) {
+    fprintf(out, " %s=%llu", *names, strtoull(field(json, *names), NULL, 10));
+  }
+  libraft_free(json);
 }
 
 void answer_node_status(const char *id, libraft_node *node) {
-  libraft_node_status info;
-  libraft_error *error = NULL, *failure = NULL;
-  libraft_node_status_init(&info);
-  int32_t code = libraft_node_get_status(node, &info, &error);
-  if (code != LIBRAFT_OK) {
-    answer_code(id, code, error);
+  static const char *const internals[] = {"boot_counter", "refused_frames", "refused_connections",
+                                          "journal_bytes", "checkpoint_bytes", "segments", NULL};
+  const libraft_node_status *info = NULL;
+  const char *json = NULL;
+  libraft_error *error = NULL;
+  if (libraft_node_get_status(node, &info, &error) ||
+      libraft_node_diagnostics(node, &json, &error)) {
+    answer_code(id, libraft_error_code(error), error);
     return;
   }
   struct answer answer;
   answer_begin(&answer, id, "ok");
-  fprintf(answer.out, " node_id=%" PRIu64 " incarnation=", info.node_id);
-  print_hex(answer.out, info.incarnation, sizeof info.incarnation);
-  fprintf(answer.out,
-          " boot_counter=%" PRIu64 " groups=%" PRIu64 " connected_peers=%" PRIu64
-          " refused_frames=%" PRIu64 " refused_connections=%" PRIu64 " journal_bytes=%" PRIu64
-          " checkpoint_bytes=%" PRIu64 " segments=%" PRIu64 " full=%" PRId32 " cluster=%s",
-          info.boot_counter, info.groups, info.connected_peers, info.refused_frames,
-          info.refused_connections, info.journal_bytes, info.checkpoint_bytes, info.segments,
-          info.full, info.cluster);
-  print_hex_text(answer.out, "address", info.address);
-  libraft_node_failure(node, &failure, NULL);
-  print_error(answer.out, "failure", info.failure_code, failure);
+  fprintf(answer.out, " node_id=%" PRIu64 " incarnation=", info->node_id);
+  for (const char *digit = info->incarnation; *digit != '\0'; digit++) {
+    fwrite(digit, 1, *digit != '-', answer.out);
+  }
+  fprintf(answer.out, " groups=%" PRIu64 " connected_peers=%" PRIu64 " full=%" PRId32 " cluster=%s",
+          info->groups, info->connected_peers, info->full, info->cluster);
+  print_diagnostics(answer.out, json, internals);
+  print_hex_text(answer.out, "address", info->address);
+  print_error(answer.out, "failure", info->failure);
+  libraft_free(info);
   answer_end(&answer);
 }
 
 void answer_group_status(const char *id, libraft_group *group) {
-  libraft_group_status info;
-  libraft_error *error = NULL, *failure = NULL, *warning = NULL;
-  libraft_group_status_init(&info);
-  int32_t code = libraft_group_get_status(group, &info, &error);
-  if (code != LIBRAFT_OK) {
-    answer_code(id, code, error);
+  static const char *const internals[] = {"raft_id", "pending_bytes", "compared_index", NULL};
+  const libraft_group_status *info = NULL;
+  const char *json = NULL;
+  libraft_error *error = NULL;
+  if (libraft_group_get_status(group, &info, &error) ||
+      libraft_group_diagnostics(group, &json, &error)) {
+    answer_code(id, libraft_error_code(error), error);
     return;
   }
   struct answer answer;
   answer_begin(&answer, id, "ok");
   fprintf(answer.out,
-          " group_id=%" PRIu64 " raft_id=%" PRIu64 " role=%s term=%" PRIu64 " first_index=%" PRIu64
+          " group_id=%" PRIu64 " role=%s term=%" PRIu64 " first_index=%" PRIu64
           " last_index=%" PRIu64 " commit_index=%" PRIu64 " applied_index=%" PRIu64
-          " snapshot_index=%" PRIu64 " pending_proposals=%" PRIu64 " pending_bytes=%" PRIu64
-          " compared_index=%" PRIu64 " leader_node_id=%" PRIu64,
-          info.group_id, info.raft_id, ROLES[info.role], info.term, info.first_index,
-          info.last_index, info.commit_index, info.applied_index, info.snapshot_index,
-          info.pending_proposals, info.pending_bytes, info.compared_index, info.leader_node_id);
-  print_hex_text(answer.out, "leader_address", info.leader_address);
-  libraft_group_failure(group, &failure, NULL);
-  print_error(answer.out, "failure", info.failure_code, failure);
-  libraft_group_warning(group, &warning, NULL);
-  print_error(answer.out, "warning", info.warning_code, warning);
+          " snapshot_index=%" PRIu64 " pending_proposals=%" PRIu64 " leader_node_id=%" PRIu64,
+          info->group_id, ROLES[info->role], info->term, info->first_index, info->last_index,
+          info->commit_index, info->applied_index, info->snapshot_index, info->pending_proposals,
+          info->leader ? info->leader->node_id : 0);
+  print_diagnostics(answer.out, json, internals);
+  print_hex_text(answer.out, "leader_address", info->leader ? info->leader->address : "");
+  print_error(answer.out, "failure", info->failure);
+  print_error(answer.out, "warning", info->warning);
+  libraft_free(info);
   answer_end(&answer);
 }
 
 void answer_members(const char *id, libraft_group *group) {
-  libraft_members *members = NULL;
+  const libraft_member *const *members = NULL;
+  size_t count = 0;
+  const char *json = NULL;
   libraft_error *error = NULL;
-  int32_t code = libraft_group_members(group, &members, &error);
-  if (code != LIBRAFT_OK) {
-    answer_code(id, code, error);
+  if (libraft_group_members(group, &members, &count, &error) ||
+      libraft_group_diagnostics(group, &json, &error)) {
+    answer_code(id, libraft_error_code(error), error);
     return;
   }
   struct answer answer;
   answer_begin(&answer, id, "ok");
-  for (size_t i = 0; i < libraft_members_count(members); i++) {
-    const libraft_member *member = libraft_members_at(members, i);
-    fprintf(answer.out, " m=%" PRIu64 ":%" PRIu64 ":%s:", member->node_id, member->raft_id,
-            MEMBER_ROLES[member->role]);
-    print_hex(answer.out, member->address, strlen(member->address));
+  const char *raft_id = field(json, "members");
+  for (size_t i = 0; i < count; i++) {
+    raft_id = field(raft_id, "raft_id");
+    fprintf(answer.out, " m=%" PRIu64 ":%llu:%s:", members[i]->node_id, strtoull(raft_id, NULL, 10),
+            MEMBER_ROLES[members[i]->role]);
+    print_hex(answer.out, members[i]->address, strlen(members[i]->address));
   }
-  libraft_members_free(members);
+  libraft_free(json);
+  libraft_free(members);
   answer_end(&answer);
 }
 
@@ -109,7 +128,7 @@ static size_t print_transfer(char *out, size_t size, const char *kind, const lib
   return length < 0 || (size_t)length > size ? size : (size_t)length;
 }
 
-void print_event(void *node_id, const libraft_event *event) {
+void print_event(void *node_id, uint64_t group_id, const libraft_event *event) {
   char line[320], rest[240];
   size_t length;
   switch (event->kind) {
@@ -157,6 +176,6 @@ void print_event(void *node_id, const libraft_event *event) {
       return;
   }
   snprintf(line, sizeof line, "! event node=%" PRIu64 " group=%" PRIu64 " kind=%s",
-           *(const uint64_t *)node_id, event->group_id, rest);
+           *(const uint64_t *)node_id, group_id, rest);
   print_text(line);
 }

@@ -15,10 +15,17 @@ struct command {
   libraft_store *store;
   FILE *out; /* the named values of the answer */
   libraft_error *error;
-  libraft_bytes *memory;
+  libraft_call *call;
   void **kept; /* freed with the command */
   size_t kept_count;
 };
+
+/* Makes the call of a command, with its timeout, and gets the result. Evaluates to the code. */
+#define CALL(getter, result, function, ...)                                                      \
+  (function(__VA_ARGS__, WITHIN(request_number(command->request, "timeout_ms")), &command->call, \
+            &command->error) == LIBRAFT_OK                                                       \
+       ? libraft_call_##getter(command->call, result, &command->error)                           \
+       : libraft_error_code(command->error))
 
 /* Returns `memory`, and frees it with the command. */
 void *keep(struct command *command, void *memory);
@@ -26,6 +33,6 @@ void *keep(struct command *command, void *memory);
 struct bytes bytes_argument(struct command *command, const char *name);
 
 /* `store_txn`. `guard` may be NULL. */
-int32_t serve_txn(struct command *command, const libraft_lock *guard);
+int32_t serve_txn(struct command *command, const libraft_lease *guard);
 
 #endif

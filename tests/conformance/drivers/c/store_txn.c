@@ -26,34 +26,39 @@ static int32_t position(const char *word, const char *const *words) {
   return at;
 }
 
-static void read_compare(struct command *command, char *text, libraft_compare *compare) {
+static void read_compare(struct command *command, char *text, libraft_store_compare *compare) {
   static const char *const targets[] = {"value",        "version", "create_revision",
                                         "mod_revision", "lease",   NULL};
   static const char *const relations[] = {"equal", "not_equal", "less", "greater", NULL};
+  compare->size = sizeof *compare;
   compare->key = next_bytes(command, &text, &compare->key_len);
-  compare->target = LIBRAFT_TARGET_VALUE + position(next_field(&text), targets);
-  compare->relation = LIBRAFT_RELATION_EQUAL + position(next_field(&text), relations);
-  if (compare->target == LIBRAFT_TARGET_VALUE) {
+  compare->target = LIBRAFT_STORE_TARGET_VALUE + position(next_field(&text), targets);
+  compare->relation = LIBRAFT_STORE_RELATION_EQUAL + position(next_field(&text), relations);
+  if (compare->target == LIBRAFT_STORE_TARGET_VALUE) {
     compare->value = next_bytes(command, &text, &compare->value_len);
   } else {
     compare->number = strtoull(next_field(&text), NULL, 10);
   }
 }
 
-static void read_operation(struct command *command, char *text, libraft_operation *operation) {
+static void read_operation(struct command *command, char *text,
+                           libraft_store_operation *operation) {
   const char *verb = next_field(&text);
-  operation->range.kind = strstr(verb, "_prefix") ? LIBRAFT_RANGE_PREFIX : LIBRAFT_RANGE_KEY;
-  operation->range.key = next_bytes(command, &text, &operation->range.key_len);
+  libraft_store_key_range *range = keep(command, calloc(1, sizeof *range));
+  *operation = (libraft_store_operation){.size = sizeof *operation, .range = range};
+  range->size = sizeof *range;
+  range->kind = strstr(verb, "_prefix") ? LIBRAFT_STORE_RANGE_PREFIX : LIBRAFT_STORE_RANGE_KEY;
+  range->key = next_bytes(command, &text, &range->key_len);
   if (strncmp(verb, "get", 3) == 0) {
-    operation->kind = LIBRAFT_OPERATION_GET;
+    operation->kind = LIBRAFT_STORE_OPERATION_GET;
   } else if (strncmp(verb, "delete", 6) == 0) {
-    operation->kind = LIBRAFT_OPERATION_DELETE;
+    operation->kind = LIBRAFT_STORE_OPERATION_DELETE;
   } else if (strcmp(verb, "put") == 0) {
-    operation->kind = LIBRAFT_OPERATION_PUT;
+    operation->kind = LIBRAFT_STORE_OPERATION_PUT;
     operation->value = next_bytes(command, &text, &operation->value_len);
     operation->lease = strtoull(next_field(&text), NULL, 10);
   } else if (strcmp(verb, "increment") == 0) {
-    operation->kind = LIBRAFT_OPERATION_INCREMENT;
+    operation->kind = LIBRAFT_STORE_OPERATION_INCREMENT;
     operation->amount = strtoll(next_field(&text), NULL, 10);
   }
 }
@@ -69,40 +74,41 @@ static char *list(struct command *command, const char *name, size_t element_size
   return keep(command, strdup(text[0] == '\0' ? "-" : text));
 }
 
-static libraft_operation *read_branch(struct command *command, const char *name, size_t *count) {
+static libraft_store_operation *read_branch(struct command *command, const char *name,
+                                            size_t *count) {
   void *array = NULL;
-  char *rest = list(command, name, sizeof(libraft_operation), &array), *part;
+  char *rest = list(command, name, sizeof(libraft_store_operation), &array), *part;
   while ((part = next_part(&rest)) != NULL) {
-    read_operation(command, part, (libraft_operation *)array + (*count)++);
+    read_operation(command, part, (libraft_store_operation *)array + (*count)++);
   }
   return array;
 }
 
-static void print_result(FILE *out, const libraft_operation_result *result) {
-  if (result->kind == LIBRAFT_OPERATION_GET) {
-    const libraft_item *first = result->page->items;
+static void print_result(FILE *out, const libraft_store_operation_result *result) {
+  if (result->kind == LIBRAFT_STORE_OPERATION_GET) {
+    const libraft_store_item *first = result->page->items_count ? result->page->items[0] : NULL;
     fprintf(out, "get:%" PRIu64 ":", result->page->count);
     print_hex(out, first == NULL ? "" : first->value, first == NULL ? 0 : first->value_len);
-  } else if (result->kind == LIBRAFT_OPERATION_DELETE) {
-    fprintf(out, "delete:%" PRIu64, result->deleted);
-  } else if (result->kind == LIBRAFT_OPERATION_INCREMENT) {
+  } else if (result->kind == LIBRAFT_STORE_OPERATION_DELETE) {
+    fprintf(out, "delete:%" PRIu64, result->count);
+  } else if (result->kind == LIBRAFT_STORE_OPERATION_INCREMENT) {
     fprintf(out, "increment:%" PRId64, result->value);
   } else {
     fputs("put", out);
   }
 }
 
-int32_t serve_txn(struct command *command, const libraft_lock *guard) {
-  libraft_txn txn;
-  libraft_txn_init(&txn);
+int32_t serve_txn(struct command *command, const libraft_lease *guard) {
+  libraft_store_transaction txn = {.size = sizeof txn};
   void *array = NULL;
-  char *rest = list(command, "compares", sizeof(libraft_compare), &array), *part;
-  libraft_compare *compares = array;
+  char *rest = list(command, "compares", sizeof(libraft_store_compare), &array), *part;
+  libraft_store_compare *compares = array;
   while ((part = next_part(&rest)) != NULL) {
     read_compare(command, part, &compares[txn.compares_count++]);
   }
   if (guard != NULL) {
-    libraft_lock_guard(guard, &compares[txn.compares_count++], NULL);
+    compares[txn.compares_count].size = sizeof *compares;
+    libraft_lease_guard(guard, &compares[txn.compares_count++], NULL);
   }
   txn.compares = compares;
   txn.then = read_branch(command, "then", &txn.then_count);
@@ -111,15 +117,14 @@ int32_t serve_txn(struct command *command, const libraft_lock *guard) {
   txn.idempotency_key = key.data;
   txn.idempotency_key_len = key.length;
 
-  const libraft_txn_result *done = NULL;
-  int32_t code =
-      libraft_store_txn_wait(command->store, &txn, &done, &command->memory, &command->error);
+  const libraft_store_txn_result *done = NULL;
+  int32_t code = CALL(get_txn_result, &done, libraft_store_txn, command->store, &txn);
   if (code == LIBRAFT_OK) {
     fprintf(command->out, " succeeded=%" PRId32 " revision=%" PRIu64 " results=%s", done->succeeded,
             done->revision, done->results_count == 0 ? "-" : "");
     for (size_t i = 0; i < done->results_count; i++) {
       fputs(i == 0 ? "" : ",", command->out);
-      print_result(command->out, &done->results[i]);
+      print_result(command->out, done->results[i]);
     }
   }
   return code;

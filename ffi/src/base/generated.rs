@@ -1,0 +1,1420 @@
+//! Generated from Rust by `make generate`. Do not edit: see docs/interface.md.
+
+use std::ffi::*;
+
+use super::*;
+use crate::arena::{Arena, Record};
+use crate::boundary::{self, Input, Out};
+
+/// The options of a node that are set by name: see TUNING.
+///
+/// - `tick_ms`: The length of a tick. `election_ticks` and `heartbeat_ticks` count these ticks. By
+///   default 100 ms; from 1 ms to 1 min.
+/// - `election_ticks`: How many ticks a follower waits for a heartbeat before it starts an
+///   election. The actual time is random, between this value and twice this value, so that
+///   followers do not all start elections at once. By default 10; from 2 to 100,000.
+/// - `heartbeat_ticks`: How many ticks pass between two heartbeats of a leader. Must be less than
+///   `election_ticks`. By default 1; from 1 to 10,000.
+/// - `apply_threads`: The number of threads that call state machines that are not quick. If
+///   callbacks block all of these threads, the library starts more. By default 2; from 1 to 1,024.
+/// - `segment_bytes`: The maximum size of a journal segment. The journal holds the log of all
+///   groups, and a segment is one of its files. Segments are smaller while the log is small, and on
+///   a small disk. By default 64 MiB; from 1 MiB to 1 GiB.
+/// - `segments_max`: The journal takes at most this many times `segment_bytes` on the disk. When it
+///   is full, the library moves the entries that are still needed from the oldest segment to the
+///   checkpoint store, and reuses the segment. A burst of more than a quarter of a segment may
+///   exceed the limit until that is done. By default 8; from 2 to 4,096.
+/// - `free_bytes_min`: How much free space the log leaves on its disk. On a small disk it leaves an
+///   eighth of the disk, but at least 36 MiB. Proposals that would use this space fail with
+///   LIBRAFT_ERR_NO_SPACE. The disk must have at least 64 MiB. By default 64 MiB.
+/// - `snapshot_send_bytes_per_second`: How many bytes of snapshots per second this node may send,
+///   to all members together. 0 means no limit. By default 0.
+/// - `snapshot_receive_bytes_per_second`: How many bytes of snapshots per second this node may
+///   receive. 0 means no limit. By default 0.
+/// - `snapshot_transfers_max`: How many snapshots this node sends at a time, and how many it
+///   receives. Each takes a thread and up to 64 MiB, and each that an on-disk state machine sends
+///   holds a view of its state. One peer gets at most half of them, or three quarters for groups
+///   that need it for their quorum. By default 8; from 1 to 256.
+/// - `memory_bytes_max`: The limit on the entry caches, pending proposals and unapplied entries of
+///   all groups together. A quarter is for this node's pending proposals, and a thirty-second for
+///   caches. A group may hold half of what the others leave, within its own limits, so a busy one
+///   does not starve a quiet one. By default 2 GiB; from 1 MiB to 1,024 TiB.
+pub type libraft_node_tuning = *const c_char;
+
+/// The options of a group that are set by name: see TUNING.
+///
+/// - `proposal_bytes_max`: The maximum size of a proposal. By default 8 MiB; from 1 byte to 32 MiB.
+/// - `pending_bytes_max`: How many bytes of this node's proposals may be pending. Above that, calls
+///   fail with LIBRAFT_ERR_BUSY. Below it, they wait in a queue while the group is overloaded. By
+///   default 256 MiB; from 1 byte to 1 TiB.
+/// - `pending_count_max`: How many calls of this node may be pending: proposals, reads and others.
+///   Above that, calls fail with LIBRAFT_ERR_BUSY. By default 1,048,576; from 1 to 4,294,967,296.
+/// - `unapplied_bytes_max`: How many bytes of committed entries may wait to be applied on the
+///   leader. Above that, proposals wait. By default 256 MiB.
+/// - `inflight_bytes_max`: How many bytes of entries the leader may send to a member before the
+///   member acknowledges them. By default 16 MiB; from 64 KiB to 1 TiB.
+/// - `entry_cache_bytes`: How many bytes of entries are kept in memory, for followers and for the
+///   state machine. By default 32 MiB.
+/// - `snapshot_entries`: An automatic snapshot is taken after this many entries. 0 means that the
+///   entry count never triggers one. By default 100,000.
+/// - `snapshot_log_bytes`: An automatic snapshot is taken after this many bytes of log. The limit
+///   is at most a quarter of the journal (`segment_bytes` times `segments_max`), and less on a
+///   small disk. 0 means that the size of the log never triggers one. By default 128 MiB.
+/// - `retained_entries`: How many entries stay in the log after a snapshot covers them, so that a
+///   slightly lagging follower needs no snapshot. Their size is limited to `snapshot_log_bytes`. By
+///   default 10,000.
+/// - `snapshot_transfer_timeout_ms`: How long a snapshot transfer to another member may make no
+///   progress. After that, the transfer is retried, and resumes where it stopped. A transfer that
+///   makes progress has no time limit. A snapshot into the node's own storage counts as failed
+///   while its save or `sync` has made no progress for this long. By default 10 min; from 1 ms to
+///   365 days.
+/// - `snapshot_restore_timeout_ms`: How long `restore_snapshot` may run without reading from the
+///   snapshot. After that, the group stops on this node with LIBRAFT_ERR_RESTORE_FAILED. A restore
+///   that keeps reading has no time limit. By default 10 min; from 1 ms to 365 days.
+/// - `snapshot_interval_ms`: An automatic snapshot is taken when the last one is this old and
+///   entries have been applied since. 0 means that age never triggers one. Whatever the trigger,
+///   automatic snapshots that block `apply` take at most a tenth of the time, as long as the log
+///   has room. By default 0.
+/// - `state_comparison_interval_ms`: How often the members compare their states, if entries have
+///   been applied since the last comparison. 0 means never. Use it only if equal states produce
+///   identical snapshots, which is not true of an unordered map. Each member writes its state as
+///   for a snapshot, and only the hash is kept. If saving blocks `apply`, comparisons take at most
+///   a tenth of the time. Set the same value on all members. By default 0.
+/// - `snapshot_reuse_state`: For on-disk state machines only: before this member receives a
+///   snapshot, it saves its current state, so that only the differences are transferred. This pays
+///   off if the network is slower than the disk, and needs space for the old state in the snapshot
+///   directory. By default 0.
+/// - `refuse_emptied_nodes`: Requires an operator to replace a member whose data directory was
+///   emptied. Otherwise, if connections are authenticated (`cluster_key` or `certificate`), the
+///   group readmits the node as a new member, which receives the state and then replaces the old
+///   member as a voter. By default 0.
+/// - `standby_after_ms`: If the leader has not heard from a voter for this long, a learner that has
+///   caught up replaces it. The voter is demoted to a learner, and serves as a standby when it
+///   returns. 0 means never. By default 0.
+/// - `backup_interval_ms`: How often the group is backed up to `backup_to`. Nothing is added while
+///   the state does not change. By default 60 min; from 1 ms to 365 days.
+/// - `retained_backups`: How many of the newest backups stay in `backup_to`. Older ones are removed
+///   once a newer one has been verified, unless `retained_backup_days` keeps them. Backups of other
+///   formations of the group are never removed. If both options are 0, all backups stay. By default
+///   0; from 0 to 100,000.
+/// - `retained_backup_days`: The last backup of each day (UTC) stays in `backup_to`, for this many
+///   of the most recent days that have one. By default 0; from 0 to 100,000.
+pub type libraft_group_tuning = *const c_char;
+
+/// The version of this header: 1000000 * major + 1000 * minor + patch.
+pub const LIBRAFT_VERSION_NUMBER: i32 = 1000;
+
+/// An argument is missing, out of range, or contradicts another.
+pub const LIBRAFT_ERR_INVALID_ARGUMENT: i32 = 101;
+
+/// A handle was freed, was never valid, or is of another kind. Only C has handles.
+pub const LIBRAFT_ERR_INVALID_HANDLE: i32 = 102;
+
+/// The size in a struct is invalid, or the struct uses fields that this version of the library
+/// does not know. Only C has such structs.
+pub const LIBRAFT_ERR_INVALID_SIZE: i32 = 103;
+
+/// A string is not valid UTF-8.
+pub const LIBRAFT_ERR_INVALID_UTF8: i32 = 104;
+
+/// A proposal is empty. It needs at least one byte.
+pub const LIBRAFT_ERR_EMPTY_PROPOSAL: i32 = 105;
+
+/// A proposal, a batch, or the result that the state machine returned, is larger than allowed.
+pub const LIBRAFT_ERR_TOO_LARGE: i32 = 106;
+
+/// A blocking call was made in a callback, or on another thread of the library, where it would
+/// deadlock.
+pub const LIBRAFT_ERR_WOULD_DEADLOCK: i32 = 107;
+
+/// This process was forked from one that had opened a node. It cannot use that node, nor open
+/// another one. Fork before you open a node, or call exec in the child.
+pub const LIBRAFT_ERR_FORKED: i32 = 108;
+
+/// The address to listen on is not loopback, and connections are neither encrypted nor
+/// authenticated. Set `insecure_transport` to allow this.
+pub const LIBRAFT_ERR_INSECURE_ADDRESS: i32 = 109;
+
+/// This kind of state machine, or this build of the library, does not support the operation.
+pub const LIBRAFT_ERR_UNSUPPORTED: i32 = 110;
+
+/// Only the leader can do this, and this replica is not the leader. The error names the leader
+/// if it is known.
+pub const LIBRAFT_ERR_NOT_LEADER: i32 = 201;
+
+/// The group has no leader at present. A majority of its voters must run and reach each other
+/// to elect one.
+pub const LIBRAFT_ERR_NO_LEADER: i32 = 202;
+
+/// Too many calls or entries are pending, uncommitted or unapplied. Wait for completions, then
+/// try again.
+pub const LIBRAFT_ERR_BUSY: i32 = 203;
+
+/// The call took longer than its timeout. A proposal may still be applied later: the outcome
+/// says whether that is possible.
+pub const LIBRAFT_ERR_TIMEOUT: i32 = 204;
+
+/// A new leader took over before the membership change was committed, so the change was not
+/// made. Retry it on the new leader.
+pub const LIBRAFT_ERR_OVERWRITTEN: i32 = 205;
+
+/// This replica cannot determine the outcome of the proposal, because it received a snapshot
+/// instead of the entries. The proposal may have been applied.
+pub const LIBRAFT_ERR_OUTCOME_LOST: i32 = 206;
+
+/// The group is still forming: some of its initial members have not connected to each other
+/// yet.
+pub const LIBRAFT_ERR_FORMING: i32 = 207;
+
+/// There is no such group on this node.
+pub const LIBRAFT_ERR_GROUP_NOT_FOUND: i32 = 301;
+
+/// The group already runs on this node.
+pub const LIBRAFT_ERR_GROUP_EXISTS: i32 = 302;
+
+/// The membership change is impossible. For example, it would leave no voter, or add a member
+/// twice.
+pub const LIBRAFT_ERR_MEMBERSHIP_INVALID: i32 = 303;
+
+/// Another membership change is still in progress.
+pub const LIBRAFT_ERR_MEMBERSHIP_BUSY: i32 = 304;
+
+/// The node is not a member of the group.
+pub const LIBRAFT_ERR_UNKNOWN_MEMBER: i32 = 305;
+
+/// The only initial member is another node, or the initial members contradict the data
+/// directory. Or they name only this node, and the group has other members, or is asked to add
+/// one.
+pub const LIBRAFT_ERR_INITIAL_MEMBERS_CONFLICT: i32 = 306;
+
+/// This replica was removed from the group. If its node is added again, the replica resumes
+/// automatically.
+pub const LIBRAFT_ERR_REMOVED: i32 = 307;
+
+/// A file could not be read or written.
+pub const LIBRAFT_ERR_IO: i32 = 401;
+
+/// The disk is full. Service resumes automatically when space is available.
+pub const LIBRAFT_ERR_NO_SPACE: i32 = 402;
+
+/// A file is damaged. The message names the file and the position.
+pub const LIBRAFT_ERR_CORRUPTED: i32 = 403;
+
+/// Another process, or another node of this process, has the data directory open.
+pub const LIBRAFT_ERR_DIRECTORY_IN_USE: i32 = 404;
+
+/// The data directory belongs to another cluster or to another node, or the checkpoint store
+/// does not match it.
+pub const LIBRAFT_ERR_WRONG_IDENTITY: i32 = 405;
+
+/// The data directory was written by a newer version of libraft.
+pub const LIBRAFT_ERR_NEWER_FORMAT: i32 = 406;
+
+/// This user may not read or write the data directory.
+pub const LIBRAFT_ERR_PERMISSION_DENIED: i32 = 407;
+
+/// Data could not be written durably. The node no longer votes or acknowledges entries: close
+/// it, and check the disk.
+pub const LIBRAFT_ERR_STORAGE_FAILED: i32 = 408;
+
+/// The storage has no object with this name, or the archive has no such backup.
+pub const LIBRAFT_ERR_NOT_FOUND: i32 = 409;
+
+/// The process or its host is short of file descriptors, memory or threads. Service resumes
+/// automatically when they are available.
+pub const LIBRAFT_ERR_RESOURCE_EXHAUSTED: i32 = 410;
+
+/// `apply` failed, and the group stopped on this node. Every member applies the same entry, so
+/// `apply` fails on all of them, and again after a restart. Check a command before you propose
+/// it, and let `apply` return errors as results.
+pub const LIBRAFT_ERR_APPLY_FAILED: i32 = 501;
+
+/// `open` of the state machine failed, so the group did not start on this node.
+pub const LIBRAFT_ERR_OPEN_FAILED: i32 = 502;
+
+/// The state machine has applied entries that this node's log does not hold.
+pub const LIBRAFT_ERR_MACHINE_AHEAD: i32 = 503;
+
+/// `prepare_snapshot` or `save_snapshot` failed, so there is no new snapshot. The group
+/// continues.
+pub const LIBRAFT_ERR_SAVE_FAILED: i32 = 504;
+
+/// `restore_snapshot` failed, or took too long. The group stopped on this node.
+pub const LIBRAFT_ERR_RESTORE_FAILED: i32 = 505;
+
+/// `sync` of the state machine failed, and the group stopped on this node.
+pub const LIBRAFT_ERR_SYNC_FAILED: i32 = 506;
+
+/// The address to listen on is in use.
+pub const LIBRAFT_ERR_ADDRESS_IN_USE: i32 = 601;
+
+/// An address has the wrong form, or its host name cannot be resolved.
+pub const LIBRAFT_ERR_ADDRESS_INVALID: i32 = 602;
+
+/// Another node could not be reached. The call had no effect.
+pub const LIBRAFT_ERR_UNREACHABLE: i32 = 603;
+
+/// A connection was refused during the handshake, because the nodes do not belong together. The
+/// message says why.
+pub const LIBRAFT_ERR_HANDSHAKE_REFUSED: i32 = 604;
+
+/// The node is closed, or was closed while the call was pending.
+pub const LIBRAFT_ERR_CLOSED: i32 = 701;
+
+/// The group is stopped, or was stopped while the call was pending.
+pub const LIBRAFT_ERR_STOPPED: i32 = 702;
+
+/// The program cancelled the call. The outcome says whether it may still take effect.
+pub const LIBRAFT_ERR_CANCELLED: i32 = 703;
+
+/// The revision was compacted. Read the current state, and continue from its revision.
+pub const LIBRAFT_ERR_COMPACTED: i32 = 801;
+
+/// The store has not reached the revision yet.
+pub const LIBRAFT_ERR_FUTURE_REVISION: i32 = 802;
+
+/// The write would exceed the quota of the store, or its table of idempotency keys is full.
+/// Delete keys, wait for compaction or expiry, or raise the limit.
+pub const LIBRAFT_ERR_QUOTA_EXCEEDED: i32 = 803;
+
+/// The lease has expired or was revoked, or its holder could not renew it in time.
+pub const LIBRAFT_ERR_LEASE_LOST: i32 = 804;
+
+/// The idempotency key was already used for a different transaction.
+pub const LIBRAFT_ERR_IDEMPOTENCY_CONFLICT: i32 = 805;
+
+/// The library panicked, which is a defect. The call failed, or the group is out of service.
+/// Please report it.
+pub const LIBRAFT_ERR_PANICKED: i32 = 901;
+
+/// The library detected a state that should be impossible, which is a defect. Please report it.
+pub const LIBRAFT_ERR_INTERNAL: i32 = 902;
+
+pub fn code_name(code: i32) -> &'static CStr {
+    match code {
+        LIBRAFT_OK => c"OK",
+        LIBRAFT_ERR_INVALID_ARGUMENT => c"INVALID_ARGUMENT",
+        LIBRAFT_ERR_INVALID_HANDLE => c"INVALID_HANDLE",
+        LIBRAFT_ERR_INVALID_SIZE => c"INVALID_SIZE",
+        LIBRAFT_ERR_INVALID_UTF8 => c"INVALID_UTF8",
+        LIBRAFT_ERR_EMPTY_PROPOSAL => c"EMPTY_PROPOSAL",
+        LIBRAFT_ERR_TOO_LARGE => c"TOO_LARGE",
+        LIBRAFT_ERR_WOULD_DEADLOCK => c"WOULD_DEADLOCK",
+        LIBRAFT_ERR_FORKED => c"FORKED",
+        LIBRAFT_ERR_INSECURE_ADDRESS => c"INSECURE_ADDRESS",
+        LIBRAFT_ERR_UNSUPPORTED => c"UNSUPPORTED",
+        LIBRAFT_ERR_NOT_LEADER => c"NOT_LEADER",
+        LIBRAFT_ERR_NO_LEADER => c"NO_LEADER",
+        LIBRAFT_ERR_BUSY => c"BUSY",
+        LIBRAFT_ERR_TIMEOUT => c"TIMEOUT",
+        LIBRAFT_ERR_OVERWRITTEN => c"OVERWRITTEN",
+        LIBRAFT_ERR_OUTCOME_LOST => c"OUTCOME_LOST",
+        LIBRAFT_ERR_FORMING => c"FORMING",
+        LIBRAFT_ERR_GROUP_NOT_FOUND => c"GROUP_NOT_FOUND",
+        LIBRAFT_ERR_GROUP_EXISTS => c"GROUP_EXISTS",
+        LIBRAFT_ERR_MEMBERSHIP_INVALID => c"MEMBERSHIP_INVALID",
+        LIBRAFT_ERR_MEMBERSHIP_BUSY => c"MEMBERSHIP_BUSY",
+        LIBRAFT_ERR_UNKNOWN_MEMBER => c"UNKNOWN_MEMBER",
+        LIBRAFT_ERR_INITIAL_MEMBERS_CONFLICT => c"INITIAL_MEMBERS_CONFLICT",
+        LIBRAFT_ERR_REMOVED => c"REMOVED",
+        LIBRAFT_ERR_IO => c"IO",
+        LIBRAFT_ERR_NO_SPACE => c"NO_SPACE",
+        LIBRAFT_ERR_CORRUPTED => c"CORRUPTED",
+        LIBRAFT_ERR_DIRECTORY_IN_USE => c"DIRECTORY_IN_USE",
+        LIBRAFT_ERR_WRONG_IDENTITY => c"WRONG_IDENTITY",
+        LIBRAFT_ERR_NEWER_FORMAT => c"NEWER_FORMAT",
+        LIBRAFT_ERR_PERMISSION_DENIED => c"PERMISSION_DENIED",
+        LIBRAFT_ERR_STORAGE_FAILED => c"STORAGE_FAILED",
+        LIBRAFT_ERR_NOT_FOUND => c"NOT_FOUND",
+        LIBRAFT_ERR_RESOURCE_EXHAUSTED => c"RESOURCE_EXHAUSTED",
+        LIBRAFT_ERR_APPLY_FAILED => c"APPLY_FAILED",
+        LIBRAFT_ERR_OPEN_FAILED => c"OPEN_FAILED",
+        LIBRAFT_ERR_MACHINE_AHEAD => c"MACHINE_AHEAD",
+        LIBRAFT_ERR_SAVE_FAILED => c"SAVE_FAILED",
+        LIBRAFT_ERR_RESTORE_FAILED => c"RESTORE_FAILED",
+        LIBRAFT_ERR_SYNC_FAILED => c"SYNC_FAILED",
+        LIBRAFT_ERR_ADDRESS_IN_USE => c"ADDRESS_IN_USE",
+        LIBRAFT_ERR_ADDRESS_INVALID => c"ADDRESS_INVALID",
+        LIBRAFT_ERR_UNREACHABLE => c"UNREACHABLE",
+        LIBRAFT_ERR_HANDSHAKE_REFUSED => c"HANDSHAKE_REFUSED",
+        LIBRAFT_ERR_CLOSED => c"CLOSED",
+        LIBRAFT_ERR_STOPPED => c"STOPPED",
+        LIBRAFT_ERR_CANCELLED => c"CANCELLED",
+        LIBRAFT_ERR_COMPACTED => c"COMPACTED",
+        LIBRAFT_ERR_FUTURE_REVISION => c"FUTURE_REVISION",
+        LIBRAFT_ERR_QUOTA_EXCEEDED => c"QUOTA_EXCEEDED",
+        LIBRAFT_ERR_LEASE_LOST => c"LEASE_LOST",
+        LIBRAFT_ERR_IDEMPOTENCY_CONFLICT => c"IDEMPOTENCY_CONFLICT",
+        LIBRAFT_ERR_PANICKED => c"PANICKED",
+        LIBRAFT_ERR_INTERNAL => c"INTERNAL",
+        _ => c"UNKNOWN",
+    }
+}
+
+/// The proposal was committed and applied. An error never has this outcome.
+pub const LIBRAFT_OUTCOME_APPLIED: i32 = 0;
+
+/// The call had no effect, and never will have one. It is safe to retry.
+pub const LIBRAFT_OUTCOME_REJECTED: i32 = 1;
+
+/// The call may have taken effect, or may still do so. Check the state machine before you
+/// retry.
+pub const LIBRAFT_OUTCOME_UNKNOWN: i32 = 2;
+
+/// The group is forming or starting, or this node waits to be added.
+pub const LIBRAFT_ROLE_FORMING: i32 = 0;
+
+/// Follows a leader.
+pub const LIBRAFT_ROLE_FOLLOWER: i32 = 1;
+
+/// Asks the other voters whether they would vote for it.
+pub const LIBRAFT_ROLE_PRE_CANDIDATE: i32 = 2;
+
+/// Asks the other voters for their votes.
+pub const LIBRAFT_ROLE_CANDIDATE: i32 = 3;
+
+/// Leads the group.
+pub const LIBRAFT_ROLE_LEADER: i32 = 4;
+
+/// Receives all entries but does not vote.
+pub const LIBRAFT_ROLE_LEARNER: i32 = 5;
+
+/// Stopped: by the program, by a failure, or because it was removed from the group.
+pub const LIBRAFT_ROLE_STOPPED: i32 = 6;
+
+/// Votes.
+pub const LIBRAFT_MEMBER_VOTER: i32 = 0;
+
+/// Receives all entries but does not vote.
+pub const LIBRAFT_MEMBER_LEARNER: i32 = 1;
+
+/// Still votes. The membership change in progress demotes or removes it.
+pub const LIBRAFT_MEMBER_OUTGOING: i32 = 2;
+
+/// This replica's role changed. Fields: `role`, `term`.
+pub const LIBRAFT_EVENT_ROLE: i32 = 1;
+
+/// The group has a new leader, or none that this replica knows of. Fields: `node_id`, `term`.
+pub const LIBRAFT_EVENT_LEADER: i32 = 2;
+
+/// A new membership has taken effect. Fields: `index`.
+pub const LIBRAFT_EVENT_MEMBERSHIP: i32 = 3;
+
+/// This node took a snapshot of its state machine. Fields: `index`, `bytes`.
+pub const LIBRAFT_EVENT_SNAPSHOT_TAKEN: i32 = 4;
+
+/// This node restored its state machine from a snapshot that another member sent. Fields:
+/// `index`.
+pub const LIBRAFT_EVENT_SNAPSHOT_INSTALLED: i32 = 5;
+
+/// The group is out of service on this node. The group's status says why.
+pub const LIBRAFT_EVENT_FAILED: i32 = 6;
+
+/// This node is sending a snapshot to another node. The event is emitted at the start of the
+/// transfer, then after every 16 MiB, and at the end. Fields: `node_id`, `index`, `bytes`,
+/// `total_bytes`.
+pub const LIBRAFT_EVENT_SNAPSHOT_SENDING: i32 = 7;
+
+/// This node is receiving a snapshot from another node. The event is emitted at the start of
+/// the transfer, then after every 16 MiB, and at the end. Fields: `node_id`, `index`, `bytes`,
+/// `total_bytes`.
+pub const LIBRAFT_EVENT_SNAPSHOT_RECEIVING: i32 = 8;
+
+/// The warning in the group's status appeared, changed or disappeared. A warning is a problem
+/// that keeps this replica from working normally.
+pub const LIBRAFT_EVENT_WARNING: i32 = 9;
+
+/// A snapshot transfer to or from this node has made no progress for 10 seconds. It continues
+/// if the other node responds within `snapshot_transfer_timeout_ms`. Fields: `node_id`,
+/// `index`, `bytes`, `total_bytes`.
+pub const LIBRAFT_EVENT_SNAPSHOT_STALLED: i32 = 10;
+
+/// A snapshot transfer to or from this node failed. The leader retries, and the transfer
+/// resumes from the data already received. Fields: `node_id`, `index`, `bytes`, `total_bytes`,
+/// `code`.
+pub const LIBRAFT_EVENT_SNAPSHOT_INTERRUPTED: i32 = 11;
+
+/// This member's state differs from that of other members after applying the same entries. If
+/// no majority has equal states, the event is emitted for each member. See
+/// `state_comparison_interval_ms`. Fields: `node_id`, `index`.
+pub const LIBRAFT_EVENT_STATE_DIFFERS: i32 = 12;
+
+/// Whether a node is healthy, and if not, why. `raftctl health` reports the same.
+#[repr(C)]
+#[derive(Clone, Copy)]
+pub struct libraft_health {
+    pub size: usize,
+    /// Whether the node and all of its groups are in service. If so, a rolling restart can proceed
+    /// to the next node.
+    pub healthy: i32,
+    /// Whether every group of the node remains available if the node stops now.
+    pub can_stop: i32,
+    /// Why the node is not healthy: one human-readable sentence for each cause.
+    pub problems: *const *const c_char,
+    pub problems_count: usize,
+}
+
+// SAFETY: the struct has its size first, and only numbers and pointers.
+unsafe impl Record for libraft::Health {
+    type Raw = libraft_health;
+
+    fn describe(&self, raw: &mut Self::Raw, arena: &mut Arena) {
+        raw.healthy = i32::from(self.healthy);
+        raw.can_stop = i32::from(self.can_stop);
+        raw.problems = arena.texts(&self.problems);
+        raw.problems_count = self.problems.len();
+    }
+}
+
+/// The status of a node.
+#[repr(C)]
+#[derive(Clone, Copy)]
+pub struct libraft_node_status {
+    pub size: usize,
+    /// The cluster's name.
+    pub cluster: *const c_char,
+    /// This node's id.
+    pub node_id: u64,
+    /// Identifies this data directory. If the directory is emptied, the node gets a new
+    /// incarnation.
+    pub incarnation: *const c_char,
+    /// The address that other nodes connect to, with the actual port.
+    pub address: *const c_char,
+    /// How many groups run on this node.
+    pub groups: u64,
+    /// How many of its groups this node leads.
+    pub led_groups: u64,
+    /// How many other nodes are connected now.
+    pub connected_peers: u64,
+    /// Free space on the disk of the log in bytes, as last measured.
+    pub free_bytes: u64,
+    /// When the certificate of this node expires, in seconds since the Unix epoch. 0 if it never
+    /// does, as with `cluster_key`.
+    pub certificate_expires_seconds: u64,
+    /// The error that put the whole node out of service, if there is one. May be NULL.
+    pub failure: *const libraft_error,
+    /// Whether new entries are refused because the disk is full.
+    pub full: i32,
+    /// Whether the node keeps leadership away from itself: see `drain`.
+    pub drained: i32,
+}
+
+// SAFETY: the struct has its size first, and only numbers and pointers.
+unsafe impl Record for libraft::NodeStatus {
+    type Raw = libraft_node_status;
+
+    fn describe(&self, raw: &mut Self::Raw, arena: &mut Arena) {
+        raw.cluster = arena.text(&self.cluster);
+        raw.node_id = self.node_id;
+        raw.incarnation = arena.text(self.incarnation.to_string());
+        raw.address = arena.text(&self.address);
+        raw.groups = self.groups;
+        raw.led_groups = self.led_groups;
+        raw.connected_peers = self.connected_peers;
+        raw.free_bytes = self.free_bytes;
+        raw.certificate_expires_seconds = self.certificate_expires_seconds;
+        raw.failure = self.failure.as_ref().map_or(std::ptr::null(), |it| arena.error(it));
+        raw.full = i32::from(self.full);
+        raw.drained = i32::from(self.drained);
+    }
+}
+
+/// The leader of a group, as far as this node knows.
+#[repr(C)]
+#[derive(Clone, Copy)]
+pub struct libraft_leader {
+    pub size: usize,
+    /// The leader's node id.
+    pub node_id: u64,
+    /// The address that the leader advertises to its peers.
+    pub address: *const c_char,
+}
+
+// SAFETY: the struct has its size first, and only numbers and pointers.
+unsafe impl Record for libraft::Leader {
+    type Raw = libraft_leader;
+
+    fn describe(&self, raw: &mut Self::Raw, arena: &mut Arena) {
+        raw.node_id = self.node_id;
+        raw.address = arena.text(&self.address);
+    }
+}
+
+/// The status of a group's replica on this node. The term and the indexes are 0 until the group
+/// has read its log, shortly after its start.
+#[repr(C)]
+#[derive(Clone, Copy)]
+pub struct libraft_group_status {
+    pub size: usize,
+    /// The group's id.
+    pub group_id: u64,
+    /// Identifies this formation of the group. A group that is formed again gets a new one. Zero
+    /// while the group forms.
+    pub formation: *const c_char,
+    /// The current term.
+    pub term: u64,
+    /// The leader, if it is known. May be NULL.
+    pub leader: *const libraft_leader,
+    /// The role of this replica in the group. One of LIBRAFT_ROLE_...
+    pub role: i32,
+    /// Whether this replica is in service: it is a member, has a working leader, has caught up, and
+    /// has no warning. If not, the node's health gives the reason.
+    pub healthy: i32,
+    /// Whether the group remains available if this replica stops now. False for a voter that knows
+    /// no leader.
+    pub can_stop: i32,
+    /// Whether this formation began with a restore or a recovery. An earlier formation may then
+    /// have acknowledged entries that this one lacks. False until the replica knows its members.
+    pub has_predecessor: i32,
+    /// The index of the first entry in the log.
+    pub first_index: u64,
+    /// The index of the last entry in the log.
+    pub last_index: u64,
+    /// The index of the last committed entry, as far as this replica knows.
+    pub commit_index: u64,
+    /// The index up to which the state machine has applied the log.
+    pub applied_index: u64,
+    /// The index of the newest snapshot; 0 if there is none.
+    pub snapshot_index: u64,
+    /// How many calls of this node to the group are pending: proposals, reads and others.
+    pub pending_proposals: u64,
+    /// The active version of the state machine: see `machine_version`.
+    pub machine_version: u64,
+    /// How many more voters may fail before the group becomes unavailable, as last reported by the
+    /// leader. 0 if there is no leader.
+    pub failures_tolerated: u64,
+    /// The error that stopped the group on this node, if there is one. May be NULL.
+    pub failure: *const libraft_error,
+    /// A problem that keeps this replica from working normally, if there is one. The replica keeps
+    /// running, and the warning clears when the problem is resolved. May be NULL.
+    pub warning: *const libraft_error,
+    /// The index of the newest backup in `backup_to` that was verified. Only the leader knows it;
+    /// on other members it is 0.
+    pub backup_index: u64,
+    /// How long ago a verified backup in `backup_to` was last known to hold the current state, in
+    /// milliseconds. It stays low while the group is idle. If no backup is known, this is the time
+    /// since the member became the leader. Only the leader knows it; on other members it is 0.
+    pub backup_age_ms: u64,
+    /// Why the last scheduled backup or prune failed, if it did. It is retried. Only the leader
+    /// knows it. May be NULL.
+    pub backup_failure: *const libraft_error,
+}
+
+// SAFETY: the struct has its size first, and only numbers and pointers.
+unsafe impl Record for libraft::GroupStatus {
+    type Raw = libraft_group_status;
+
+    fn describe(&self, raw: &mut Self::Raw, arena: &mut Arena) {
+        raw.group_id = self.group_id;
+        raw.formation = arena.text(self.formation.to_string());
+        raw.term = self.term;
+        raw.leader = self.leader.as_ref().map_or(std::ptr::null(), |it| arena.record(it));
+        raw.role = self.role as i32;
+        raw.healthy = i32::from(self.healthy);
+        raw.can_stop = i32::from(self.can_stop);
+        raw.has_predecessor = i32::from(self.has_predecessor);
+        raw.first_index = self.first_index;
+        raw.last_index = self.last_index;
+        raw.commit_index = self.commit_index;
+        raw.applied_index = self.applied_index;
+        raw.snapshot_index = self.snapshot_index;
+        raw.pending_proposals = self.pending_proposals;
+        raw.machine_version = self.machine_version;
+        raw.failures_tolerated = self.failures_tolerated;
+        raw.failure = self.failure.as_ref().map_or(std::ptr::null(), |it| arena.error(it));
+        raw.warning = self.warning.as_ref().map_or(std::ptr::null(), |it| arena.error(it));
+        raw.backup_index = self.backup_index;
+        raw.backup_age_ms = self.backup_age_ms;
+        raw.backup_failure =
+            self.backup_failure.as_ref().map_or(std::ptr::null(), |it| arena.error(it));
+    }
+}
+
+/// A member of a group.
+#[repr(C)]
+#[derive(Clone, Copy)]
+pub struct libraft_member {
+    pub size: usize,
+    /// The node's id.
+    pub node_id: u64,
+    /// Identifies the node's data directory. If the directory is emptied, the node gets a new
+    /// incarnation.
+    pub incarnation: *const c_char,
+    /// The address that the node advertises.
+    pub address: *const c_char,
+    /// The application-defined text of the member: its `member_text`.
+    pub text: *const c_char,
+    /// The newest version of the state machine that the member supports, as it last reported: its
+    /// `machine_version`.
+    pub machine_version: u64,
+    /// The index of the last entry that is known to be in the member's log. Only the leader knows
+    /// it; on other members it is 0.
+    pub match_index: u64,
+    /// The index up to which the member's state machine has applied the log, as the member last
+    /// reported. Only the leader knows it; on other members it is 0.
+    pub applied_index: u64,
+    /// How long ago the leader last heard from the member, in milliseconds. Only the leader knows
+    /// it; on other members it is 0.
+    pub last_contact_ms: u64,
+    /// The member's problem, as a human-readable phrase that follows its name: "is behind". Empty
+    /// if there is none. Only the leader knows it; on other members it is empty.
+    pub problem: *const c_char,
+    /// Whether the member votes. One of LIBRAFT_MEMBER_...
+    pub role: i32,
+    pub reserved0: i32,
+}
+
+// SAFETY: the struct has its size first, and only numbers and pointers.
+unsafe impl Record for libraft::Member {
+    type Raw = libraft_member;
+
+    fn describe(&self, raw: &mut Self::Raw, arena: &mut Arena) {
+        raw.node_id = self.node_id;
+        raw.incarnation = arena.text(self.incarnation.to_string());
+        raw.address = arena.text(&self.address);
+        raw.text = arena.text(&self.text);
+        raw.machine_version = self.machine_version;
+        raw.match_index = self.match_index;
+        raw.applied_index = self.applied_index;
+        raw.last_contact_ms = self.last_contact_ms;
+        raw.problem = arena.text(&self.problem);
+        raw.role = self.role as i32;
+    }
+}
+
+/// Something that happened to a group on this node.
+#[repr(C)]
+#[derive(Clone, Copy)]
+pub struct libraft_event {
+    pub size: usize,
+    /// One of LIBRAFT_EVENT_... Fields that this kind does not use are zero.
+    pub kind: i32,
+    /// The replica's new role. One of LIBRAFT_ROLE_...
+    pub role: i32,
+    /// The current term.
+    pub term: u64,
+    /// The index that the event is about: the snapshot's, the one since which the membership is in
+    /// force, or the one at which states were compared.
+    pub index: u64,
+    /// The leader; the node that sends or receives the snapshot; or the one whose state differs. 0
+    /// means none.
+    pub node_id: u64,
+    /// The size of the snapshot; during a transfer, the bytes sent or received so far.
+    pub bytes: u64,
+    /// The size of the snapshot in transfer. 0 if it is unknown, because an on-disk state machine
+    /// writes it while it is sent.
+    pub total_bytes: u64,
+    /// The cause. The log of the process has the message. One of LIBRAFT_ERR_...
+    pub code: i32,
+    pub reserved0: i32,
+}
+
+// SAFETY: the struct has its size first, and only numbers and pointers.
+unsafe impl Record for libraft::GroupEvent {
+    type Raw = libraft_event;
+
+    fn describe(&self, raw: &mut Self::Raw, _: &mut Arena) {
+        match self {
+            Self::Role { role, term, .. } => {
+                raw.kind = LIBRAFT_EVENT_ROLE;
+                raw.role = *role as i32;
+                raw.term = *term;
+            }
+            Self::Leader { node_id, term, .. } => {
+                raw.kind = LIBRAFT_EVENT_LEADER;
+                raw.node_id = node_id.unwrap_or(0);
+                raw.term = *term;
+            }
+            Self::Membership { index, .. } => {
+                raw.kind = LIBRAFT_EVENT_MEMBERSHIP;
+                raw.index = *index;
+            }
+            Self::SnapshotTaken { index, bytes, .. } => {
+                raw.kind = LIBRAFT_EVENT_SNAPSHOT_TAKEN;
+                raw.index = *index;
+                raw.bytes = *bytes;
+            }
+            Self::SnapshotInstalled { index, .. } => {
+                raw.kind = LIBRAFT_EVENT_SNAPSHOT_INSTALLED;
+                raw.index = *index;
+            }
+            Self::Failed => {
+                raw.kind = LIBRAFT_EVENT_FAILED;
+            }
+            Self::SnapshotSending { node_id, index, bytes, total_bytes, .. } => {
+                raw.kind = LIBRAFT_EVENT_SNAPSHOT_SENDING;
+                raw.node_id = *node_id;
+                raw.index = *index;
+                raw.bytes = *bytes;
+                raw.total_bytes = *total_bytes;
+            }
+            Self::SnapshotReceiving { node_id, index, bytes, total_bytes, .. } => {
+                raw.kind = LIBRAFT_EVENT_SNAPSHOT_RECEIVING;
+                raw.node_id = *node_id;
+                raw.index = *index;
+                raw.bytes = *bytes;
+                raw.total_bytes = *total_bytes;
+            }
+            Self::Warning => {
+                raw.kind = LIBRAFT_EVENT_WARNING;
+            }
+            Self::SnapshotStalled { node_id, index, bytes, total_bytes, .. } => {
+                raw.kind = LIBRAFT_EVENT_SNAPSHOT_STALLED;
+                raw.node_id = *node_id;
+                raw.index = *index;
+                raw.bytes = *bytes;
+                raw.total_bytes = *total_bytes;
+            }
+            Self::SnapshotInterrupted { node_id, index, bytes, total_bytes, code, .. } => {
+                raw.kind = LIBRAFT_EVENT_SNAPSHOT_INTERRUPTED;
+                raw.node_id = *node_id;
+                raw.index = *index;
+                raw.bytes = *bytes;
+                raw.total_bytes = *total_bytes;
+                raw.code = *code as i32;
+            }
+            Self::StateDiffers { node_id, index, .. } => {
+                raw.kind = LIBRAFT_EVENT_STATE_DIFFERS;
+                raw.node_id = *node_id;
+                raw.index = *index;
+            }
+        }
+    }
+}
+
+/// A backup of a group.
+#[repr(C)]
+#[derive(Clone, Copy)]
+pub struct libraft_backup {
+    pub size: usize,
+    /// The group's id.
+    pub group_id: u64,
+    /// The index of the last entry that the state includes.
+    pub index: u64,
+    /// The term of that entry.
+    pub term: u64,
+    /// The length of the state in bytes.
+    pub bytes: u64,
+    /// Bytes of the state that were written because the archive did not have them yet. 0 if nothing
+    /// was applied since an earlier backup; `backup` then returns that backup.
+    pub written_bytes: u64,
+}
+
+// SAFETY: the struct has its size first, and only numbers and pointers.
+unsafe impl Record for libraft::backup::Backup {
+    type Raw = libraft_backup;
+
+    fn describe(&self, raw: &mut Self::Raw, _: &mut Arena) {
+        raw.group_id = self.group_id;
+        raw.index = self.index;
+        raw.term = self.term;
+        raw.bytes = self.bytes;
+        raw.written_bytes = self.written_bytes;
+    }
+}
+
+/// A backup and its origin.
+#[repr(C)]
+#[derive(Clone, Copy)]
+pub struct libraft_archived_backup {
+    pub size: usize,
+    /// The name of the cluster.
+    pub cluster: *const c_char,
+    /// The formation of the group: see libraft_group_status.
+    pub formation: *const c_char,
+    /// When it was created, in seconds since the Unix epoch; 0 if unknown.
+    pub made_at_seconds: u64,
+    /// Its group, index and size.
+    pub backup: *const libraft_backup,
+}
+
+// SAFETY: the struct has its size first, and only numbers and pointers.
+unsafe impl Record for libraft::backup::ArchivedBackup {
+    type Raw = libraft_archived_backup;
+
+    fn describe(&self, raw: &mut Self::Raw, arena: &mut Arena) {
+        raw.cluster = arena.text(&self.cluster);
+        raw.formation = arena.text(self.formation.to_string());
+        raw.made_at_seconds = self.made_at_seconds;
+        raw.backup = arena.record(&self.backup);
+    }
+}
+
+/// What an archive holds.
+#[repr(C)]
+#[derive(Clone, Copy)]
+pub struct libraft_backup_list {
+    pub size: usize,
+    /// The backups of all formations, by group and oldest first.
+    pub backups: *const *const libraft_archived_backup,
+    pub backups_count: usize,
+    /// One sentence for each manifest that cannot be read.
+    pub problems: *const *const c_char,
+    pub problems_count: usize,
+}
+
+// SAFETY: the struct has its size first, and only numbers and pointers.
+unsafe impl Record for libraft_shared::calls::BackupList {
+    type Raw = libraft_backup_list;
+
+    fn describe(&self, raw: &mut Self::Raw, arena: &mut Arena) {
+        raw.backups = arena.records(&self.backups);
+        raw.backups_count = self.backups.len();
+        raw.problems = arena.texts(&self.problems);
+        raw.problems_count = self.problems.len();
+    }
+}
+
+/// Which backup to find.
+#[repr(C)]
+#[derive(Clone, Copy)]
+pub struct libraft_find_options {
+    pub size: usize,
+    /// Considers only backups whose index is below this. 0 means no limit.
+    pub before_index: u64,
+    /// Also reads the whole backup, and verifies the hash of each block.
+    pub verify: i32,
+    pub reserved0: i32,
+}
+
+impl Input for libraft_find_options {
+    type Read = libraft_shared::calls::FindOptions;
+
+    unsafe fn read(&self) -> libraft::Result<Self::Read> {
+        let mut read = Self::Read::default();
+        if self.before_index != 0 {
+            read.before_index = self.before_index;
+        }
+        if self.verify != 0 {
+            read.verify = boundary::flag(self.verify, "verify")?;
+        }
+        boundary::reserved(self.reserved0)?;
+        Ok(read)
+    }
+}
+
+/// Generates a secret for the option `cluster_key`. Give all nodes the same one. Free `*text`
+/// with libraft_free.
+#[no_mangle]
+pub unsafe extern "C" fn libraft_generate_cluster_key(
+    text: *mut *const c_char,
+    error: *mut *mut libraft_error,
+) -> i32 {
+    // SAFETY: the pointers are as the crate's contract says.
+    unsafe {
+        boundary::run(error, || {
+            let text = Out::required(text, "text")?;
+            let result = libraft_shared::calls::generate_cluster_key()?;
+            text.set(Arena::give(|arena| arena.text(&result)));
+            Ok(())
+        })
+    }
+}
+
+/// Finds the newest backup of a group, if there is one. If the group was formed several times,
+/// only the formation that was backed up last counts. Fails with LIBRAFT_ERR_CORRUPTED, or as
+/// the archive does. By default the call has no timeout. Result: libraft_call_get_backup; NULL
+/// if there is none.
+#[no_mangle]
+pub unsafe extern "C" fn libraft_find_backup(
+    archive: *const libraft_storage,
+    group_id: u64,
+    options: *const libraft_find_options,
+    how: *const libraft_call_options,
+    call: *mut *mut libraft_call,
+    error: *mut *mut libraft_error,
+) -> i32 {
+    // SAFETY: the pointers are as the crate's contract says.
+    unsafe {
+        boundary::call(error, || {
+            let archive = storage::get(archive)?;
+            let options = boundary::read_or_default(options)?;
+            submit::call(libraft_shared::calls::find_backup(archive, group_id, options), how, call)
+        })
+    }
+}
+
+/// Waits for a call, and gets its result: see CALLS.
+#[no_mangle]
+pub unsafe extern "C" fn libraft_call_get_backup(
+    call: *mut libraft_call,
+    backup: *mut *const libraft_backup,
+    error: *mut *mut libraft_error,
+) -> i32 {
+    // SAFETY: the pointers are as the crate's contract says.
+    unsafe {
+        boundary::call(error, || {
+            let backup = Out::required(backup, "backup")?;
+            let value = call::get(call, |result: &Option<libraft::backup::Backup>, arena| {
+                result.as_ref().map_or(std::ptr::null(), |it| arena.record(it))
+            })?;
+            backup.set(value);
+            Ok(())
+        })
+    }
+}
+
+/// Lists all backups in an archive. By default the call has no timeout. Result:
+/// libraft_call_get_backup_list.
+#[no_mangle]
+pub unsafe extern "C" fn libraft_list_backups(
+    archive: *const libraft_storage,
+    how: *const libraft_call_options,
+    call: *mut *mut libraft_call,
+    error: *mut *mut libraft_error,
+) -> i32 {
+    // SAFETY: the pointers are as the crate's contract says.
+    unsafe {
+        boundary::call(error, || {
+            let archive = storage::get(archive)?;
+            submit::call(
+                libraft_shared::calls::list_backups(archive).map(|it| it.map(Some)),
+                how,
+                call,
+            )
+        })
+    }
+}
+
+/// Waits for a call, and gets its result: see CALLS.
+#[no_mangle]
+pub unsafe extern "C" fn libraft_call_get_backup_list(
+    call: *mut libraft_call,
+    backup_list: *mut *const libraft_backup_list,
+    error: *mut *mut libraft_error,
+) -> i32 {
+    // SAFETY: the pointers are as the crate's contract says.
+    unsafe {
+        boundary::call(error, || {
+            let backup_list = Out::required(backup_list, "backup_list")?;
+            let value =
+                call::get(call, |result: &Option<libraft_shared::calls::BackupList>, arena| {
+                    result.as_ref().map_or(std::ptr::null(), |it| arena.record(it))
+                })?;
+            backup_list.set(value);
+            Ok(())
+        })
+    }
+}
+
+/// Removes the backup of a group at `index`, if it exists. Its blocks stay until
+/// libraft_prune_backups. By default the call has no timeout.
+#[no_mangle]
+pub unsafe extern "C" fn libraft_remove_backup(
+    archive: *const libraft_storage,
+    group_id: u64,
+    index: u64,
+    how: *const libraft_call_options,
+    call: *mut *mut libraft_call,
+    error: *mut *mut libraft_error,
+) -> i32 {
+    // SAFETY: the pointers are as the crate's contract says.
+    unsafe {
+        boundary::call(error, || {
+            let archive = storage::get(archive)?;
+            submit::call(libraft_shared::calls::remove_backup(archive, group_id, index), how, call)
+        })
+    }
+}
+
+/// Removes the blocks that no backup needs, and returns their number. Fails with
+/// LIBRAFT_ERR_BUSY while a backup is in progress. By default the call has no timeout. Result:
+/// libraft_call_get_number.
+#[no_mangle]
+pub unsafe extern "C" fn libraft_prune_backups(
+    archive: *const libraft_storage,
+    how: *const libraft_call_options,
+    call: *mut *mut libraft_call,
+    error: *mut *mut libraft_error,
+) -> i32 {
+    // SAFETY: the pointers are as the crate's contract says.
+    unsafe {
+        boundary::call(error, || {
+            let archive = storage::get(archive)?;
+            submit::call(libraft_shared::calls::prune_backups(archive), how, call)
+        })
+    }
+}
+
+/// Waits for a call, and gets its result: see CALLS.
+#[no_mangle]
+pub unsafe extern "C" fn libraft_call_get_number(
+    call: *mut libraft_call,
+    number: *mut u64,
+    error: *mut *mut libraft_error,
+) -> i32 {
+    // SAFETY: the pointers are as the crate's contract says.
+    unsafe {
+        boundary::call(error, || {
+            let number = Out::required(number, "number")?;
+            let value = call::get(call, |result: &u64, _| *result)?;
+            number.set(value);
+            Ok(())
+        })
+    }
+}
+
+/// Moves the leadership of all groups to other nodes, and keeps it away until
+/// libraft_node_undrain or a restart. The node keeps its votes. Completes when it leads no
+/// group that has another voter.
+///
+/// The default timeout is 30 seconds. The node stays drained after it.
+#[no_mangle]
+pub unsafe extern "C" fn libraft_node_drain(
+    node: *mut libraft_node,
+    how: *const libraft_call_options,
+    call: *mut *mut libraft_call,
+    error: *mut *mut libraft_error,
+) -> i32 {
+    // SAFETY: the pointers are as the crate's contract says.
+    unsafe {
+        boundary::call(error, || {
+            let node = crate::handle::get(node)?;
+            submit::call(node.drain(), how, call)
+        })
+    }
+}
+
+/// Lets the node lead again.
+#[no_mangle]
+pub unsafe extern "C" fn libraft_node_undrain(
+    node: *mut libraft_node,
+    error: *mut *mut libraft_error,
+) -> i32 {
+    // SAFETY: the pointers are as the crate's contract says.
+    unsafe {
+        boundary::call(error, || {
+            let node = crate::handle::get(node)?;
+            node.undrain()?;
+            Ok(())
+        })
+    }
+}
+
+/// Deletes this node's log and snapshots of a stopped group on which no other member relies:
+/// one that could not form, one from which this node was removed, or one without other members.
+/// Delete the files of an on-disk state machine afterwards.
+///
+/// Fails with LIBRAFT_ERR_GROUP_NOT_FOUND; LIBRAFT_ERR_GROUP_EXISTS if the group runs;
+/// LIBRAFT_ERR_MEMBERSHIP_INVALID if others may rely on it; LIBRAFT_ERR_BUSY if its data is in
+/// use.
+#[no_mangle]
+pub unsafe extern "C" fn libraft_node_forget_group(
+    node: *mut libraft_node,
+    group_id: u64,
+    how: *const libraft_call_options,
+    call: *mut *mut libraft_call,
+    error: *mut *mut libraft_error,
+) -> i32 {
+    // SAFETY: the pointers are as the crate's contract says.
+    unsafe {
+        boundary::call(error, || {
+            let node = crate::handle::get(node)?;
+            submit::call(node.forget_group(group_id), how, call)
+        })
+    }
+}
+
+/// Changes the limits on snapshot transfers, also for those in progress. 0 means no limit.
+#[no_mangle]
+pub unsafe extern "C" fn libraft_node_limit_snapshots(
+    node: *mut libraft_node,
+    send_bytes_per_second: u64,
+    receive_bytes_per_second: u64,
+    error: *mut *mut libraft_error,
+) -> i32 {
+    // SAFETY: the pointers are as the crate's contract says.
+    unsafe {
+        boundary::call(error, || {
+            let node = crate::handle::get(node)?;
+            node.limit_snapshots(send_bytes_per_second, receive_bytes_per_second)?;
+            Ok(())
+        })
+    }
+}
+
+/// The node's metrics in the Prometheus text format. Serve them with the content type
+/// `text/plain; version=0.0.4`. Free `*text` with libraft_free.
+#[no_mangle]
+pub unsafe extern "C" fn libraft_node_metrics(
+    node: *mut libraft_node,
+    text: *mut *const c_char,
+    error: *mut *mut libraft_error,
+) -> i32 {
+    // SAFETY: the pointers are as the crate's contract says.
+    unsafe {
+        boundary::run(error, || {
+            let node = crate::handle::get(node)?;
+            let text = Out::required(text, "text")?;
+            let result = node.metrics()?;
+            text.set(Arena::give(|arena| arena.text(&result)));
+            Ok(())
+        })
+    }
+}
+
+/// Whether the node is healthy, why not, and whether its groups remain available without it.
+/// Free `*health` with libraft_free.
+#[no_mangle]
+pub unsafe extern "C" fn libraft_node_health(
+    node: *mut libraft_node,
+    health: *mut *const libraft_health,
+    error: *mut *mut libraft_error,
+) -> i32 {
+    // SAFETY: the pointers are as the crate's contract says.
+    unsafe {
+        boundary::run(error, || {
+            let node = crate::handle::get(node)?;
+            let health = Out::required(health, "health")?;
+            let result = node.health()?;
+            health.set(Arena::give(|arena| arena.record(&result)));
+            Ok(())
+        })
+    }
+}
+
+/// The status of the node. Also works after it was closed. Free `*node_status` with
+/// libraft_free.
+#[no_mangle]
+pub unsafe extern "C" fn libraft_node_get_status(
+    node: *mut libraft_node,
+    node_status: *mut *const libraft_node_status,
+    error: *mut *mut libraft_error,
+) -> i32 {
+    // SAFETY: the pointers are as the crate's contract says.
+    unsafe {
+        boundary::run(error, || {
+            let node = crate::handle::get(node)?;
+            let node_status = Out::required(node_status, "node_status")?;
+            let result = node.status()?;
+            node_status.set(Arena::give(|arena| arena.record(&result)));
+            Ok(())
+        })
+    }
+}
+
+/// Stops all groups, and releases the data directory. Pending calls fail with
+/// LIBRAFT_ERR_CLOSED. By default the call has no timeout. Closing a closed node does nothing.
+///
+/// If a callback has stopped a group, and no call has reported that, this one fails with its
+/// error. The node is closed all the same.
+#[no_mangle]
+pub unsafe extern "C" fn libraft_node_close(
+    node: *mut libraft_node,
+    how: *const libraft_call_options,
+    call: *mut *mut libraft_call,
+    error: *mut *mut libraft_error,
+) -> i32 {
+    // SAFETY: the pointers are as the crate's contract says.
+    unsafe {
+        boundary::call(error, || {
+            let node = crate::handle::get(node)?;
+            submit::call(node.close(), how, call)
+        })
+    }
+}
+
+/// The id of the group.
+#[no_mangle]
+pub unsafe extern "C" fn libraft_group_id(
+    group: *mut libraft_group,
+    number: *mut u64,
+    error: *mut *mut libraft_error,
+) -> i32 {
+    // SAFETY: the pointers are as the crate's contract says.
+    unsafe {
+        boundary::run(error, || {
+            let group = crate::handle::get(group)?;
+            let number = Out::required(number, "number")?;
+            let result = group.group_id();
+            number.set(result);
+            Ok(())
+        })
+    }
+}
+
+/// Completes when the group has a leader, and this replica has applied every entry that was
+/// committed before the call. The default timeout is 30 seconds.
+#[no_mangle]
+pub unsafe extern "C" fn libraft_group_wait_ready(
+    group: *mut libraft_group,
+    how: *const libraft_call_options,
+    call: *mut *mut libraft_call,
+    error: *mut *mut libraft_error,
+) -> i32 {
+    // SAFETY: the pointers are as the crate's contract says.
+    unsafe {
+        boundary::call(error, || {
+            let group = crate::handle::get(group)?;
+            submit::call(group.wait_ready(), how, call)
+        })
+    }
+}
+
+/// Completes when it is worth proposing again after LIBRAFT_ERR_BUSY or LIBRAFT_ERR_NO_SPACE.
+/// The room is the group's, so others may propose first. The default timeout is 30 seconds.
+#[no_mangle]
+pub unsafe extern "C" fn libraft_group_wait_for_room(
+    group: *mut libraft_group,
+    how: *const libraft_call_options,
+    call: *mut *mut libraft_call,
+    error: *mut *mut libraft_error,
+) -> i32 {
+    // SAFETY: the pointers are as the crate's contract says.
+    unsafe {
+        boundary::call(error, || {
+            let group = crate::handle::get(group)?;
+            submit::call(group.wait_for_room(), how, call)
+        })
+    }
+}
+
+/// Changes the membership, from any member. All steps take effect together. Returns the index
+/// of the change. A node that is added must run the group, started without `initial_members`.
+///
+/// The leader waits until the change is safe: until the new voters have caught up, and a
+/// majority of the future voters responds. If that makes no progress for `proposal_timeout_ms`,
+/// the call fails with LIBRAFT_ERR_TIMEOUT; by default it has no other timeout. It also fails
+/// with LIBRAFT_ERR_MEMBERSHIP_INVALID, LIBRAFT_ERR_UNREACHABLE or LIBRAFT_ERR_NOT_LEADER.
+/// Result: libraft_call_get_number.
+#[no_mangle]
+pub unsafe extern "C" fn libraft_group_change_membership(
+    group: *mut libraft_group,
+    changes: *const libraft_member_change,
+    changes_count: usize,
+    how: *const libraft_call_options,
+    call: *mut *mut libraft_call,
+    error: *mut *mut libraft_error,
+) -> i32 {
+    // SAFETY: the pointers are as the crate's contract says.
+    unsafe {
+        boundary::call(error, || {
+            let group = crate::handle::get(group)?;
+            let changes = boundary::read_array(changes, changes_count)?;
+            submit::call(group.change_membership(changes), how, call)
+        })
+    }
+}
+
+/// Transfers the leadership to another voter, which keeps it whatever its `priority`. Fails
+/// with LIBRAFT_ERR_NOT_LEADER on a follower. The default timeout is two election timeouts.
+#[no_mangle]
+pub unsafe extern "C" fn libraft_group_transfer_leadership(
+    group: *mut libraft_group,
+    to: u64,
+    how: *const libraft_call_options,
+    call: *mut *mut libraft_call,
+    error: *mut *mut libraft_error,
+) -> i32 {
+    // SAFETY: the pointers are as the crate's contract says.
+    unsafe {
+        boundary::call(error, || {
+            let group = crate::handle::get(group)?;
+            submit::call(group.transfer_leadership(to), how, call)
+        })
+    }
+}
+
+/// Takes a snapshot of this node's state machine, and returns its index once it is durable.
+/// After LIBRAFT_ERR_SAVE_FAILED the group continues. By default a save that makes progress has
+/// no timeout. Result: libraft_call_get_number.
+#[no_mangle]
+pub unsafe extern "C" fn libraft_group_take_snapshot(
+    group: *mut libraft_group,
+    how: *const libraft_call_options,
+    call: *mut *mut libraft_call,
+    error: *mut *mut libraft_error,
+) -> i32 {
+    // SAFETY: the pointers are as the crate's contract says.
+    unsafe {
+        boundary::call(error, || {
+            let group = crate::handle::get(group)?;
+            submit::call(group.take_snapshot(), how, call)
+        })
+    }
+}
+
+/// Backs up the state to `archive` while the group runs, from any replica. The backup includes
+/// every entry that was committed before the call. Only data that the archive lacks is written,
+/// and an archive may hold backups of many groups.
+///
+/// A failed backup does not harm the group. By default one that makes progress has no timeout.
+/// Result: libraft_call_get_backup.
+#[no_mangle]
+pub unsafe extern "C" fn libraft_group_backup(
+    group: *mut libraft_group,
+    archive: *const libraft_storage,
+    how: *const libraft_call_options,
+    call: *mut *mut libraft_call,
+    error: *mut *mut libraft_error,
+) -> i32 {
+    // SAFETY: the pointers are as the crate's contract says.
+    unsafe {
+        boundary::call(error, || {
+            let group = crate::handle::get(group)?;
+            let archive = storage::get(archive)?;
+            submit::call(group.backup(archive).map(|it| it.map(Some)), how, call)
+        })
+    }
+}
+
+/// The status of the group's replica on this node. Also works after the group was stopped. Free
+/// `*group_status` with libraft_free.
+#[no_mangle]
+pub unsafe extern "C" fn libraft_group_get_status(
+    group: *mut libraft_group,
+    group_status: *mut *const libraft_group_status,
+    error: *mut *mut libraft_error,
+) -> i32 {
+    // SAFETY: the pointers are as the crate's contract says.
+    unsafe {
+        boundary::run(error, || {
+            let group = crate::handle::get(group)?;
+            let group_status = Out::required(group_status, "group_status")?;
+            let result = group.status()?;
+            group_status.set(Arena::give(|arena| arena.record(&result)));
+            Ok(())
+        })
+    }
+}
+
+/// The members of the group, as far as this node knows them. Free `*members` with libraft_free.
+#[no_mangle]
+pub unsafe extern "C" fn libraft_group_members(
+    group: *mut libraft_group,
+    members: *mut *const *const libraft_member,
+    members_count: *mut usize,
+    error: *mut *mut libraft_error,
+) -> i32 {
+    // SAFETY: the pointers are as the crate's contract says.
+    unsafe {
+        boundary::run(error, || {
+            let group = crate::handle::get(group)?;
+            let members = Out::required(members, "members")?;
+            let members_count = Out::required(members_count, "members_count")?;
+            let result = group.members()?;
+            members.set(Arena::give(|arena| arena.records(&result)));
+            members_count.set(result.len());
+            Ok(())
+        })
+    }
+}
+
+/// Stops the group on this node. A leader first transfers the leadership. Pending calls fail
+/// with LIBRAFT_ERR_STOPPED. The data stays, so the group can be started again. By default the
+/// call has no timeout. Stopping a stopped group does nothing.
+#[no_mangle]
+pub unsafe extern "C" fn libraft_group_stop(
+    group: *mut libraft_group,
+    how: *const libraft_call_options,
+    call: *mut *mut libraft_call,
+    error: *mut *mut libraft_error,
+) -> i32 {
+    // SAFETY: the pointers are as the crate's contract says.
+    unsafe {
+        boundary::call(error, || {
+            let group = crate::handle::get(group)?;
+            submit::call(group.stop(), how, call)
+        })
+    }
+}

@@ -1,0 +1,377 @@
+//! State machines: passes the core's requests to the program's table of callbacks.
+
+use std::ffi::c_void;
+use std::sync::{Arc, OnceLock};
+
+use libraft::ids::GroupId;
+use libraft::machine::{
+    MachineKind, Reply, Request, RequestHandler, Saved, SnapshotSaver, SnapshotWriter, StateGuard,
+};
+use libraft::Result;
+
+use crate::base::error::LIBRAFT_PENDING;
+use crate::base::libraft_destroy_callback;
+use crate::base::queue::{libraft_queue, QueueObject};
+use crate::base::request::{
+    libraft_entry, libraft_request, libraft_request_info, RequestObject, LIBRAFT_REQUEST_APPLY,
+    LIBRAFT_REQUEST_OPEN, LIBRAFT_REQUEST_PREPARE_SNAPSHOT, LIBRAFT_REQUEST_RESTORE_SNAPSHOT,
+    LIBRAFT_REQUEST_SAVE_SNAPSHOT, LIBRAFT_REQUEST_SYNC,
+};
+use crate::base::results::libraft_results;
+use crate::base::snapshot::{libraft_snapshot_reader, libraft_snapshot_writer};
+use crate::boundary::{self};
+use crate::callback::{self, OwnedUserData, UserPointer};
+use crate::handle;
+
+/// The state is in memory, and must be empty at each start of the group: the library rebuilds it
+/// from a snapshot and the log. No entries are applied while it is saved.
+pub const LIBRAFT_MACHINE_IN_MEMORY: i32 = 0;
+/// Like LIBRAFT_MACHINE_IN_MEMORY, but the state machine prepares a snapshot quickly, and entries
+/// are applied while the snapshot is saved.
+pub const LIBRAFT_MACHINE_CONCURRENT: i32 = 1;
+/// The state machine keeps its own state on disk. At `open`, it reports the index of the last entry
+/// that it has applied.
+///
+/// - Store the index of the last entry in the same transaction as its effect. Save it with each
+///   snapshot, too: after a restore, `open` must report the index of the restored state.
+/// - Automatic snapshots hold no state. They only let the log be compacted. `prepare_snapshot` and
+///   `save_snapshot` are called when another member needs the state.
+/// - A power failure may lose the entries applied since the last `sync`. The library then reapplies
+///   them.
+pub const LIBRAFT_MACHINE_ON_DISK: i32 = 2;
+
+/// Opens the state machine. Called once at each start of the group, before any other callback. An
+/// on-disk state machine calls libraft_request_set_opened to report the index of the last entry
+/// that it has applied.
+pub type libraft_open_callback =
+    Option<unsafe extern "C" fn(user_data: *mut c_void, request: *mut libraft_request) -> i32>;
+
+/// Applies entries, in order, and sets a result for each with libraft_results_set. It must be
+/// deterministic: the time, random numbers and the like must come from the entry.
+///
+/// A failure stops the group on this node, and sooner or later on all others, since they apply the
+/// same entries. If a command may fail, return the error as its result.
+pub type libraft_apply_callback = Option<
+    unsafe extern "C" fn(
+        user_data: *mut c_void,
+        request: *mut libraft_request,
+        entries: *const *const libraft_entry,
+        entries_count: usize,
+        results: *mut libraft_results,
+    ) -> i32,
+>;
+
+/// Makes everything that was applied durable. The library calls this only for on-disk state
+/// machines, before it deletes log entries that the state machine has applied: when a snapshot is
+/// due or was asked for. It does not call this when the group stops. After a crash, the library
+/// reapplies the entries after the index that `open` reports.
+pub type libraft_sync_callback =
+    Option<unsafe extern "C" fn(user_data: *mut c_void, request: *mut libraft_request) -> i32>;
+
+/// Prepares a snapshot: a view of the state that does not change while more entries are applied.
+/// Hand it over with libraft_request_set_snapshot. This callback must be quick, since no entries
+/// are applied until the request is answered.
+pub type libraft_prepare_snapshot_callback =
+    Option<unsafe extern "C" fn(user_data: *mut c_void, request: *mut libraft_request) -> i32>;
+
+/// Writes the state with libraft_snapshot_writer_write. `snapshot` is the view that
+/// prepare_snapshot made; write that one. It is NULL for an in-memory state machine, which writes
+/// its current state.
+pub type libraft_save_snapshot_callback = Option<
+    unsafe extern "C" fn(
+        user_data: *mut c_void,
+        request: *mut libraft_request,
+        snapshot: *mut c_void,
+        writer: *mut libraft_snapshot_writer,
+    ) -> i32,
+>;
+
+/// Replaces the state by the one that libraft_snapshot_reader_read yields. After a crash, the
+/// library may call this again with the same snapshot. An on-disk state machine must make the new
+/// state durable before it answers, because the library may then delete its own copy. A crash or a
+/// stop can interrupt the restore, and `open` must succeed afterwards: switch states atomically.
+pub type libraft_restore_snapshot_callback = Option<
+    unsafe extern "C" fn(
+        user_data: *mut c_void,
+        request: *mut libraft_request,
+        reader: *mut libraft_snapshot_reader,
+    ) -> i32,
+>;
+
+/// Frees a view that prepare_snapshot made. Called exactly once for each view, whether it was saved
+/// or not. This may happen inside a call of the program to libraft_request_complete or
+/// libraft_request_set_snapshot.
+pub type libraft_release_snapshot_callback =
+    Option<unsafe extern "C" fn(user_data: *mut c_void, snapshot: *mut c_void)>;
+
+/// The application's state machine: a table of callbacks.
+///
+/// Each callback for a request returns one of these:
+///
+/// - LIBRAFT_OK: the request is done.
+/// - LIBRAFT_PENDING: the program answers the request later, with libraft_request_complete.
+///   Everything that the callback was given stays valid until then.
+/// - Any other number, such as 1 or -1: the request failed. The group then stops on this node; if
+///   the request was to prepare or save a snapshot, only the snapshot fails.
+///
+/// A callback is finished when it answers. After a failed `open`, `apply`, `sync` or
+/// `restore_snapshot`, the state machine gets no further work, and its replica keeps voting. If an
+/// on-disk state machine reports such a failure with libraft_request_complete, outside its
+/// callback, this process neither starts nor deletes the group again, and keeps the directory
+/// locked.
+///
+/// Stopping a group waits for running callbacks, but not for pending requests. The program must
+/// still answer them: `destroy` comes after the last answer.
+///
+/// Callbacks may block indefinitely, unless the state machine is quick. Callbacks of one state
+/// machine never run at the same time, and the next request comes only after the last one was
+/// answered. The only exception is save_snapshot with a prepared snapshot, which runs concurrently
+/// with the others.
+#[repr(C)]
+#[derive(Clone, Copy)]
+pub struct libraft_state_machine {
+    pub size: usize,
+    pub user_data: *mut c_void,
+    pub destroy: libraft_destroy_callback,
+    /// One of LIBRAFT_MACHINE_...
+    pub kind: i32,
+    /// 1 if `apply` takes only microseconds and never blocks. The node's event loop then calls it
+    /// directly, which saves two thread switches. Otherwise 0.
+    pub quick: i32,
+    /// If set, this queue delivers the requests, and all callbacks must be NULL except `destroy`
+    /// and `release_snapshot`. Do not free the queue before the group is stopped. The thread that
+    /// answers them must not block in a call of the group: it would wait for itself.
+    pub queue: *mut libraft_queue,
+    /// Required for on-disk state machines. May be NULL for others.
+    pub open: libraft_open_callback,
+    /// Required for every kind.
+    pub apply: libraft_apply_callback,
+    /// Required for on-disk state machines.
+    pub sync: libraft_sync_callback,
+    /// Required for concurrent and on-disk state machines.
+    pub prepare_snapshot: libraft_prepare_snapshot_callback,
+    /// Required for every kind.
+    pub save_snapshot: libraft_save_snapshot_callback,
+    /// Required for every kind.
+    pub restore_snapshot: libraft_restore_snapshot_callback,
+    /// May be NULL.
+    pub release_snapshot: libraft_release_snapshot_callback,
+    /// Must be 1 if `restore_snapshot` answers with libraft_request_complete, or that answer counts
+    /// as a failure. A queue implies it. Such a restore cannot be repeated, so the library verifies
+    /// the whole snapshot first.
+    pub restores_asynchronously: i32,
+    pub reserved0: i32,
+}
+
+/// The program's state machine. Requests and prepared snapshots keep it alive, so `destroy` runs
+/// after the last of them.
+pub struct Machine {
+    table: libraft_state_machine,
+    group_id: GroupId,
+    kind: MachineKind,
+    queue: Option<Arc<QueueObject>>,
+    /// Dropped with the state machine, which calls `destroy`.
+    user_data: OwnedUserData,
+    /// Dropped after `user_data`.
+    guard: OnceLock<StateGuard>,
+}
+
+// SAFETY: the header says that callbacks come from any thread; the table is only read.
+unsafe impl Send for Machine {}
+// SAFETY: as above.
+unsafe impl Sync for Machine {}
+
+/// Takes over the program's `user_data`: from here on, `destroy` runs when the result is dropped.
+///
+/// # Safety
+/// `machine` is NULL or valid for reads of as many bytes as its first field says.
+pub unsafe fn adopt(machine: *const libraft_state_machine) -> Result<AdoptedTable> {
+    // The first fields are read even if a later version's fields are refused, because `destroy`
+    // must run then too. SAFETY: the caller guarantees it.
+    let (table, refused) = unsafe { boundary::read_sized_leniently(machine) }?;
+    let user_data = OwnedUserData::new(table.user_data, table.destroy);
+    Ok(AdoptedTable { table, refused, user_data })
+}
+
+pub struct AdoptedTable {
+    table: libraft_state_machine,
+    refused: Option<libraft::Error>,
+    user_data: OwnedUserData,
+}
+
+impl AdoptedTable {
+    /// Checks the table, and turns it into a state machine.
+    pub fn into_machine(self, group_id: GroupId) -> Result<ForeignMachine> {
+        if let Some(refused) = self.refused {
+            return Err(refused);
+        }
+        let table = self.table;
+        let kind = match table.kind {
+            LIBRAFT_MACHINE_IN_MEMORY => MachineKind::InMemory,
+            LIBRAFT_MACHINE_CONCURRENT => MachineKind::Concurrent,
+            LIBRAFT_MACHINE_ON_DISK => MachineKind::OnDisk,
+            other => {
+                return Err(boundary::invalid(format!("there is no kind of state machine {other}")))
+            }
+        };
+        boundary::flag(table.quick, "quick")?;
+        boundary::flag(table.restores_asynchronously, "restores_asynchronously")?;
+        boundary::reserved(table.reserved0)?;
+        let queue = if table.queue.is_null() {
+            check_callbacks(&table, kind)?;
+            None
+        } else {
+            check_no_callbacks(&table)?;
+            Some(handle::get(table.queue)?)
+        };
+        let (user_data, guard) = (self.user_data, OnceLock::new());
+        Ok(ForeignMachine(Arc::new(Machine { table, group_id, kind, queue, user_data, guard })))
+    }
+}
+
+fn check_callbacks(table: &libraft_state_machine, kind: MachineKind) -> Result<()> {
+    let prepares = kind != MachineKind::InMemory;
+    let on_disk = kind == MachineKind::OnDisk;
+    for (needed, present, name) in [
+        (true, table.apply.is_some(), "apply"),
+        (true, table.save_snapshot.is_some(), "save_snapshot"),
+        (true, table.restore_snapshot.is_some(), "restore_snapshot"),
+        (prepares, table.prepare_snapshot.is_some(), "prepare_snapshot"),
+        (on_disk, table.open.is_some(), "open"),
+        (on_disk, table.sync.is_some(), "sync"),
+    ] {
+        if needed && !present {
+            return Err(boundary::invalid(format!(
+                "a state machine of kind {kind:?} needs {name}"
+            )));
+        }
+    }
+    Ok(())
+}
+
+fn check_no_callbacks(table: &libraft_state_machine) -> Result<()> {
+    let any = table.open.is_some()
+        || table.apply.is_some()
+        || table.sync.is_some()
+        || table.prepare_snapshot.is_some()
+        || table.save_snapshot.is_some()
+        || table.restore_snapshot.is_some();
+    if any || table.quick != 0 {
+        return Err(boundary::invalid(
+            "a state machine with a queue must not have callbacks for requests, nor be quick",
+        ));
+    }
+    Ok(())
+}
+
+/// What the core holds: a reference to the program's state machine.
+pub struct ForeignMachine(Arc<Machine>);
+
+impl Machine {
+    pub fn user_data(&self) -> UserPointer {
+        self.user_data.pointer()
+    }
+
+    pub fn restores_asynchronously(&self) -> bool {
+        self.table.restores_asynchronously == 1 || self.queue.is_some()
+    }
+
+    /// Passes a request to the program, through its queue or by a callback.
+    fn ask(self: &Arc<Self>, request: Request, snapshot: Option<UserPointer>) {
+        let request = RequestObject::open(self.clone(), self.group_id, request, snapshot);
+        let Some(request) = request else { return };
+        if let Some(queue) = &self.queue {
+            return queue.push_request(request);
+        }
+        let info = request.info();
+        // SAFETY: `info` points into `request`, which lives here until the end.
+        let code = callback::run(|| unsafe { self.call(&*info) });
+        if code != LIBRAFT_PENDING {
+            request.complete(code);
+        }
+    }
+
+    /// Calls the callback for a request. A callback that this kind of state machine does not need
+    /// may be missing: the request then succeeds.
+    ///
+    /// # Safety
+    /// Everything that `info` points to lives until the request is answered.
+    unsafe fn call(&self, info: &libraft_request_info) -> i32 {
+        let (user_data, request) = (info.user_data, info.request);
+        let table = &self.table;
+        // SAFETY: the program declared the functions for this, and the caller guarantees the
+        // arguments.
+        let code = unsafe {
+            match info.kind {
+                LIBRAFT_REQUEST_OPEN => table.open.map(|open| open(user_data, request)),
+                LIBRAFT_REQUEST_APPLY => table.apply.map(|apply| {
+                    apply(user_data, request, info.entries, info.entries_count, info.results)
+                }),
+                LIBRAFT_REQUEST_SYNC => table.sync.map(|sync| sync(user_data, request)),
+                LIBRAFT_REQUEST_PREPARE_SNAPSHOT => {
+                    table.prepare_snapshot.map(|prepare| prepare(user_data, request))
+                }
+                LIBRAFT_REQUEST_SAVE_SNAPSHOT => table
+                    .save_snapshot
+                    .map(|save| save(user_data, request, info.snapshot, info.writer)),
+                LIBRAFT_REQUEST_RESTORE_SNAPSHOT => {
+                    table.restore_snapshot.map(|restore| restore(user_data, request, info.reader))
+                }
+                _ => None,
+            }
+        };
+        code.unwrap_or(crate::base::error::LIBRAFT_OK)
+    }
+}
+
+impl RequestHandler for ForeignMachine {
+    fn kind(&self) -> MachineKind {
+        self.0.kind
+    }
+
+    fn quick(&self) -> bool {
+        self.0.table.quick == 1
+    }
+
+    fn restores_asynchronously(&self) -> bool {
+        self.0.restores_asynchronously()
+    }
+
+    fn on_stop(&mut self, guard: StateGuard) {
+        self.0.guard.get_or_init(|| guard);
+    }
+
+    fn handle(&mut self, request: Request) {
+        self.0.ask(request, None);
+    }
+}
+
+/// A view of the state that the program prepared. Dropping it calls `release_snapshot`.
+pub struct Prepared {
+    machine: Arc<Machine>,
+    /// None if the program prepared nothing.
+    snapshot: Option<UserPointer>,
+}
+
+impl Prepared {
+    pub fn new(machine: Arc<Machine>, snapshot: Option<*mut c_void>) -> Prepared {
+        Prepared { machine, snapshot: snapshot.map(UserPointer) }
+    }
+}
+
+impl SnapshotSaver for Prepared {
+    fn save(&mut self, writer: Box<dyn SnapshotWriter>, reply: Reply<Saved>) {
+        self.machine.ask(Request::SaveSnapshot(writer, reply), self.snapshot);
+    }
+}
+
+impl Drop for Prepared {
+    fn drop(&mut self) {
+        let Some(snapshot) = self.snapshot else { return };
+        if let Some(release) = self.machine.table.release_snapshot {
+            let user_data = self.machine.user_data();
+            // SAFETY: the program declared the function for this; it is called once for each view.
+            callback::run(|| unsafe { release(user_data.get(), snapshot.get()) });
+        }
+    }
+}

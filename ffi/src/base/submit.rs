@@ -1,0 +1,215 @@
+//! Makes a call as its options say: blocking, with a handle, a callback or a queue.
+
+use std::any::Any;
+use std::ffi::c_void;
+use std::ptr::null_mut;
+use std::sync::Arc;
+
+use libraft::{Completion, Pending, Result};
+
+use super::{libraft_call, libraft_completion, libraft_completion_callback, libraft_queue};
+use super::{Call, Done, Reservation, Results};
+use crate::arena::{Arena, PointerArray};
+use crate::boundary::{self, Out};
+use crate::callback::{self, UserPointer};
+use crate::handle::{self, Lent};
+use crate::sanitizer;
+
+/// How a call is made: see CALLS.
+#[repr(C)]
+#[derive(Clone, Copy)]
+pub struct libraft_call_options {
+    pub size: usize,
+    /// The call ends after this long, retries included, with an error that says what it has waited
+    /// for. 0 means the call's default, and LIBRAFT_WAIT_FOREVER no limit. So if you compute the
+    /// time that is left, pass at least 1.
+    pub timeout_ms: u64,
+    /// Gets the completion, usually on the node's completion thread: while it runs, other callbacks
+    /// wait, and so do their calls' handles. It may run before the function that makes the call
+    /// returns, and even inside it.
+    pub callback: libraft_completion_callback,
+    /// Gets the completion, in place of a callback.
+    pub queue: *mut libraft_queue,
+    /// Passed on with the completion.
+    pub user_data: *mut c_void,
+    /// 1 if the callback takes only microseconds and never blocks. The node's event loop then calls
+    /// it directly, which saves a thread switch.
+    pub quick: i32,
+    pub reserved0: i32,
+}
+
+/// The result of a call, which its getter downcasts.
+pub type Value = Box<dyn Any + Send>;
+
+/// Makes a call whose result has a getter.
+///
+/// # Safety
+/// `how` and `out` are as the crate's contract says.
+pub unsafe fn call<T: Send + 'static>(
+    call: Pending<'_, T>,
+    how: *const libraft_call_options,
+    out: *mut *mut libraft_call,
+) -> Result<()> {
+    // SAFETY: the caller guarantees it.
+    unsafe { Submission::read(how, out, 1) }?.with_value(erase(call))
+}
+
+/// Like [`call`], for a result that the program must take, such as a lock.
+///
+/// # Safety
+/// As [`call`].
+pub unsafe fn acquisition<T: Send + 'static>(
+    call: Pending<'_, Option<T>>,
+    how: *const libraft_call_options,
+    out: *mut *mut libraft_call,
+) -> Result<()> {
+    // SAFETY: the caller guarantees it.
+    let submission = unsafe { Submission::read(how, out, 1) }?;
+    if submission.blocks() {
+        return Err(boundary::invalid(
+            "the result would be lost: pass `call`, a callback or a queue",
+        ));
+    }
+    submission.with_value(erase(call))
+}
+
+/// So that the rest is compiled only once.
+fn erase<T: Send + 'static>(call: Pending<'_, T>) -> Pending<'_, Value> {
+    call.map(|result| Ok(Box::new(result?) as Value))
+}
+
+/// The last arguments of a function that makes a call.
+pub struct Submission {
+    timeout_ms: u64,
+    destination: Destination,
+    user_data: UserPointer,
+    out: Out<*mut libraft_call>,
+}
+
+enum Destination {
+    Nowhere,
+    Callback { callback: Callback, is_quick: bool },
+    Queue(Reservation),
+}
+
+type Callback = unsafe extern "C" fn(*mut c_void, *const *const libraft_completion, usize);
+
+impl Submission {
+    /// For a call with `count` completions.
+    ///
+    /// # Safety
+    /// As [`call`].
+    pub unsafe fn read(
+        how: *const libraft_call_options,
+        out: *mut *mut libraft_call,
+        count: usize,
+    ) -> Result<Submission> {
+        // SAFETY: the caller guarantees it, and zeros are the defaults.
+        let (how, out) = unsafe {
+            let how = if how.is_null() { std::mem::zeroed() } else { boundary::read_sized(how)? };
+            (how, Out::optional(out, "call")?)
+        };
+        boundary::reserved(how.reserved0)?;
+        let is_quick = boundary::flag(how.quick, "quick")?;
+        let destination = match (how.callback, how.queue.is_null()) {
+            (None, true) => Destination::Nowhere,
+            (Some(callback), true) => Destination::Callback { callback, is_quick },
+            (None, false) => Destination::Queue(handle::get(how.queue)?.reserve(count)?),
+            (Some(_), false) => {
+                return Err(boundary::invalid("set `callback` or `queue`, not both"))
+            }
+        };
+        let user_data = UserPointer(how.user_data);
+        Ok(Submission { timeout_ms: how.timeout_ms, destination, user_data, out })
+    }
+
+    /// Makes a call whose result is its completions. This is the hot path: unless the program takes
+    /// a handle, it has neither a [`Call`] nor a canceller.
+    pub fn with_completions<T: Send + 'static>(
+        self,
+        call: Pending<'_, T>,
+        convert: impl FnOnce(Result<T>) -> Results + Send + 'static,
+    ) -> Result<()> {
+        self.start(call, false, |result| (convert(result), None))
+    }
+
+    fn with_value(self, call: Pending<'_, Value>) -> Result<()> {
+        self.start(call, true, |result| match result {
+            Ok(value) => (Results::One(Ok(Completion::default())), Some(value)),
+            Err(error) => (Results::One(Err(error)), None),
+        })
+    }
+
+    fn blocks(&self) -> bool {
+        matches!(self.destination, Destination::Nowhere) && !self.out.is_wanted()
+    }
+
+    fn start<T: Send + 'static>(
+        self,
+        mut pending: Pending<'_, T>,
+        has_getter: bool,
+        convert: impl FnOnce(Result<T>) -> (Results, Option<Value>) + Send + 'static,
+    ) -> Result<()> {
+        if self.timeout_ms != 0 {
+            pending = pending.timeout(boundary::duration(self.timeout_ms));
+        }
+        if self.blocks() {
+            callback::refuse_to_block("a call without a handle, a callback or a queue")?;
+            let result = pending.wait();
+            sanitizer::acquire();
+            return convert(result).0.check();
+        }
+        let Submission { destination, user_data, out, .. } = self;
+        let (mut call, mut lent, mut owned) = (None, None, None);
+        if has_getter || out.is_wanted() {
+            let canceller;
+            (pending, canceller) = pending.cancellable();
+            let call = call.insert(Arc::new(Call::new(canceller, user_data)));
+            // The completion has a handle of its own, so the program can free its one at any time.
+            if has_getter && !matches!(destination, Destination::Nowhere) {
+                lent = Some(Lent(handle::insert(call.clone())?));
+            }
+            if out.is_wanted() {
+                out.set(*owned.insert(handle::insert(call.clone())?));
+                sanitizer::release();
+            }
+        }
+        let is_slow = matches!(destination, Destination::Callback { is_quick: false, .. });
+        let complete = move |result| {
+            let (results, value) = convert(result);
+            if let Some(call) = call {
+                call.complete(results.clone(), value);
+            }
+            destination.deliver(user_data, Done { results, call: lent });
+        };
+        let submitted = match is_slow {
+            true => pending.on_complete(complete),
+            false => pending.on_complete_quick(complete),
+        };
+        if let (Err(_), Some(owned)) = (&submitted, owned) {
+            out.set(null_mut());
+            drop(handle::take(owned));
+        }
+        submitted
+    }
+}
+
+impl Destination {
+    fn deliver(self, user_data: UserPointer, done: Done) {
+        let callback = match self {
+            Destination::Nowhere => return,
+            Destination::Queue(reservation) => return reservation.deliver(user_data, done),
+            Destination::Callback { callback, .. } => callback,
+        };
+        let (mut arena, count) = (Arena::default(), done.results.as_slice().len());
+        let run = |completions| {
+            // SAFETY: the program declared the function for this, and the completions outlive it.
+            callback::run(|| unsafe { callback(user_data.get(), completions, count) })
+        };
+        let completions = done.describe(user_data, &mut arena);
+        match count {
+            1 => completions.for_each(|only| run([&raw const only].as_ptr())),
+            _ => run(PointerArray::new(completions.collect()).as_ptr()),
+        }
+    }
+}

@@ -1,0 +1,54 @@
+//! `libraft_experimental.h`: the catalog, the checkpoint store, supplied connections and stopped
+//! nodes.
+
+mod checkpoint_store;
+mod connector;
+mod factory;
+mod generated;
+mod stopped;
+
+pub use self::{checkpoint_store::*, factory::*, generated::*};
+use crate::base::{abandon, libraft_error, libraft_extension, libraft_group_options, libraft_node};
+use crate::boundary::{self, Out};
+use crate::handle;
+
+/// The catalog of a cluster, on one node: see THE CATALOG.
+pub struct libraft_catalog;
+
+/// Starts the catalog on a node, and from then on the groups that it gives this node. Returns at
+/// once, but the callbacks may run before that. A node has at most one catalog.
+///
+/// `options` are those of the catalog's own group, the same on all nodes: `initial_members` lists
+/// its voters. Any other node waits until it is added to that group, usually as a learner.
+#[no_mangle]
+pub unsafe extern "C" fn libraft_catalog_start(
+    node: *mut libraft_node,
+    options: *const libraft_group_options,
+    factory: *const libraft_group_factory,
+    catalog: *mut *mut libraft_catalog,
+    error: *mut *mut libraft_error,
+) -> i32 {
+    // SAFETY: the pointers are as the crate's contract says.
+    unsafe {
+        boundary::call(error, || {
+            // Before anything that can fail: `destroy` runs exactly once from here on.
+            let factory = ForeignFactory::adopt(factory)?;
+            let (out, options) = (Out::required(catalog, "catalog")?, boundary::read(options)?);
+            let catalog = handle::get(node)?.start_catalog(options, factory)?;
+            out.set(handle::insert(catalog.clone()).inspect_err(|_| abandon(&catalog.group()))?);
+            Ok(())
+        })
+    }
+}
+
+/// Frees the handle of a catalog. The catalog runs until its group is stopped or the node closes.
+#[no_mangle]
+pub unsafe extern "C" fn libraft_catalog_free(catalog: *mut libraft_catalog) {
+    handle::free(catalog, drop);
+}
+
+/// Frees the handle of a checkpoint store or a connector. A node that has it keeps using it.
+#[no_mangle]
+pub unsafe extern "C" fn libraft_extension_free(extension: *mut libraft_extension) {
+    handle::free(extension, drop);
+}

@@ -1,0 +1,430 @@
+// This file is generated from ffi/src and ffi/manual.
+// SPDX-License-Identifier: Apache-2.0
+//
+// EXPERIMENTAL: anything in this header may change or go in any release, so a program that uses it
+// must be compiled for the version that it runs with. The rules of libraft.h hold here too.
+//
+//
+// THE CATALOG
+//
+// A libraft_catalog is a group that every node runs. It records which other groups exist, and which
+// nodes have their replicas. Each node starts the groups that the catalog gives it, and deletes
+// those that it takes away, through the callbacks of a libraft_group_factory.
+//
+//   libraft_catalog_start          starts it on a node, and with it the node's groups
+//   libraft_catalog_create_group   creates a group, if a majority of its members runs
+//   libraft_node_group             gets a group of this node, to propose to it
+//   libraft_catalog_move_replica   moves a replica to another node
+//   libraft_catalog_delete_group   deletes a group and its data on all members
+//
+// Any node can make any call, if a majority of the catalog's voters runs. A call fails if it makes
+// no progress for `proposal_timeout_ms`; by default it has no other timeout. After an error with an
+// unknown outcome, the decision may be recorded, and the nodes then carry it out.
+//
+//
+// EXTENSIONS
+//
+//   libraft_checkpoint_store_open   keeps the older part of the log in the program's own database
+//   libraft_connector_open          opens connections through a proxy, a tunnel or a shared port
+//   libraft_node_accept             takes the other end of such a connection
+//
+// A forked child can open a node if it or its parent uses a checkpoint store.
+//
+//
+// STOPPED NODES
+//
+// The functions libraft_stopped_... inspect and repair the directory of a node that is not running.
+// They block, and take the options with which the node is opened. They never call its
+// `snapshot_storage`. If `cluster` or `node_id` is set, it must match the directory.
+//
+// They fail as libraft_node_open does, and with LIBRAFT_ERR_NOT_FOUND if the directory holds no
+// node. A repair fails with LIBRAFT_ERR_PERMISSION_DENIED if this process is root and the node ran
+// as another user.
+
+#ifndef LIBRAFT_EXPERIMENTAL_H
+#define LIBRAFT_EXPERIMENTAL_H
+
+#include "libraft.h"
+
+// The catalog of a cluster, on one node: see THE CATALOG.
+typedef struct libraft_catalog libraft_catalog;
+
+// Receives the result of the callback `first`: see libraft_lookup_set. Valid during that call.
+typedef struct libraft_lookup libraft_lookup;
+
+// A replica that is about to start. The callback `start` of a libraft_group_factory gives it its
+// options and its state machine, with libraft_replica_set.
+typedef struct libraft_replica libraft_replica;
+
+// What the catalog records of a group.
+typedef struct libraft_catalog_group {
+  size_t size;
+  // The group's id.
+  uint64_t group_id;
+  // Higher than that of any earlier group of the catalog, and less than 2^48.
+  uint64_t generation;
+  // The nodes that have its voters, or are to get them, in ascending order. Empty in `delete`.
+  const uint64_t *members;
+  size_t members_count;
+  // The nodes that keep their replicas until a move is complete.
+  const uint64_t *leaving;
+  size_t leaving_count;
+  // Why the last attempt to settle has failed; empty if none has. It is repeated.
+  const char *problem;
+  // The `data` with which it was created.
+  const char *data;
+  size_t data_len;
+  // Whether exactly `members` vote. False while the group forms, moves, or takes an emptied node
+  // back.
+  int32_t settled;
+  int32_t reserved0;
+} libraft_catalog_group;
+
+// A group that is to be created.
+typedef struct libraft_group_spec {
+  size_t size;
+  // Its id, which no other group of the cluster has, in the catalog or outside.
+  uint64_t group_id;
+  // The nodes of its voters. Each is a member of the catalog, and a majority must run.
+  const uint64_t *members;
+  size_t members_count;
+  // Application-defined bytes that every node can read, such as the kind of the group or its
+  // range of keys. At most 4 KiB. They never change.
+  const void *data;
+  size_t data_len;
+  // The version of its state machine from the first entry on. It rises later, as that of any
+  // group: see `machine_version` in `GroupOptions`.
+  uint64_t machine_version;
+} libraft_group_spec;
+
+// Supplies the options and the state machine of a group that is about to start on this node: after
+// its creation, a move, or a restart of the node. It calls libraft_replica_set.
+typedef int32_t (*libraft_group_start_callback)(void *user_data, libraft_request *request,
+                                                const struct libraft_catalog_group *group,
+                                                struct libraft_replica *replica);
+
+// Deletes the state of a group that was deleted or moved away, durably. Its state machine has been
+// destroyed, and its log and snapshots are gone. The id does not start on this node again until
+// this has succeeded.
+//
+// It is repeated after a crash, and also called if the group never started here. So a state that
+// does not exist is no error.
+typedef int32_t (*libraft_group_delete_callback)(void *user_data, libraft_request *request,
+                                                 const struct libraft_catalog_group *group);
+
+// Supplies the state machines of the groups that the catalog gives this node, and deletes their
+// states: a table of callbacks.
+//
+// Each call has a thread of the library, and may block. Up to 32 run at once, never two for one
+// group id. Closing the node waits for them.
+//
+// A callback returns LIBRAFT_OK, or any error code after libraft_request_set_message. It cannot
+// answer later. After an error the node fails its health check, and the call is repeated.
+typedef struct libraft_group_factory {
+  size_t size;
+  void *user_data;
+  // The state machines that `start` has supplied may outlive this call.
+  libraft_destroy_callback destroy;
+  // Required.
+  libraft_group_start_callback start;
+  // May be NULL if no state machine keeps anything outside the library.
+  libraft_group_delete_callback delete_state;
+} libraft_group_factory;
+
+// The keys from `start` on and below `end`, which is greater than `start`.
+typedef struct libraft_checkpoint_range {
+  size_t size;
+  // The smallest key in the range.
+  const uint8_t *start;
+  size_t start_len;
+  // The smallest key after the range.
+  const uint8_t *end;
+  size_t end_len;
+} libraft_checkpoint_range;
+
+// Finds the smallest key in `keys`, and passes it with its value to libraft_lookup_set. If there
+// is none, it returns LIBRAFT_OK without that call. It sees every batch whose `write` has
+// returned, and a concurrent batch either completely or not at all.
+typedef int32_t (*libraft_checkpoint_first_callback)(void *user_data, libraft_request *request,
+                                                     const struct libraft_checkpoint_range *keys,
+                                                     struct libraft_lookup *lookup);
+
+// A key and its value.
+typedef struct libraft_checkpoint_pair {
+  size_t size;
+  // The key.
+  const uint8_t *key;
+  size_t key_len;
+  // The value.
+  const uint8_t *value;
+  size_t value_len;
+} libraft_checkpoint_pair;
+
+// Applies one batch: deletes all keys in the `deleted` ranges, and then stores `puts`. The ranges
+// may overlap, and may cover gigabytes. The keys of `puts` ascend, and may exist.
+//
+// The batch is atomic, also if the call fails or the power does. A crash may lose batches that are
+// not synced, but if one survives, all earlier ones must survive too.
+typedef int32_t (*libraft_checkpoint_write_callback)(
+    void *user_data, libraft_request *request,
+    const struct libraft_checkpoint_range *const *deleted, size_t deleted_count,
+    const struct libraft_checkpoint_pair *const *puts, size_t puts_count);
+
+// Makes everything that `first` can see survive a power cut, including the batches of a process
+// that has crashed. The node then overwrites its only other copy.
+typedef int32_t (*libraft_checkpoint_sync_callback)(void *user_data, libraft_request *request);
+
+// A checkpoint store that the program implements: a table of callbacks for an ordered key-value
+// store. It holds the part of a node's log that has outlived the journal: votes, memberships, and
+// entries that are not compacted yet.
+//
+// The store is as important as the log directory, and belongs to it from the first start: it must
+// be empty then, and a node refuses any other store later. Nothing else may change its keys, so
+// keep it apart from the state machine's data, which a restore replaces. raftctl cannot open it:
+// offer the functions libraft_stopped_... to your operators.
+//
+// Keys have 1 to 32 bytes, and compare as with memcmp; a key sorts before its extensions. A value
+// is never empty. It has at most 64 KiB, except for one value per group, which grows with the
+// group's members and with the terms in its log. A batch usually has less than 5 MiB, and is
+// larger if it holds a large entry or thousands of groups. Arguments are valid until the callback
+// returns.
+//
+// Any thread may call any callback, and the callbacks may block. `first` may run on several
+// threads at once, also during `write` and `sync`. Those two run one at a time. The callbacks must
+// not call the node, and cannot answer later: LIBRAFT_PENDING is a failure.
+//
+// Each callback returns LIBRAFT_OK, or one of LIBRAFT_ERR_...; say why with
+// libraft_request_set_message. A running node tries again after a failed `first`, and after a
+// `write` that fails with LIBRAFT_ERR_RESOURCE_EXHAUSTED. It waits for a call without limit.
+// Meanwhile it is not healthy, and accepts entries until its journal is full. After
+// LIBRAFT_ERR_NO_SPACE from `write` it behaves as on a full disk. Any other error of `write` or
+// `sync` takes the node out of service. LIBRAFT_ERR_CORRUPTED from `first` means that data is
+// lost. An error that lasts while a node is being opened fails the opening.
+typedef struct libraft_checkpoint_callbacks {
+  size_t size;
+  void *user_data;
+  libraft_destroy_callback destroy;
+  // Required.
+  libraft_checkpoint_first_callback first;
+  // Required.
+  libraft_checkpoint_write_callback write;
+  // Required.
+  libraft_checkpoint_sync_callback sync;
+} libraft_checkpoint_callbacks;
+
+// Connects to the node `node_id`: sets `*descriptor` to a connected TCP or Unix stream socket, and
+// returns LIBRAFT_OK. `address` is the address that the node is listed with, or that it
+// advertises; the library does not resolve it. The next byte that is read from the socket must
+// come from that node. On Windows a descriptor is a SOCKET, cast to int.
+//
+// It runs on threads of the library, several at once, and at most four for one node. The call may
+// block, but needs a timeout of its own. The library gives up on it after an election timeout,
+// though not before two seconds, and closes a socket that comes later. Closing the node waits for
+// it for one second, so it may still run afterwards: free `user_data` only in `destroy`. After
+// LIBRAFT_OK the library owns the socket, and changes its options. After any other result it
+// ignores `*descriptor`. `request` and `address` are valid until the call returns. To fail, return
+// any error code, after libraft_request_set_message. The node then counts as unreachable, with the
+// message as the reason, and is dialed again later.
+typedef int32_t (*libraft_connect_callback)(void *user_data, libraft_request *request,
+                                            uint64_t node_id, const char *address, int *descriptor);
+
+// A group in the directory of a stopped node.
+typedef struct libraft_stopped_group {
+  size_t size;
+  // The group's id.
+  uint64_t group_id;
+  // The members, as far as this node knows them. Their progress is not known.
+  const libraft_member *const *members;
+  size_t members_count;
+  // Identifies the formation of the group.
+  const char *formation;
+  // How often the group was recovered from the loss of its majority.
+  uint64_t recoveries;
+  // The replica's current term.
+  uint64_t term;
+  // The last entry known to be committed. Later entries may be committed too.
+  uint64_t commit_index;
+  // The first entry in the log; `last_index` + 1 if the log is empty.
+  uint64_t first_index;
+  // The last entry in the log, or in the snapshot before it.
+  uint64_t last_index;
+  // The term of that entry.
+  uint64_t last_term;
+  // The index of the newest snapshot in the snapshot directory; 0 if there is none.
+  uint64_t snapshot_index;
+  // 1 if the state machine needs a snapshot to start, and the directory has none that the log
+  // continues. The state is then lost, unless the program has a `snapshot_storage`. Otherwise 0.
+  int32_t lacks_snapshot;
+  // 1 if the node waits to be added to the group.
+  int32_t waits_to_be_added;
+} libraft_stopped_group;
+
+// What a stopped node would find at its next start.
+typedef struct libraft_stopped_node {
+  size_t size;
+  // The name of the cluster.
+  const char *cluster;
+  // The node's id.
+  uint64_t node_id;
+  // Identifies the data directory.
+  const char *incarnation;
+  // Why the node does not start, if a member has reported its directory as rolled back or
+  // copied; otherwise empty.
+  const char *mark;
+  // The groups that the node holds, by ascending id.
+  const struct libraft_stopped_group *const *groups;
+  size_t groups_count;
+} libraft_stopped_node;
+
+#ifdef __cplusplus
+extern "C" {
+#endif // __cplusplus
+
+// Waits for a call, and gets its result: see CALLS.
+int32_t libraft_call_get_catalog_group(libraft_call *call,
+                                       const struct libraft_catalog_group **catalog_group,
+                                       libraft_error **error);
+
+// Waits for a call, and gets its result: see CALLS.
+int32_t libraft_call_get_catalog_groups(libraft_call *call,
+                                        const struct libraft_catalog_group *const **catalog_groups,
+                                        size_t *catalog_groups_count, libraft_error **error);
+
+// Creates a group, which begins empty. Completes when it has a leader, and runs on this node
+// if that is a member. Members that are down start it when they return.
+//
+// Fails with LIBRAFT_ERR_GROUP_EXISTS; LIBRAFT_ERR_UNKNOWN_MEMBER for a node outside the
+// catalog; LIBRAFT_ERR_UNREACHABLE if no majority of the members runs; LIBRAFT_ERR_NO_SPACE.
+// Result: libraft_call_get_catalog_group.
+int32_t libraft_catalog_create_group(struct libraft_catalog *catalog,
+                                     const struct libraft_group_spec *spec,
+                                     const libraft_call_options *how, libraft_call **call,
+                                     libraft_error **error);
+
+// Deletes a group and its data for good. Completes when every member that this node can reach
+// has deleted its replica. Backups stay. Fails with LIBRAFT_ERR_GROUP_NOT_FOUND.
+int32_t libraft_catalog_delete_group(struct libraft_catalog *catalog, uint64_t group_id,
+                                     const libraft_call_options *how, libraft_call **call,
+                                     libraft_error **error);
+
+// Frees the handle of a catalog. The catalog runs until its group is stopped or the node closes.
+void libraft_catalog_free(struct libraft_catalog *catalog);
+
+// The catalog's own group. Change its members to add a node to the cluster, or to remove one
+// that has no replicas.
+int32_t libraft_catalog_get_group(struct libraft_catalog *catalog, libraft_group **group,
+                                  libraft_error **error);
+
+// All groups of the catalog, sorted by id. The read is linearizable. Result:
+// libraft_call_get_catalog_groups.
+int32_t libraft_catalog_list_groups(struct libraft_catalog *catalog,
+                                    const libraft_call_options *how, libraft_call **call,
+                                    libraft_error **error);
+
+// Moves a group's replica. Completes when the new member has the state and votes, and the old
+// one is removed. To abandon a move that cannot complete, move the replica back.
+//
+// Fails with LIBRAFT_ERR_GROUP_NOT_FOUND, LIBRAFT_ERR_UNKNOWN_MEMBER or
+// LIBRAFT_ERR_MEMBERSHIP_INVALID; LIBRAFT_ERR_OVERWRITTEN if another call has undone the move.
+// Result: libraft_call_get_catalog_group.
+int32_t libraft_catalog_move_replica(struct libraft_catalog *catalog, uint64_t group_id,
+                                     uint64_t from_node, uint64_t to_node,
+                                     const libraft_call_options *how, libraft_call **call,
+                                     libraft_error **error);
+
+// Like libraft_catalog_move_replica, for any new set of members, also a larger or a smaller
+// one. Result: libraft_call_get_catalog_group.
+int32_t libraft_catalog_set_members(struct libraft_catalog *catalog, uint64_t group_id,
+                                    const uint64_t *members, size_t members_count,
+                                    const libraft_call_options *how, libraft_call **call,
+                                    libraft_error **error);
+
+// Starts the catalog on a node, and from then on the groups that it gives this node. Returns at
+// once, but the callbacks may run before that. A node has at most one catalog.
+//
+// `options` are those of the catalog's own group, the same on all nodes: `initial_members` lists
+// its voters. Any other node waits until it is added to that group, usually as a learner.
+int32_t libraft_catalog_start(libraft_node *node, const libraft_group_options *options,
+                              const struct libraft_group_factory *factory,
+                              struct libraft_catalog **catalog, libraft_error **error);
+
+// Completes when the catalog has caught up on this node, and has started the node's groups.
+// Fails with LIBRAFT_ERR_OPEN_FAILED if the factory has. The default timeout is 30 seconds.
+int32_t libraft_catalog_wait_ready(struct libraft_catalog *catalog, const libraft_call_options *how,
+                                   libraft_call **call, libraft_error **error);
+
+// Creates a checkpoint store from the program's callbacks, for `extensions` in
+// libraft_node_options.
+int32_t libraft_checkpoint_store_open(const struct libraft_checkpoint_callbacks *callbacks,
+                                      libraft_extension **store, libraft_error **error);
+
+// Creates a connector, which opens a node's connections to other nodes: for example through a
+// proxy, a tunnel, or the port of an HTTP server. The library runs TLS and its handshake over
+// them. See libraft_node_accept for the other end, and `docs/connections.md`. Pass it in
+// `extensions` of libraft_node_options, together with `credentials`.
+int32_t libraft_connector_open(libraft_connect_callback callback, void *user_data,
+                               libraft_destroy_callback destroy, libraft_extension **connector,
+                               libraft_error **error);
+
+// Frees the handle of a checkpoint store or a connector. A node that has it keeps using it.
+void libraft_extension_free(libraft_extension *extension);
+
+// Sets the key that the callback `first` has found, and its value. If this function fails, or is
+// called twice, `first` fails too.
+int32_t libraft_lookup_set(struct libraft_lookup *lookup, const void *key, size_t key_len,
+                           const void *value, size_t value_len, libraft_error **error);
+
+// Takes over a connection from another node that the program has accepted, for example on the port
+// of its HTTP server. `descriptor` is a connected TCP or Unix stream socket. `already_read` has
+// the bytes of that node that the program has read from it, at most 64 KiB. The peer is
+// authenticated later, like one that connects to `listen_address`. The node needs `credentials`.
+// The library owns the socket, and closes it if this function fails.
+int32_t libraft_node_accept(libraft_node *node, int descriptor, const void *already_read,
+                            size_t already_read_len, libraft_error **error);
+
+// Sets the options and the state machine of a replica, in place of any that were set before. The
+// options have the group's id, and neither `initial_members` nor `restore_from`. The replica
+// starts after the callback has returned LIBRAFT_OK.
+int32_t libraft_replica_set(struct libraft_replica *replica, const libraft_group_options *options,
+                            const libraft_state_machine *machine, libraft_error **error);
+
+// Deletes a stopped node's data of a group, as `raftctl forget-group` does. If the group has
+// formed, the node never forms it again, and can only join as a new member. The deletion is
+// durable when this returns.
+//
+// A group that has formed requires 1 as `force`; otherwise pass 0. That can lose acknowledged
+// writes: use it only if the node was removed from the group, or the group was recovered without
+// it.
+int32_t libraft_stopped_forget_group(const libraft_node_options *options, uint64_t group_id,
+                                     int32_t force, libraft_error **error);
+
+// Describes a stopped node and its groups, as `raftctl inspect` does. It writes neither to the
+// directories nor to the checkpoint store. Free `*node` with libraft_free.
+int32_t libraft_stopped_inspect(const libraft_node_options *options,
+                                const struct libraft_stopped_node **node, libraft_error **error);
+
+// Lets a stopped node start although its directory has a `mark`, as `raftctl lift-mark --force`
+// does. This can lose acknowledged writes, unless the member that caused the mark was wrong.
+int32_t libraft_stopped_lift_mark(const libraft_node_options *options, libraft_error **error);
+
+// Makes a stopped node the only member of a group that has permanently lost its majority, as
+// `raftctl recover` does. The change is durable when this returns.
+//
+// This can lose acknowledged writes: those that only other members have. It asks no question, so
+// show the operator the result of libraft_stopped_inspect first. Recover one node only: the one
+// with the highest `last_term`, and among those the highest `last_index`. The others are refused
+// until they have forgotten the group and were added again. A mark is lifted once every group of
+// the directory is recovered or forgotten.
+int32_t libraft_stopped_recover(const libraft_node_options *options, uint64_t group_id,
+                                libraft_error **error);
+
+// Reads and checks every entry of a stopped node, and every snapshot in its snapshot directory, as
+// `raftctl verify` does. It writes nothing. Fails with LIBRAFT_ERR_CORRUPTED, whose message has a
+// line for each damaged part.
+int32_t libraft_stopped_verify(const libraft_node_options *options, libraft_error **error);
+
+#ifdef __cplusplus
+}  // extern "C"
+#endif  // __cplusplus
+
+#endif  // LIBRAFT_EXPERIMENTAL_H
