@@ -43,7 +43,6 @@ int main(void)
         .cluster = "hello",
         .node_id = 1,
         .directory = "hello-data", /* created at the first start */
-        .listen_address = "127.0.0.1:0",
     };
     libraft_initial_member alone = {.size = sizeof alone, .node_id = 1, .address = "127.0.0.1:0"};
     libraft_group_options group_options = {
