@@ -1,12 +1,12 @@
 //! Converts entries for `apply`, and the results that it returns.
 
-use bytes::Bytes;
 use libraft::machine::AppliedEntry;
+use libraft::Bytes;
 use pyo3::prelude::*;
 use pyo3::types::{PyBytes, PyDict, PyFrozenSet, PyList, PySet, PyString};
 
-use crate::arguments::{bytes, type_name};
 use crate::error::wrong_type;
+use crate::value::{bytes, type_name};
 
 /// A log entry that the state machine must apply.
 ///
@@ -75,7 +75,7 @@ pub fn results(value: &Bound<'_, PyAny>, count: usize) -> PyResult<Vec<Bytes>> {
         list.iter().try_for_each(|result| push(&result))?;
     } else {
         let Some(results) = value.try_iter().ok().filter(|_| !is_one_value(value)) else {
-            return Err(wrong_type(py, &not_a_list(value)));
+            return Err(wrong_type(py, not_a_list(value)));
         };
         // Stop after one result too many, because a generator may be endless.
         results.into_iter().take(count + 1).try_for_each(|result| push(&result?))?;

@@ -1,238 +1,171 @@
 //! The future that a call returns. A program can await it, or block until it is done.
 
-use std::cell::Cell;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-use pyo3::exceptions::{PyStopIteration, PyTypeError};
+use libraft::{Canceller, Code, Error};
+use pyo3::exceptions::PyStopIteration;
 use pyo3::prelude::*;
-use pyo3::sync::PyOnceLock;
-use pyo3::types::PyBytes;
+use pyo3::{intern, IntoPyObjectExt};
 
-use crate::arguments::type_name;
-use crate::call::{Call, Listener};
-use crate::error::{invalid, new_exception, wrong_type, OrRaise};
-use crate::mailbox::{CompletionQueue, Mailbox};
+use crate::call::{Call, Success};
+use crate::dispatch::check_may_block;
+use crate::error::{invalid, OrRaise};
+use crate::mailbox::{Listener, Mailbox};
 
-/// A call whose result the program receives as a `libraft.Future`.
-pub struct Future(pub Arc<Call>);
-
-thread_local! {
-    /// The call of the next `NativeFuture` that is created on this thread. It is not an argument of
-    /// the constructor, so that programs cannot create futures.
-    static NEXT: Cell<Option<Arc<Call>>> = const { Cell::new(None) };
+/// The result of a call, which may still be in progress. Await it on any event loop, or call
+/// `result` on a thread that may block.
+///
+/// Cancelling a task that awaits it cancels the call. Only a proposal and `read_index` continue,
+/// and can be awaited again.
+#[pyclass(frozen, generic, weakref, module = "libraft")]
+pub struct Future {
+    pub call: Arc<Call>,
+    /// The node whose callbacks the call may wait for.
+    pub node: Option<u64>,
+    pub cancel: Cancel,
 }
 
-impl<'py> IntoPyObject<'py> for Future {
-    type Target = PyAny;
-    type Output = Bound<'py, PyAny>;
-    type Error = PyErr;
-
-    fn into_pyobject(self, py: Python<'py>) -> PyResult<Bound<'py, PyAny>> {
-        static CLASS: PyOnceLock<Py<PyAny>> = PyOnceLock::new();
-        let class = CLASS.import(py, "libraft.futures", "Future")?;
-        NEXT.set(Some(self.0));
-        class.call0()
-    }
-}
-
-/// The native base class of `libraft.Future`, beside `concurrent.futures.Future`. It implements
-/// everything that works without the attributes of the latter, which are costly.
-#[pyclass(frozen, subclass, generic, module = "libraft._libraft")]
-pub struct NativeFuture {
-    call: Arc<Call>,
+/// What `cancel` ends.
+pub enum Cancel {
+    Call(Canceller),
+    /// A proposal cannot be withdrawn, so it does without the cost of a canceller.
+    OnlyFuture,
+    Nothing,
 }
 
 #[pymethods]
-impl NativeFuture {
-    #[new]
-    fn new() -> PyResult<NativeFuture> {
-        let call = NEXT.take();
-        let call = call.ok_or_else(|| {
-            PyTypeError::new_err("a libraft.Future is what calls return; programs cannot make one")
-        })?;
-        Ok(NativeFuture { call })
+impl Future {
+    /// Blocks until the call is done, and returns its result or raises its error.
+    ///
+    /// Raises WaitTimeoutError after `timeout` seconds; the call continues. Fails with
+    /// Code.WOULD_DEADLOCK on a thread or an event loop that runs callbacks of the node.
+    #[pyo3(signature = (timeout = None))]
+    fn result<'py>(&self, py: Python<'py>, timeout: Option<f64>) -> PyResult<Bound<'py, PyAny>> {
+        self.wait(py, timeout)?;
+        self.call.result(py)
     }
 
-    /// Replaces `concurrent.futures.Future.__init__`, which would create the costly attributes.
-    fn __init__(&self) {}
+    /// Blocks as `result` does, but returns the error, or None if the call succeeded.
+    #[pyo3(signature = (timeout = None))]
+    fn exception(&self, py: Python<'_>, timeout: Option<f64>) -> PyResult<Option<Py<PyAny>>> {
+        self.wait(py, timeout)?;
+        self.call.error().map(|error| Ok(self.call.report(py, error)?.unbind())).transpose()
+    }
 
     /// Whether the call has completed, successfully or not.
     fn done(&self) -> bool {
         self.call.is_done()
     }
 
-    /// Returns the call's result, or raises its error. Blocks until the call is done; other threads
-    /// continue.
-    ///
-    /// Raises WaitTimeoutError after `timeout` seconds; the call continues. Fails with
-    /// Code.WOULD_DEADLOCK in a callback of a state machine, because the call may be waiting for
-    /// that callback.
-    #[pyo3(signature = (timeout=None), text_signature = "($self, timeout=None)")]
-    pub fn result<'py>(
-        &self,
-        py: Python<'py>,
-        timeout: Option<&Bound<'py, PyAny>>,
-    ) -> PyResult<Bound<'py, PyAny>> {
-        self.call.wait(py, seconds(timeout)?)?;
-        self.call.result(py)
-    }
-
-    /// Blocks as `result` does, but returns the error, or None if the call succeeded.
-    #[pyo3(signature = (timeout=None), text_signature = "($self, timeout=None)")]
-    fn exception<'py>(
-        &self,
-        py: Python<'py>,
-        timeout: Option<&Bound<'py, PyAny>>,
-    ) -> PyResult<Option<Bound<'py, PyAny>>> {
-        self.call.wait(py, seconds(timeout)?)?;
-        match self.call.outcome() {
-            Some(Err(error)) => {
-                self.call.mark_raised(error);
-                new_exception(py, error).map(Some)
-            }
-            _ => Ok(None),
+    /// Fails the call with Code.CANCELLED unless it is done, and returns `cancelled()`. A write may
+    /// still take effect.
+    pub fn cancel(&self) -> bool {
+        match &self.cancel {
+            _ if !self.call.process.is_current() => return false,
+            Cancel::Nothing => return false,
+            Cancel::Call(canceller) => canceller.cancel(),
+            Cancel::OnlyFuture => {}
         }
+        // Also overtakes a result that is on its way, so the future is done in any case.
+        self.call.complete(Err(Error::unknown(Code::Cancelled, "the call was cancelled")));
+        self.cancelled()
     }
 
-    /// Returns False: a call cannot be cancelled, and a proposal may still be applied.
-    ///
-    /// To stop waiting, cancel the task that awaits the future.
-    fn cancel(&self) -> bool {
-        false
-    }
-
-    /// Always False: see `cancel`.
+    /// Whether the call was cancelled.
     fn cancelled(&self) -> bool {
-        false
+        self.call.error().is_some_and(|error| error.code == Code::Cancelled)
     }
 
-    /// Whether the call is still in progress.
-    fn running(&self) -> bool {
-        !self.call.is_done()
+    /// Calls `callback` with this future when it is done: on the running event loop, or without one
+    /// on a thread that all futures share.
+    fn add_done_callback(this: &Bound<'_, Future>, callback: Py<PyAny>) -> PyResult<()> {
+        this.get().call.process.check().or_raise(this.py())?;
+        let add = imported!(this.py(), "libraft._futures", "add_done_callback")?;
+        add.call1((this, callback)).map(drop)
     }
 
-    /// Calls `callback`, without arguments, on the running event loop when the call is done.
-    fn _notify_loop(&self, event_loop: &Bound<'_, PyAny>, callback: Py<PyAny>) -> PyResult<()> {
-        self.call.process.check().or_raise(event_loop.py())?;
-        let mailbox = Mailbox::of(event_loop)?;
-        self.call.notify(event_loop.py(), mailbox, Listener::Callback(callback));
-        Ok(())
+    /// Removes a callback that is not due yet, and returns how often it had been added.
+    fn remove_done_callback(&self, callback: &Bound<'_, PyAny>) -> PyResult<usize> {
+        self.call.process.check().or_raise(callback.py())?;
+        Ok(self.call.remove_waiters(|listener| match listener {
+            Listener::Callback { key, .. } => callback.eq(key).unwrap_or(false),
+            Listener::Awaiting(_) => false,
+        }))
     }
 
-    /// Puts `callback` into `queue` when the call is done.
-    fn _notify_queue(&self, queue: &Bound<'_, CompletionQueue>, callback: Py<PyAny>) {
-        self.call.notify(queue.py(), queue.get().0.clone(), Listener::Callback(callback));
+    /// A `concurrent.futures.Future` with the same result, for `wait` and `as_completed` there.
+    fn as_concurrent<'py>(this: &Bound<'py, Future>) -> PyResult<Bound<'py, PyAny>> {
+        this.get().call.process.check().or_raise(this.py())?;
+        imported!(this.py(), "libraft._futures", "as_concurrent")?.call1((this,))
     }
 
-    /// The result and the error, one of which is None. Does not mark the error as raised.
-    fn _outcome<'py>(&self, py: Python<'py>) -> PyResult<[Bound<'py, PyAny>; 2]> {
-        let none = py.None().into_bound(py);
-        match self.call.outcome() {
-            Some(Ok(value)) => Ok([value.to_python(py, None)?, none]),
-            Some(Err(error)) => Ok([none, new_exception(py, error)?]),
-            None => Err(invalid(py, "the call is not done yet")),
+    fn _notify(&self, py: Python<'_>, mailbox: &Mailbox, function: Py<PyAny>, key: Py<PyAny>) {
+        self.call.notify(py, mailbox.clone(), Listener::Callback { function, key });
+    }
+
+    #[staticmethod]
+    fn _completed() -> Future {
+        let call = Arc::new(Call::default());
+        call.complete(Ok(Success::Nothing));
+        Future { call, node: None, cancel: Cancel::Nothing }
+    }
+
+    /// The same call, in a future that does not cancel it.
+    fn _shielded(&self) -> Future {
+        Future { call: self.call.clone(), node: self.node, cancel: Cancel::Nothing }
+    }
+
+    fn __await__<'py>(this: &Bound<'py, Future>) -> PyResult<Bound<'py, PyAny>> {
+        let (py, Future { call, cancel, .. }) = (this.py(), this.get());
+        call.process.check().or_raise(py)?;
+        if call.is_done() {
+            return Ready(call.result(py)?.unbind()).into_bound_py_any(py);
         }
-    }
-
-    /// Fails with Code.FORKED in a forked child, where waiting for a lock might never end.
-    fn _check_process(&self, py: Python<'_>) -> PyResult<()> {
-        self.call.process.check().or_raise(py)
-    }
-
-    fn __await__<'py>(&self, py: Python<'py>) -> PyResult<Bound<'py, PyAny>> {
-        static RUNNING_LOOP: PyOnceLock<Py<PyAny>> = PyOnceLock::new();
-        self.call.process.check().or_raise(py)?;
-        if self.call.is_done() {
-            let value = self.call.result(py)?.unbind();
-            return Ok(Bound::new(py, Ready { value })?.into_any());
+        let event_loop = imported!(py, "asyncio", "get_running_loop")?.call0()?;
+        let waiter = event_loop.call_method0(intern!(py, "create_future"))?;
+        call.notify(py, Mailbox::of(&event_loop)?, Listener::Awaiting(waiter.clone().unbind()));
+        if let Cancel::Call(_) = cancel {
+            return imported!(py, "libraft._futures", "await_or_cancel")?.call1((this, waiter));
         }
-        let event_loop = RUNNING_LOOP.import(py, "asyncio", "get_running_loop")?.call0()?;
-        let future = event_loop.call_method0(pyo3::intern!(py, "create_future"))?;
-        let mailbox = Mailbox::of(&event_loop)?;
-        self.call.notify(py, mailbox, Listener::Awaiting(future.clone().unbind()));
-        future.call_method0(pyo3::intern!(py, "__await__"))
+        waiter.call_method0(intern!(py, "__await__"))
     }
 
     fn __repr__(&self) -> &'static str {
-        match self.call.outcome() {
-            None => "<libraft.Future pending>",
-            Some(Ok(_)) => "<libraft.Future done>",
-            Some(Err(_)) => "<libraft.Future failed>",
+        match (self.call.is_done(), self.call.error()) {
+            (false, _) => "<libraft.Future pending>",
+            (true, None) => "<libraft.Future done>",
+            (true, Some(_)) => "<libraft.Future failed>",
         }
     }
 }
 
-/// Converts a timeout in seconds. None, or more than a `Duration` can hold, means no limit.
-pub fn seconds(timeout: Option<&Bound<'_, PyAny>>) -> PyResult<Option<Duration>> {
-    timeout.map_or(Ok(None), |value| duration(value, "timeout"))
-}
-
-/// Converts a number of seconds. Returns None if a `Duration` cannot hold it.
-pub fn duration(value: &Bound<'_, PyAny>, what: &str) -> PyResult<Option<Duration>> {
-    let Ok(seconds) = value.extract::<f64>() else {
-        let message = format!("{what} must be a number of seconds, not {}", type_name(value));
-        return Err(wrong_type(value.py(), &message));
-    };
-    if seconds.is_nan() {
-        return Err(invalid(value.py(), format!("{what} is not a number")));
+impl Future {
+    fn wait(&self, py: Python<'_>, timeout: Option<f64>) -> PyResult<()> {
+        self.call.process.check().or_raise(py)?;
+        if timeout.is_some_and(f64::is_nan) {
+            return Err(invalid(py, "`timeout` is not a number"));
+        }
+        if self.call.is_done() {
+            return Ok(());
+        }
+        check_may_block(py, self.node)?;
+        let timeout = timeout.and_then(|it| Duration::try_from_secs_f64(it.max(0.0)).ok());
+        self.call.wait(py, timeout.and_then(|timeout| Instant::now().checked_add(timeout)))
     }
-    Ok(Duration::try_from_secs_f64(seconds.max(0.0)).ok())
 }
 
-/// An awaitable that already has its value.
+/// The iterator of an `await` that need not suspend.
 #[pyclass(frozen)]
-pub struct Ready {
-    pub value: Py<PyAny>,
-}
+struct Ready(Py<PyAny>);
 
 #[pymethods]
 impl Ready {
-    fn __await__(this: Py<Ready>) -> Py<Ready> {
-        this
-    }
-
     fn __iter__(this: Py<Ready>) -> Py<Ready> {
         this
     }
 
     fn __next__(&self, py: Python<'_>) -> PyResult<()> {
-        Err(PyStopIteration::new_err((self.value.clone_ref(py),)))
-    }
-}
-
-/// The result of a proposal that was applied.
-#[pyclass(frozen, module = "libraft")]
-pub struct Completion(libraft::Completion);
-
-impl Completion {
-    pub fn new(completion: &libraft::Completion) -> Completion {
-        Completion(completion.clone())
-    }
-}
-
-#[pymethods]
-impl Completion {
-    /// The entry's index in the log.
-    #[getter]
-    fn index(&self) -> u64 {
-        self.0.index
-    }
-
-    /// The entry's term.
-    #[getter]
-    fn term(&self) -> u64 {
-        self.0.term
-    }
-
-    /// What this node's state machine returned for the entry.
-    #[getter]
-    fn result<'py>(&self, py: Python<'py>) -> Bound<'py, PyBytes> {
-        PyBytes::new(py, &self.0.result)
-    }
-
-    fn __repr__(&self, py: Python<'_>) -> PyResult<String> {
-        let result = self.result(py).repr()?.to_string();
-        Ok(format!("Completion(index={}, term={}, result={result})", self.0.index, self.0.term))
+        Err(PyStopIteration::new_err((self.0.clone_ref(py),)))
     }
 }

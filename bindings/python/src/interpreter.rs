@@ -11,9 +11,6 @@ use std::time::Duration;
 use libraft::fork::fork_generation;
 use libraft::{Code, Error};
 use pyo3::prelude::*;
-use pyo3::sync::critical_section::with_critical_section;
-use pyo3::sync::PyOnceLock;
-use pyo3::types::{PyList, PyTuple};
 
 /// Set when the interpreter is about to end: no library thread may enter it any more.
 static ENDED: AtomicBool = AtomicBool::new(false);
@@ -27,18 +24,11 @@ pub fn attach<R>(body: impl FnOnce(Python<'_>) -> R) -> R {
 /// Runs `body` attached to the interpreter, on any thread. None if the interpreter is already
 /// ending.
 pub fn try_attach<R>(body: impl FnOnce(Python<'_>) -> R) -> Option<R> {
-    if ENDED.load(Ordering::Acquire) {
+    if has_ended() {
         return None;
     }
     freeze_at_exit();
     Python::try_attach(body)
-}
-
-/// Runs `body` while no other thread runs one. As under the global interpreter lock, which this
-/// replaces in a free-threaded build, others may run when `body` calls Python or detaches.
-pub fn exclusively<R>(py: Python<'_>, body: impl FnOnce() -> R) -> R {
-    static LOCK: PyOnceLock<Py<PyList>> = PyOnceLock::new();
-    with_critical_section(LOCK.get_or_init(py, || PyList::empty(py).unbind()).bind(py), body)
 }
 
 /// Keeps all library threads out of the interpreter from now on.
@@ -46,13 +36,8 @@ pub fn keep_out() {
     ENDED.store(true, Ordering::Release);
 }
 
-/// Calls the program's code. Every callback goes through here.
-pub fn call<'py>(
-    callable: &Bound<'py, PyAny>,
-    arguments: &Bound<'py, PyTuple>,
-) -> PyResult<Bound<'py, PyAny>> {
-    freeze_at_exit();
-    callable.call1(arguments)
+pub fn has_ended() -> bool {
+    ENDED.load(Ordering::Acquire)
 }
 
 pub trait Detached {
@@ -72,7 +57,7 @@ impl Detached for Python<'_> {
 /// uses the library is made to sleep forever instead, as it does from version 3.14 on.
 pub fn freeze_at_exit() {
     extern "C" fn on_exit(_: *mut ()) {
-        if ENDED.load(Ordering::Acquire) {
+        if has_ended() {
             freeze()
         }
     }
@@ -103,7 +88,7 @@ impl Process {
 
     /// Fails with `Forked` in any other process.
     pub fn check(self) -> Result<(), Error> {
-        // Every method of an object begins here.
+        // Every method of a future begins here.
         freeze_at_exit();
         if self.is_current() {
             return Ok(());

@@ -1,59 +1,60 @@
 //! libraft for Python: the native half, `libraft._libraft`.
 //!
-//! Programs use `python/libraft/`. It re-exports the classes from here, and adds those that are
-//! easier to write in Python: base classes, errors and statuses. `_libraft.pyi` describes this
-//! module for editors and type checkers.
+//! It converts values, delivers results, and calls the program. The public classes are generated
+//! Python, in `python/libraft/calls.py`. `_libraft.pyi` describes this module for type checkers.
 
 use std::ffi::OsString;
 use std::path::PathBuf;
+use std::sync::LazyLock;
+use std::time::{Duration, Instant};
 
+use libraft_shared::calls::Runtime;
+use pyo3::exceptions::PyImportError;
+use pyo3::ffi;
 use pyo3::prelude::*;
 
-use crate::error::OrRaise;
+use crate::handle::Handle;
+use crate::interpreter::Detached;
 
-mod arguments;
-mod awaited;
-mod backup;
+/// An attribute of a Python module, which is looked up once.
+macro_rules! imported {
+    ($py:expr, $module:literal, $name:literal) => {{
+        static FOUND: pyo3::sync::PyOnceLock<Py<PyAny>> = pyo3::sync::PyOnceLock::new();
+        FOUND.import($py, $module, $name)
+    }};
+}
+
 mod call;
-mod catalog;
-mod change;
+mod callback;
 mod connector;
+mod dispatch;
 mod entry;
 mod error;
-mod event;
-mod factory;
 mod future;
 mod group;
-mod interface;
+mod handle;
 mod interpreter;
-mod item;
-mod lease;
-mod lifecycle;
 mod log;
 mod machine;
 mod mailbox;
 mod node;
-mod request;
 mod snapshot;
-mod started;
 mod storage;
-mod store;
-mod txn;
-mod wait;
-mod watch;
+mod value;
 
-/// The version of the library.
-#[pyfunction]
-fn version() -> &'static str {
-    env!("CARGO_PKG_VERSION")
-}
+static RUNTIME: LazyLock<Runtime> = LazyLock::new(Runtime::create);
 
-/// Generates a new cluster key.
-///
-/// Give the same key to all nodes of a cluster, in the option `cluster_key`, and keep it secret.
+/// Closes all nodes and stores, and keeps the library's threads out of the interpreter afterwards.
 #[pyfunction]
-fn generate_cluster_key(py: Python<'_>) -> PyResult<String> {
-    libraft::generate_cluster_key().or_raise(py)
+fn close_all(py: Python<'_>, log_timeout_s: u64) {
+    let deadline = Instant::now() + Duration::from_secs(log_timeout_s);
+    // Running callbacks need the interpreter to finish.
+    py.detached(|| {
+        RUNTIME.begin_exit();
+        RUNTIME.wait_for_exit();
+        log::finish(deadline);
+        interpreter::keep_out();
+    });
 }
 
 /// Runs the command `raftctl`, and returns its exit code.
@@ -64,34 +65,35 @@ fn run_raftctl(script: PathBuf, arguments: Vec<OsString>) -> u8 {
 
 #[pymodule(gil_used = false)]
 fn _libraft(module: &Bound<'_, PyModule>) -> PyResult<()> {
-    module.add_function(wrap_pyfunction!(version, module)?)?;
-    module.add_function(wrap_pyfunction!(generate_cluster_key, module)?)?;
+    // SAFETY: this thread is attached, so it has an interpreter.
+    if unsafe { ffi::PyInterpreterState_GetID(ffi::PyInterpreterState_Get()) } != 0 {
+        let message = "libraft does not support loading in subinterpreters: use the main one";
+        return Err(PyImportError::new_err(message));
+    }
+    module.add("RUNTIME", Handle::of(*RUNTIME))?;
+    module.add("DEFAULT", module.py().Ellipsis())?;
+    module.add_function(wrap_pyfunction!(close_all, module)?)?;
     module.add_function(wrap_pyfunction!(run_raftctl, module)?)?;
-    module.add_function(wrap_pyfunction!(lifecycle::close_all_at_exit, module)?)?;
-    module.add_function(wrap_pyfunction!(backup::find_backup, module)?)?;
-    module.add_function(wrap_pyfunction!(backup::remove_backup, module)?)?;
-    module.add_function(wrap_pyfunction!(backup::list_backups, module)?)?;
-    module.add_function(wrap_pyfunction!(backup::prune_backups, module)?)?;
-    module.add_function(wrap_pyfunction!(call::check_may_block, module)?)?;
-    module.add_class::<node::Node>()?;
-    module.add_class::<group::Group>()?;
-    module.add_class::<catalog::Catalog>()?;
-    module.add_class::<future::NativeFuture>()?;
-    module.add_class::<mailbox::CompletionQueue>()?;
+    module.add_function(wrap_pyfunction!(dispatch::call, module)?)?;
+    module.add_function(wrap_pyfunction!(dispatch::submit, module)?)?;
+    module.add_function(wrap_pyfunction!(dispatch::block, module)?)?;
+    module.add_function(wrap_pyfunction!(dispatch::run, module)?)?;
+    module.add_function(wrap_pyfunction!(dispatch::check_may_block, module)?)?;
+    module.add_function(wrap_pyfunction!(node::start_group, module)?)?;
+    module.add_function(wrap_pyfunction!(node::start_catalog, module)?)?;
+    module.add_function(wrap_pyfunction!(connector::accept, module)?)?;
+    module.add_function(wrap_pyfunction!(connector::wrap_connector, module)?)?;
+    module.add_function(wrap_pyfunction!(storage::wrap_storage, module)?)?;
+    module.add_function(wrap_pyfunction!(storage::is_storage_call_cancelled, module)?)?;
+    module.add_class::<Handle>()?;
+    module.add_class::<group::NativeGroup>()?;
+    module.add_class::<group::Completion>()?;
     module.add_class::<entry::Entry>()?;
-    module.add_class::<future::Completion>()?;
-    module.add_class::<event::EventQueue>()?;
+    module.add_class::<future::Future>()?;
+    module.add_class::<mailbox::Mailbox>()?;
+    module.add_class::<callback::NativeReply>()?;
     module.add_class::<snapshot::NativeWriter>()?;
-    module.add_class::<awaited::AwaitedCalls>()?;
     module.add_class::<snapshot::NativeReader>()?;
-    module.add_class::<storage::NativeStorage>()?;
-    module.add_class::<store::NativeStore>()?;
-    module.add_class::<txn::KeyRange>()?;
-    module.add_class::<txn::Compare>()?;
-    module.add_class::<txn::Operation>()?;
-    module.add_class::<wait::NativeWait>()?;
-    module.add_class::<watch::NativeWatch>()?;
-    module.add_class::<lease::NativeLease>()?;
-    module.add_class::<lease::NativeLock>()?;
-    Ok(())
+    // Nothing imports `*` from here, and the stub would have to repeat the list.
+    module.delattr("__all__")
 }

@@ -8,13 +8,11 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use libraft::lock::Mutex;
-use libraft::logging::LogLevel;
+use libraft::logging::{LogLevel, LogRecord};
 use libraft::os::process::{with_signals_blocked, SignalMask};
 use libraft::process_local::ProcessLocal;
 use libraft_shared::LogQueue;
 use pyo3::prelude::*;
-use pyo3::sync::PyOnceLock;
-use pyo3::types::PyTuple;
 
 use crate::interpreter;
 
@@ -29,7 +27,7 @@ enum State {
     Finished,
 }
 
-/// Starts to receive log records when the first node is opened. Later calls do nothing.
+/// Starts to receive log records. Later calls do nothing.
 pub fn start() {
     let mut state = STATE.get().lock();
     if !matches!(*state, State::NotStarted) {
@@ -43,11 +41,7 @@ pub fn start() {
         let _running = running;
         while records.wait() {
             let taken = records.take();
-            interpreter::attach(|py| {
-                for record in &taken {
-                    emit(py, record.level, record.target, record.line, &record.message);
-                }
-            });
+            interpreter::attach(|py| taken.iter().for_each(|record| emit(py, record)));
         }
     };
     let thread = std::thread::Builder::new().name("libraft-log".to_string());
@@ -71,17 +65,9 @@ pub fn finish(deadline: Instant) {
     }
 }
 
-/// Logs a warning of the binding itself, on this thread.
-pub fn warn(message: &str) {
-    interpreter::try_attach(|py| emit(py, LogLevel::Warn, "libraft", 0, message));
-}
-
-fn emit(py: Python<'_>, level: LogLevel, target: &str, line: u32, message: &str) {
-    static EMIT: PyOnceLock<Py<PyAny>> = PyOnceLock::new();
-    let emitted = EMIT.import(py, "libraft.log", "emit").and_then(|emit| {
-        let arguments = (level as i32, target, line, message);
-        interpreter::call(emit, arguments.into_pyobject(py)?.cast::<PyTuple>()?)
-    });
+fn emit(py: Python<'_>, record: &LogRecord) {
+    let arguments = (record.level as i32, record.target, record.line, &record.message);
+    let emitted = imported!(py, "libraft._log", "emit").and_then(|emit| emit.call1(arguments));
     if let Err(error) = emitted {
         error.write_unraisable(py, None);
     }

@@ -2,18 +2,18 @@
 //! objects of them.
 
 use std::io::{self, Read, Write};
+use std::path::PathBuf;
 
 use libraft::cancellation::Cancellation;
 use libraft::folder;
 use libraft::lock::Mutex;
 use libraft::machine::{SnapshotInfo, SnapshotReader, SnapshotWriter};
-use pyo3::exceptions::{PyOSError, PyValueError};
+use pyo3::exceptions::PyValueError;
 use pyo3::prelude::*;
 use pyo3::types::PyBytes;
 
-use crate::arguments::{bytes, path};
-use crate::awaited::{AwaitedCalls, Guarded};
 use crate::interpreter::Detached;
+use crate::value::{bytes, read};
 
 /// How much memory a read reserves before it is known how many bytes there are.
 const READ_BYTES: usize = 1 << 20;
@@ -24,17 +24,13 @@ pub struct NativeWriter {
     cancellation: Cancellation,
     /// A copy, because an event loop must not wait for the writer while `awrite` uses it.
     is_comparison: bool,
-    writer: Mutex<Guarded<Box<dyn SnapshotWriter>>>,
+    writer: Mutex<Box<dyn SnapshotWriter>>,
 }
 
 impl NativeWriter {
-    pub fn new(
-        writer: Box<dyn SnapshotWriter>,
-        cancellation: Cancellation,
-        calls: &AwaitedCalls,
-    ) -> NativeWriter {
+    pub fn new(writer: Box<dyn SnapshotWriter>, cancellation: Cancellation) -> NativeWriter {
         let is_comparison = writer.is_comparison();
-        NativeWriter { cancellation, is_comparison, writer: Mutex::new(calls.guard(writer)) }
+        NativeWriter { cancellation, is_comparison, writer: Mutex::new(writer) }
     }
 }
 
@@ -45,8 +41,7 @@ impl NativeWriter {
         let data = bytes(data, "data")?;
         let data = data.as_bytes();
         // Release the interpreter meanwhile, because this may wait for the disk.
-        py.detached(|| self.writer.lock().write_all(data))
-            .map_err(|error| raised(error, &self.cancellation))?;
+        py.detached(|| self.writer.lock().write_all(data)).map_err(raised)?;
         Ok(data.len())
     }
 
@@ -62,9 +57,8 @@ impl NativeWriter {
 
     /// Writes all files and folders in a folder.
     fn write_folder(&self, py: Python<'_>, folder: &Bound<'_, PyAny>) -> PyResult<()> {
-        let folder = path(folder, "`path`")?;
-        py.detached(|| folder::write_folder(&mut *self.writer.lock(), &folder))
-            .map_err(|error| raised(error, &self.cancellation))
+        let folder: PathBuf = read(folder, "path")?;
+        py.detached(|| folder::write_folder(&mut *self.writer.lock(), &folder)).map_err(raised)
     }
 }
 
@@ -73,16 +67,12 @@ impl NativeWriter {
 pub struct NativeReader {
     cancellation: Cancellation,
     info: SnapshotInfo,
-    reader: Mutex<Guarded<SnapshotReader>>,
+    reader: Mutex<SnapshotReader>,
 }
 
 impl NativeReader {
-    pub fn new(
-        reader: SnapshotReader,
-        cancellation: Cancellation,
-        calls: &AwaitedCalls,
-    ) -> NativeReader {
-        NativeReader { cancellation, info: reader.info(), reader: Mutex::new(calls.guard(reader)) }
+    pub fn new(reader: SnapshotReader, cancellation: Cancellation) -> NativeReader {
+        NativeReader { cancellation, info: reader.info(), reader: Mutex::new(reader) }
     }
 }
 
@@ -97,14 +87,13 @@ impl NativeReader {
             let mut data = Vec::with_capacity(size.min(READ_BYTES));
             reader.by_ref().take(size as u64).read_to_end(&mut data).map(|_| data)
         });
-        Ok(PyBytes::new(py, &read.map_err(|error| raised(error, &self.cancellation))?))
+        Ok(PyBytes::new(py, &read.map_err(raised)?))
     }
 
     /// Creates a folder with what `write_folder` wrote.
     fn read_folder(&self, py: Python<'_>, folder: &Bound<'_, PyAny>) -> PyResult<()> {
-        let folder = path(folder, "`path`")?;
-        py.detached(|| folder::read_folder(&mut *self.reader.lock(), &folder))
-            .map_err(|error| raised(error, &self.cancellation))
+        let folder: PathBuf = read(folder, "path")?;
+        py.detached(|| folder::read_folder(&mut *self.reader.lock(), &folder)).map_err(raised)
     }
 
     /// Whether the restore was cancelled.
@@ -118,18 +107,9 @@ impl NativeReader {
     }
 }
 
-fn raised(error: io::Error, cancellation: &Cancellation) -> PyErr {
-    match error.kind() {
-        io::ErrorKind::BrokenPipe if cancellation.is_cancelled() => PyValueError::new_err(
-            "the snapshot is closed: it was cancelled, or the callback that it was handed to has \
-             answered",
-        ),
-        // The library has taken the reader or writer back.
-        io::ErrorKind::BrokenPipe => PyValueError::new_err(
-            "the snapshot is closed: the callback that it was handed to has answered",
-        ),
-        // A `TimeoutError` would suggest that the callback has abandoned a thread.
-        io::ErrorKind::TimedOut => PyOSError::new_err(error.to_string()),
-        _ => error.into(),
+fn raised(error: io::Error) -> PyErr {
+    if error.kind() != io::ErrorKind::BrokenPipe {
+        return error.into();
     }
+    PyValueError::new_err("the snapshot is closed: it was cancelled, or its callback has answered")
 }

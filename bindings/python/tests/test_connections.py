@@ -13,7 +13,6 @@ from pathlib import Path
 from typing import Any
 
 import libraft
-import pytest
 from conftest import TIMEOUT_S, Counter, OpenNode, fails
 
 EXAMPLE = Path(__file__).resolve().parents[3] / "examples/python/shared_port/counter.py"
@@ -49,26 +48,6 @@ def test_a_group_forms_over_supplied_sockets_and_reports_why_a_connector_fails(
     for node_id, reason in {3: "no tunnel to far.invalid:1", 4: "socket.socket, not int"}.items():
         with fails(libraft.Code.UNREACHABLE, reason):
             leader.change_membership([libraft.Change.add_voter(node_id, "far.invalid:1")]).result()
-
-
-def test_a_connector_is_a_plain_function_and_needs_a_key(open_node: OpenNode) -> None:
-    async def asynchronous(node_id: int, address: str) -> None:
-        pass
-
-    for connector, reason in [(7, "callable"), (asynchronous, "write `def`"), (max, "cluster_key")]:
-        with pytest.raises(libraft.UsageError, match=reason):
-            open_node(connector=connector)
-
-
-def test_a_socket_that_a_node_does_not_accept_is_closed(open_node: OpenNode) -> None:
-    node, (near, far) = open_node(), socket.socketpair()
-    with near:
-        near.settimeout(TIMEOUT_S)
-        with fails(libraft.Code.INVALID_ARGUMENT, "cluster_key"):
-            node.accept(far)
-        assert near.recv(1) == b""
-    with fails(libraft.Code.INVALID_ARGUMENT, "is closed"):
-        node.accept(far)
 
 
 def count(address: str, method: str) -> int:

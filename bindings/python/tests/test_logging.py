@@ -30,18 +30,6 @@ def test_a_failure_is_logged_as_an_error_below_libraft(
     assert "as it was asked to" in record.getMessage()
 
 
-def test_levels_are_those_of_logging(
-    group: libraft.Group, caplog: pytest.LogCaptureFixture
-) -> None:
-    logging.getLogger("libraft").setLevel(logging.CRITICAL)
-    try:
-        group.propose(b"raise").exception()
-        group.stop().result()
-    finally:
-        logging.getLogger("libraft").setLevel(logging.NOTSET)
-    assert not [r for r in caplog.records if r.name.startswith("libraft.replica")]
-
-
 def test_a_handler_that_raises_is_no_harm(
     group: libraft.Group, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -115,7 +115,7 @@ with Cluster(start, directory=".") as cluster:
     asyncio.run(cluster[1].apropose("kept"))
     cluster.wait_ready()
     taken = [cluster[node_id].group.take_snapshot() for node_id in cluster.node_ids]
-    concurrent.futures.wait(taken)
+    concurrent.futures.wait([future.as_concurrent() for future in taken])
     cluster.empty(3)
     cluster.start(3)
     with cluster[3].read() as connection:

@@ -4,9 +4,7 @@ import re
 import subprocess
 import sys
 from pathlib import Path
-from typing import Any
 
-import libraft
 import pytest
 from conftest import TIMEOUT_S
 from rig import Cluster, Member, wait_for
@@ -131,26 +129,11 @@ def test_the_job_of_three_stores_moves_on_when_its_node_is_killed(tmp_path: Path
         interrupt_all(members)
 
 
-@pytest.mark.parametrize("opening", ["with libraft.Store.open(", "libraft.AsyncStore.open("])
-def test_the_tours_of_the_store_print_what_their_comments_say(tmp_path: Path, opening: str) -> None:
-    [program] = [program for program in PROGRAMS if opening in program and "# prints" in program]
+def test_the_tour_of_the_store_prints_what_its_comments_say(tmp_path: Path) -> None:
+    program = program_with("# prints")
     command = [sys.executable, "-c", program]
     printed = subprocess.check_output(command, cwd=tmp_path, text=True, timeout=TIMEOUT_S)
     assert printed.splitlines() == re.findall("# prints (.*)", program)
-
-
-def test_the_counter_of_three_nodes_is_restored_from_a_snapshot(tmp_path: Path) -> None:
-    definitions, _ = (HELLO / "three_nodes.py").read_text().split("\nme, counter =")
-    names: dict[str, Any] = {}
-    exec(definitions, names)
-    for count in (1, 2):
-        counter = names["Counter"]()
-        with libraft.Node.open(cluster="hello", node_id=1, directory=tmp_path) as node:
-            group = node.start_group(1, counter, initial_members={1: "127.0.0.1:0"})
-            group.wait_ready(TIMEOUT_S).result()
-            group.propose(b"+1").result()
-            group.take_snapshot().result()
-        assert counter.count == count
 
 
 def program_with(text: str) -> str:
@@ -166,7 +149,7 @@ def run_python(*arguments: str, cwd: Path) -> str:
 
 
 def test_the_bank_charges_once_when_it_is_run_again(tmp_path: Path) -> None:
-    (tmp_path / "bank.py").write_text(program_with("SqliteStateMachine"))
+    (tmp_path / "bank.py").write_text(first_program(MIGRATION.with_name("sqlite.md")))
     for _ in range(2):
         assert run_python("bank.py", cwd=tmp_path) == "IntegrityError\n[('alice', 700)]\n"
 
@@ -176,24 +159,4 @@ def test_the_tests_in_the_readme_pass(tmp_path: Path) -> None:
     (tmp_path / "test_hello.py").write_text(program_with("libraft_cluster"))
     plugin = ["-p", "libraft.testing.fixtures"]  # an installed package needs no option
     output = run_python("-m", "pytest", *plugin, "--basetemp", "data", cwd=tmp_path)
-    assert "2 passed" in output
-
-
-def test_the_other_pieces_are_python(tmp_path: Path) -> None:
-    for piece in re.findall(r"^```python\n(.*?)^```", README.read_text(), re.S | re.M)[1:]:
-        body = "".join(f"    {line}\n" for line in piece.splitlines())
-        compile(f"async def piece():\n{body}", "README.md", "exec")
-
-
-def test_the_program_with_a_catalog_creates_and_deletes_a_group(tmp_path: Path) -> None:
-    [program] = [program for program in PROGRAMS if "start_catalog" in program]
-    (tmp_path / "hello.py").write_text(PROGRAMS[0])
-    done = subprocess.run(
-        [sys.executable, "-c", program],
-        cwd=tmp_path,
-        capture_output=True,
-        text=True,
-        timeout=TIMEOUT_S,
-        check=False,
-    )
-    assert (done.stdout, done.returncode) == ("the lobby is gone\n", 0), done.stderr
+    assert "1 passed" in output

@@ -92,7 +92,7 @@ def test_cancelling_a_loop_over_a_watch_ends_its_wait(store: Store) -> None:
     async def main() -> None:
         store.put("a", "")
         following = asyncio.create_task(follow())
-        changes = asyncio.create_task(AsyncStore(store).changes("b", after=1))
+        changes = asyncio.ensure_future(AsyncStore(store).changes("b", after=1))
         await until("the waits", lambda: store.status().watchers == 2)
         following.cancel()
         changes.cancel()
@@ -100,3 +100,14 @@ def test_cancelling_a_loop_over_a_watch_ends_its_wait(store: Store) -> None:
 
     asyncio.run(main())
     assert seen == [b"a"]
+
+
+def test_a_wait_for_a_loss_that_times_out_does_not_end_the_future(store: Store) -> None:
+    async def main() -> None:
+        async with AsyncStore(store).lock("job") as lock:
+            with pytest.raises(asyncio.TimeoutError):
+                await asyncio.wait_for(lock.lost, 0.01)
+            assert not lock.lost.done()
+        await lock.lost
+
+    asyncio.run(main())

@@ -42,7 +42,7 @@ def run(program: str, directory: Path) -> str:
         timeout=3 * TIMEOUT_S,
         check=False,
     )
-    assert (done.returncode, done.stderr) == (0, ""), done.stdout
+    assert (done.returncode, done.stderr) == (0, ""), done.stderr
     return done.stdout
 
 

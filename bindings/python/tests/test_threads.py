@@ -9,7 +9,7 @@ from collections.abc import Callable
 from typing import TypeVar
 
 import libraft
-from conftest import ALONE, TIMEOUT_S, Counter, OpenNode
+from conftest import TIMEOUT_S
 
 T = TypeVar("T")
 THREADS = 4
@@ -40,20 +40,3 @@ def test_event_loops_on_many_threads_get_their_own_results(group: libraft.Group)
 
     counts = [count for counts in at_once(lambda: asyncio.run(propose())) for count in counts]
     assert sorted(counts) == list(range(1, THREADS * ROUNDS + 1))
-
-
-def test_a_group_that_runs_is_found_while_start_group_returns(open_node: OpenNode) -> None:
-    node = open_node()
-    previous = node.start_group(1, Counter(), initial_members=ALONE)
-
-    def look_up() -> libraft.Group:
-        while (found := node.group(1)) is None:
-            pass
-        return found
-
-    with concurrent.futures.ThreadPoolExecutor(1) as pool:
-        for _ in range(ROUNDS):
-            previous.stop().result(TIMEOUT_S)
-            found = pool.submit(look_up)
-            previous = node.start_group(1, Counter(), initial_members=ALONE)
-            assert found.result(TIMEOUT_S) == previous

@@ -49,7 +49,7 @@ def test_the_package_passes_the_strict_type_check() -> None:
 def test_its_users_pass_the_strict_type_check(folder: str) -> None:
     files = [str(file) for file in sorted((TOP / folder).glob("*.py"))]
     assert files
-    check("mypy", "--strict", *files, path=f"{TOP / folder}:{TOP}/tests")
+    check("mypy", "--strict", *files, path=f"{TOP / folder}:{TOP}/tests/rig")
 
 
 def test_mistakes_are_found_by_the_type_check(tmp_path: Path) -> None:

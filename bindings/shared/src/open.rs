@@ -49,6 +49,10 @@ pub fn next_number() -> u64 {
 }
 
 impl Open {
+    pub fn number(&self) -> u64 {
+        self.key.1
+    }
+
     pub fn register(runtime: u64, resource: Resource) -> Result<Arc<Open>> {
         let (mut registry, key) = (REGISTRY.get().0.lock(), (runtime, next_number()));
         if registry.ended_runtimes.contains(&runtime) {

@@ -1,28 +1,26 @@
+# Generated from Rust by `make generate`. Do not edit: see docs/interface.md.
+
 """libraft: a program becomes a member of a Raft cluster.
 
-For keys, locks and watches, open a Store or an AsyncStore: see `libraft.store`.
+For keys, locks and watches, open a Store or an AsyncStore. For a state of your own, open a Node,
+start a Group on it with your StateMachine, and propose entries.
 
-For a state of your own, open a Node, start a Group on it with your StateMachine, and propose
-entries. A call that takes time returns a Future: await it, or call its `result()`.
-
-    with libraft.Node.open(cluster="hello", node_id=1, directory="data") as node:
-        group = node.start_group(1, machine, initial_members={1: "127.0.0.1:0"})
-        group.wait_ready().result()
-        print(group.propose(b"hello").result())
+Times are seconds, unless a name ends in `_ms`. Every call that takes time has a `timeout`, and
+None means no limit. Every method may be called from any thread.
 """
 
-import atexit as _atexit
-import time as _time
-
-# This import must come first: it raises a clear error on unsupported interpreters.
-from libraft import _support as _support  # isort: skip
-from libraft._libraft import (
+from libraft import store as store
+from libraft._libraft import Completion, Entry, Future
+from libraft.calls import (
+    AsyncStore,
     Catalog,
-    Completion,
-    Entry,
+    Change,
+    Compare,
+    Events,
     Group,
     Node,
-    close_all_at_exit,
+    Operation,
+    Store,
     find_backup,
     generate_cluster_key,
     list_backups,
@@ -30,12 +28,8 @@ from libraft._libraft import (
     remove_backup,
     version,
 )
-from libraft.backup import ArchivedBackup, Backup, BackupList
-from libraft.catalog import CatalogGroup, GroupFactory
-from libraft.codes import Code, Leader, Outcome
-from libraft.credentials import Certificate, ClusterKey
+from libraft.catalog import GroupFactory
 from libraft.errors import Error
-from libraft.events import Event, EventKind
 from libraft.exceptions import (
     ArgumentTypeError,
     ClosedError,
@@ -48,18 +42,27 @@ from libraft.exceptions import (
     UsageError,
     WaitTimeoutError,
 )
-from libraft.futures import Future
-from libraft.futures import finish as _finish_callbacks
-from libraft.health import Health
-from libraft.listener import Events
 from libraft.machine import ConcurrentStateMachine, OnDiskStateMachine, StateMachine
-from libraft.membership import Change
+from libraft.records import (
+    ArchivedBackup,
+    Backup,
+    BackupList,
+    CatalogGroup,
+    Code,
+    GroupEvent,
+    GroupEventKind,
+    GroupStatus,
+    Health,
+    Leader,
+    Member,
+    MemberRole,
+    NodeStatus,
+    Outcome,
+    Role,
+)
 from libraft.snapshot import SnapshotInfo, SnapshotReader, SnapshotWriter
-from libraft.status import GroupStatus, Member, MemberRole, NodeStatus, Role
 from libraft.storage import DirectoryStorage, Storage
-from libraft.store import AsyncStore, Compare, Operation, Store
 
-__version__ = version()
 __all__ = [
     "ArchivedBackup",
     "ArgumentTypeError",
@@ -68,10 +71,8 @@ __all__ = [
     "BackupList",
     "Catalog",
     "CatalogGroup",
-    "Certificate",
     "Change",
     "ClosedError",
-    "ClusterKey",
     "Code",
     "Compare",
     "Completion",
@@ -79,11 +80,11 @@ __all__ = [
     "DirectoryStorage",
     "Entry",
     "Error",
-    "Event",
-    "EventKind",
     "Events",
     "Future",
     "Group",
+    "GroupEvent",
+    "GroupEventKind",
     "GroupFactory",
     "GroupStatus",
     "Health",
@@ -118,13 +119,7 @@ __all__ = [
     "version",
 ]
 
-# How long callbacks that are running may take when the program ends.
-_GRACE_AT_EXIT_S = 3.0
+__version__ = version()
 
-
-@_atexit.register
-def _close_at_exit() -> None:
-    """Closes all nodes and stores: no library thread may enter the interpreter after its end."""
-    deadline = _time.monotonic() + _GRACE_AT_EXIT_S
-    close_all_at_exit()
-    _finish_callbacks(deadline - _time.monotonic())
+Event = GroupEvent
+EventKind = GroupEventKind

@@ -4,7 +4,7 @@ import functools
 import traceback
 from typing import Any
 
-from libraft.codes import Code, Leader, Outcome
+from libraft.records import Code, Leader, Outcome
 
 
 class Error(Exception):

@@ -3,8 +3,11 @@
 Derive a class from the kind you need, and pass an instance to `Node.start_group`. Callbacks run on
 the library's threads, one at a time. Callbacks that are coroutines run on the event loop that
 `start_group` was called on. An exception in a callback stops the group on this node, and every call
-then raises it. Only a failed `save_snapshot` does not stop the group. Neither does cancelling all
-tasks at shutdown: a callback then gets three seconds to finish.
+then raises it. Only a failed `save_snapshot` does not stop the group. A cancelled task counts as
+a failure too, but `close` does not raise it.
+
+A callback must end only when all of its work has ended. If a coroutine of an on-disk state machine
+fails and stops its group, the group runs on this node again only after a restart of the process.
 
 In a coroutine, use `await writer.awrite(data)` and `await reader.aread(size)`: `write` and `read`
 block the event loop.
@@ -40,8 +43,8 @@ class _AnyStateMachine(abc.ABC):
         """Replaces the whole state with the one that `save_snapshot` wrote, here or on another
         node.
 
-        After a crash, or an error of `reader`, it is called again. So all of its work must have
-        ended before it raises.
+        After a crash it is called again. So is a plain `def` after an error of `reader`: all of its
+        work must have ended before it raises.
         """
 
     def destroy(self) -> None:
@@ -109,7 +112,3 @@ class OnDiskStateMachine(ConcurrentStateMachine[Prepared]):
         requested. Not called when the group stops. After the next start, `open` returns the index
         of the durable state, and the entries after it are applied again.
         """
-
-
-# The native half tests the classes in this order.
-KINDS = (OnDiskStateMachine, ConcurrentStateMachine, StateMachine)

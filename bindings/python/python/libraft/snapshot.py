@@ -2,8 +2,6 @@
 
 import asyncio
 import concurrent.futures
-import contextlib
-import functools
 import gc
 import io
 import os
@@ -13,17 +11,57 @@ from collections.abc import Callable, Coroutine
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, TypeVar
 
+from libraft._libraft import NativeReader, NativeWriter
+from libraft._values import invalid
+
 if TYPE_CHECKING:
     from _typeshed import ReadableBuffer, WriteableBuffer
 
-    from libraft._libraft import AwaitedCalls, NativeReader, NativeWriter
-
 _Result = TypeVar("_Result")
-# How often an awaitable call checks whether its snapshot was cancelled.
-_CHECK_INTERVAL_S = 0.1
 
 
-class SnapshotWriter(io.RawIOBase):
+class _Stream(io.RawIOBase):
+    """A call that is forgotten or interrupted leaves a gap, so its callback must not succeed."""
+
+    _was_used = False
+    # The awaitable call that has not been awaited to a successful end.
+    _unfinished: str | None = None
+    _problem: str | None = None
+
+    def _admit(self, name: str) -> None:
+        self._was_used = True
+        if self._unfinished or self._problem:
+            self._fail(f"{name}() was called")
+
+    def _finish(self) -> None:
+        """Called when the callback has returned."""
+        if self._unfinished or self._problem:
+            self._fail("the callback returned")
+
+    def _fail(self, event: str) -> None:
+        self._problem = self._problem or (
+            f"{event} before {self._unfinished}() had finished, so a part of the snapshot may be "
+            "missing: await each call, and let the callback fail if one does"
+        )
+        raise invalid(self._problem)
+
+    def _awaitable(
+        self, name: str, blocking: Callable[[], _Result]
+    ) -> Coroutine[Any, Any, _Result]:
+        """Not a coroutine itself: the call must count even if it is never awaited."""
+
+        async def call() -> _Result:
+            result = await asyncio.wrap_future(_on_thread(blocking))
+            self._unfinished = None
+            return result
+
+        self._admit(name)
+        self._unfinished = name
+        call.__qualname__ = name  # for Python's warning that it was never awaited
+        return call()
+
+
+class SnapshotWriter(_Stream):
     """A file object to write a snapshot to. Any thread may use it until the callback has ended.
 
     For many small writes, wrap it in an `io.BufferedWriter`; for text, in an `io.TextIOWrapper`.
@@ -34,21 +72,19 @@ class SnapshotWriter(io.RawIOBase):
     `write` and `write_folder` block. In an `async def`, await `awrite` and `awrite_folder` instead.
     """
 
-    def __init__(self, native: "NativeWriter", calls: "AwaitedCalls") -> None:
+    def __init__(self, native: NativeWriter) -> None:
         super().__init__()
+        self._is_wrapped = False
         self._native = native
-        self._calls = calls
 
     def writable(self) -> bool:
         """True."""
-        # The wrappers of `io` ask this first. The reference keeps the garbage collector from
-        # closing this writer before them.
-        self._calls.flush_with(functools.partial(_close_forgotten_wrappers, self))
+        self._is_wrapped = True  # the wrappers of `io` ask this first
         return True
 
     def write(self, data: "ReadableBuffer", /) -> int:
         """Writes all of `data`, and returns its length in bytes."""
-        self._calls.admit("write")
+        self._admit("write")
         return self._native.write(data)
 
     def awrite(self, data: "ReadableBuffer", /) -> Coroutine[Any, Any, int]:
@@ -56,12 +92,12 @@ class SnapshotWriter(io.RawIOBase):
 
         Await it before the next call, and before the callback returns. Otherwise the save fails,
         as it does if this call fails or its task is cancelled. A call that is made too early raises
-        UsageError. If the snapshot is cancelled, the call raises ValueError within 0.1 s.
+        UsageError. If the snapshot is cancelled, the call raises ValueError.
 
         `data` may be changed at once. Each call starts a thread, so pass about 1 MiB at a time.
         """
         unchanging = data if isinstance(data, bytes) else memoryview(data).tobytes()
-        return _awaitable(self, "awrite", lambda: self._native.write(unchanging))
+        return self._awaitable("awrite", lambda: self._native.write(unchanging))
 
     @property
     def is_comparison(self) -> bool:
@@ -89,18 +125,18 @@ class SnapshotWriter(io.RawIOBase):
 
         Raises OSError if a file cannot be read, or is a link or another special file.
         """
-        self._calls.admit("write_folder")
+        self._admit("write_folder")
         self._native.write_folder(path)
 
     def awrite_folder(self, path: "str | os.PathLike[str]") -> Coroutine[Any, Any, None]:
         """Like `write_folder`, but awaitable. The rules of `awrite` apply."""
-        return _awaitable(self, "awrite_folder", lambda: self._native.write_folder(path))
+        return self._awaitable("awrite_folder", lambda: self._native.write_folder(path))
 
-
-def _close_forgotten_wrappers(writer: SnapshotWriter) -> None:
-    """A wrapper closes its writer when it is destroyed, but a reference cycle delays that."""
-    if not writer.closed:
-        _close_wrappers(writer)
+    def _finish(self) -> None:
+        # A wrapper closes its writer when it is destroyed, but a reference cycle delays that.
+        if self._is_wrapped and not self.closed:
+            _close_wrappers(self)
+        super()._finish()
 
 
 def _close_wrappers(stream: io.IOBase) -> None:
@@ -126,7 +162,7 @@ class SnapshotInfo:
     """The length of the state."""
 
 
-class SnapshotReader(io.RawIOBase):
+class SnapshotReader(_Stream):
     """A file object to read a snapshot from. Any thread may use it until the callback has ended.
 
     `read(n)` returns n bytes unless the snapshot ends first. For many small reads, wrap it in an
@@ -135,10 +171,9 @@ class SnapshotReader(io.RawIOBase):
     `read` and `read_folder` block. In an `async def`, await `aread` and `aread_folder` instead.
     """
 
-    def __init__(self, native: "NativeReader", calls: "AwaitedCalls") -> None:
+    def __init__(self, native: NativeReader) -> None:
         super().__init__()
         self._native = native
-        self._calls = calls
 
     @property
     def info(self) -> SnapshotInfo:
@@ -160,7 +195,7 @@ class SnapshotReader(io.RawIOBase):
 
     def readinto(self, buffer: "WriteableBuffer", /) -> int:
         """Fills `buffer`, and returns the number of bytes read, which is smaller at the end."""
-        self._calls.admit("read")
+        self._admit("read")
         with memoryview(buffer) as view, view.cast("B") as target:
             data = self._native.read(len(target))
             target[: len(data)] = data
@@ -170,7 +205,7 @@ class SnapshotReader(io.RawIOBase):
         """Reads `size` bytes, or the rest of the snapshot if that is less or if `size` is -1."""
         if size is None or size < 0:
             return self.readall()
-        self._calls.admit("read")
+        self._admit("read")
         return self._native.read(size)
 
     def aread(self, size: int = -1, /) -> Coroutine[Any, Any, bytes]:
@@ -178,12 +213,12 @@ class SnapshotReader(io.RawIOBase):
 
         Await it before the next call, and before the callback returns. Otherwise the restore fails,
         as it does if this call fails or its task is cancelled. A call that is made too early raises
-        UsageError. If the restore is cancelled, the call raises ValueError within 0.1 s.
+        UsageError. If the restore is cancelled, the call raises ValueError.
 
         Each call starts a thread, so read about 1 MiB at a time.
         """
         size = sys.maxsize if size < 0 else size
-        return _awaitable(self, "aread", lambda: self._native.read(size))
+        return self._awaitable("aread", lambda: self._native.read(size))
 
     def read_folder(self, path: "str | os.PathLike[str]") -> None:
         """Creates the folder `path` with what `write_folder` wrote. It is durable on return.
@@ -193,84 +228,12 @@ class SnapshotReader(io.RawIOBase):
 
         Raises OSError if a file cannot be written, or if no folder was written at this position.
         """
-        self._calls.admit("read_folder")
+        self._admit("read_folder")
         self._native.read_folder(path)
 
     def aread_folder(self, path: "str | os.PathLike[str]") -> Coroutine[Any, Any, None]:
-        """Like `read_folder`, but awaitable. The rules of `aread` apply.
-
-        If the restore is cancelled, it raises only when it has stopped writing to the folder. If
-        its task is cancelled, it may still write one more piece.
-        """
-        return _awaitable(self, "aread_folder", lambda: self._native.read_folder(path), _to_its_end)
-
-
-async def _unless_cancelled(
-    stream: SnapshotWriter | SnapshotReader, running: "concurrent.futures.Future[_Result]"
-) -> _Result:
-    """A blocking call sees its cancellation only once the storage or the network has answered.
-
-    It changes no state, so unlike the future of `wrap_future`, this wait may be abandoned.
-    """
-    loop, may_continue = asyncio.get_running_loop(), asyncio.Event()
-
-    def notify(_: object) -> None:
-        with contextlib.suppress(RuntimeError):  # the event loop has closed
-            loop.call_soon_threadsafe(may_continue.set)
-
-    running.add_done_callback(notify)
-    # Always suspend, so that a callback that does not await the call fails every time.
-    await asyncio.sleep(0)
-    while not running.done() and not stream.cancelled:
-        timer = loop.call_later(_CHECK_INTERVAL_S, may_continue.set)
-        await may_continue.wait()
-        may_continue.clear()
-        timer.cancel()
-    return _result(stream, running)
-
-
-async def _to_its_end(
-    stream: SnapshotReader, running: "concurrent.futures.Future[_Result]"
-) -> _Result:
-    """For a call that changes files."""
-    future = asyncio.wrap_future(running)
-    try:
-        # Unlike a plain `await`, this always suspends.
-        await asyncio.wait([future])
-    finally:
-        future.cancel()
-    return _result(stream, running)
-
-
-def _result(
-    stream: SnapshotWriter | SnapshotReader, running: "concurrent.futures.Future[_Result]"
-) -> _Result:
-    if stream.cancelled:
-        raise ValueError("the snapshot was cancelled: its group has stopped or its node closes")
-    return running.result()
-
-
-def _awaitable(
-    stream: SnapshotWriter | SnapshotReader,
-    name: str,
-    blocking: Callable[[], _Result],
-    wait: Callable[..., Coroutine[Any, Any, _Result]] = _unless_cancelled,
-) -> Coroutine[Any, Any, _Result]:
-    """Not a coroutine itself: the call must count as pending even if it is never awaited."""
-    calls = stream._calls
-
-    async def call() -> _Result:
-        try:
-            result = await wait(stream, _on_thread(blocking))
-        except BaseException as error:
-            calls.end(repr(error))
-            raise
-        calls.end(None)
-        return result
-
-    calls.begin(name)
-    call.__qualname__ = name  # for Python's warning that it was never awaited
-    return call()
+        """Like `read_folder`, but awaitable. The rules of `aread` apply."""
+        return self._awaitable("aread_folder", lambda: self._native.read_folder(path))
 
 
 def _on_thread(blocking: Callable[[], _Result]) -> "concurrent.futures.Future[_Result]":

@@ -7,8 +7,9 @@ To keep them in a database or a bucket, derive a class from `Storage`, and pass 
 import abc
 import os
 from collections.abc import Iterable
+from typing import cast
 
-from libraft._libraft import NativeStorage
+from libraft._libraft import Handle, call, is_storage_call_cancelled, run
 
 
 class Storage(abc.ABC):
@@ -58,7 +59,7 @@ class Storage(abc.ABC):
         That happens when the call has timed out, or the node has closed. A method that waits or
         retries should poll this, and raise.
         """
-        return NativeStorage.is_call_cancelled()
+        return is_storage_call_cancelled()
 
 
 class DirectoryStorage(Storage):
@@ -68,24 +69,32 @@ class DirectoryStorage(Storage):
     """
 
     def __init__(self, path: "str | os.PathLike[str]") -> None:
-        self._native = NativeStorage.open_directory(path)
+        self._path = os.path.abspath(path)
+        self._handles: dict[int, Handle] = {}
+        self._handle()
+
+    def _handle(self) -> Handle:
+        """A forked child opens the directory again: its parent's storage may be locked forever."""
+        if (process := os.getpid()) not in self._handles:
+            self._handles.setdefault(process, call("Storage.open_directory", self._path))
+        return self._handles[process]
 
     def put(self, name: str, data: bytes) -> None:
         """Stores an object. Fails with Code.NO_SPACE if the disk is full."""
-        self._native.put(name, data)
+        run("Storage.put", None, self._handle(), name, data)
 
     def get(self, name: str) -> bytes | None:
         """Returns an object, or None if there is no such object."""
-        return self._native.get(name)
+        return cast(bytes | None, run("Storage.get", None, self._handle(), name))
 
     def remove(self, name: str) -> None:
         """Removes an object. Does nothing if there is no such object."""
-        self._native.remove(name)
+        run("Storage.remove", None, self._handle(), name)
 
     def list(self, prefix: str) -> Iterable[str]:
         """Returns the names of all objects that begin with `prefix`."""
-        return self._native.list(prefix)
+        return cast(Iterable[str], run("Storage.list", None, self._handle(), prefix))
 
     def sync(self) -> None:
         """Makes all earlier puts and removals durable."""
-        self._native.sync()
+        run("Storage.sync", None, self._handle())

@@ -126,6 +126,15 @@ impl Group {
         self.open.failures.report(self.group_id(), error);
     }
 
+    pub fn failures(&self) -> crate::Failures {
+        self.open.failures.clone()
+    }
+
+    /// See [`Node::number`](super::Node::number).
+    pub fn node_number(&self) -> u64 {
+        self.open.number()
+    }
+
     fn reporting<'a, T: Send + 'static, U: Send + 'static>(
         &self,
         call: Pending<'a, T>,

@@ -157,6 +157,11 @@ impl Node {
         &self.inner
     }
 
+    /// Identifies this opening of the node within the process.
+    pub fn number(&self) -> u64 {
+        self.open.number()
+    }
+
     pub fn failures(&self) -> Failures {
         self.open.failures.clone()
     }

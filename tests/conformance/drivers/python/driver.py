@@ -18,7 +18,7 @@ from typing import Any, TypeVar
 import ledger
 import libraft
 import stores
-from words import Arguments, addresses, number, numbers, text, to_hex, unhex
+from words import Arguments, addresses, number, numbers, seconds, text, to_hex, unhex
 
 LINE_BYTES_MAX = 1 << 27
 T = TypeVar("T")
@@ -174,7 +174,9 @@ async def close(arguments: Arguments) -> str:
 
 
 async def propose(arguments: Arguments) -> str:
-    future = group_of(arguments).group.propose(unhex(arguments["data"]))
+    future = group_of(arguments).group.propose(
+        unhex(arguments["data"]), **seconds(arguments, "timeout")
+    )
     done = await waited(future, arguments)
     return f"index={done.index} term={done.term} result={to_hex(done.result)}"
 
@@ -266,7 +268,8 @@ async def transfer_leadership(arguments: Arguments) -> str:
 
 
 async def take_snapshot(arguments: Arguments) -> str:
-    index = await waited(group_of(arguments).group.take_snapshot(), arguments)
+    future = group_of(arguments).group.take_snapshot(**seconds(arguments, "timeout"))
+    index = await waited(future, arguments)
     return f"index={index}"
 
 
@@ -289,8 +292,8 @@ async def print_events(place: str, happened: libraft.Events) -> None:
         print_line(f"! event {place} kind={event.kind}{details(event)}")
 
 
-def details(event: libraft.Event) -> str:
-    kind = libraft.EventKind
+def details(event: libraft.GroupEvent) -> str:
+    kind = libraft.GroupEventKind
     if event.kind == kind.ROLE:
         return f" role={event.role} term={event.term}"
     if event.kind == kind.LEADER:
@@ -362,14 +365,15 @@ async def misuse(arguments: Arguments) -> str:
     # Typed as Any, because a type checker would refuse the calls below.
     open_any: Any = libraft.Node.open
     propose_any: Any = group.propose
-    options = {"cluster": "misuse", "node_id": 9, "directory": directory}
+    options: dict[str, Any] = {"cluster": "misuse", "node_id": 9, "directory": directory}
     mistakes: dict[str, Callable[[], Any]] = {
         "wrong_type": lambda: propose_any(5),
         "null": lambda: propose_any(None),
         "null_in_batch": lambda: group.propose_batch([b"good", None]),  # type: ignore[list-item]
         "null_option": lambda: open_any(**{**options, "cluster": None}),
         "wrong_option_type": lambda: open_any(**options, tick_ms="fast"),
-        "unknown_option": lambda: open_any(**options, speed=1),
+        # For `Node.open`, Python itself refuses an unknown keyword.
+        "unknown_option": lambda: libraft.Store.open(**options, speed=1),
         "not_utf8": lambda: open_any(**{**options, "cluster": "\ud800"}),
         "negative": lambda: node.node.start_group(
             99, ledger.Memory(), initial_members={}, proposal_bytes_max=-1

@@ -7,7 +7,7 @@ from typing import Any
 import libraft
 from libraft import AsyncStore, Compare, Operation
 from libraft.store import AsyncLease, AsyncLock, AsyncWatch, Item, Page
-from words import Arguments, addresses, number, numbers, text, to_hex, unhex
+from words import Arguments, addresses, number, numbers, seconds, text, to_hex, unhex
 
 Command = Callable[[Arguments], Awaitable[str]]
 COMMANDS: dict[str, Command] = {}
@@ -39,11 +39,6 @@ def data(arguments: Arguments, *names: str) -> dict[str, Any]:
 
 def key_range(arguments: Arguments) -> dict[str, Any]:
     return data(arguments, "key", "prefix", "start", "end")
-
-
-def seconds(arguments: Arguments, *names: str) -> dict[str, Any]:
-    given = numbers(arguments, *(f"{name}_ms" for name in names))
-    return {name.removesuffix("_ms"): ms / 1000 for name, ms in given.items()}
 
 
 def listed(arguments: Arguments, name: str) -> list[list[str]]:
@@ -122,12 +117,13 @@ async def store_close(arguments: Arguments) -> str:
 @command
 async def store_put(arguments: Arguments) -> str:
     given = data(arguments, "key", "value", "idempotency_key") | numbers(arguments, "lease")
+    given |= seconds(arguments, "timeout")
     return f"revision={await store_of(arguments).put(**given)}"
 
 
 @command
 async def store_get(arguments: Arguments) -> str:
-    item = await store_of(arguments).get(unhex(arguments["key"]))
+    item = await store_of(arguments).get(unhex(arguments["key"]), **seconds(arguments, "timeout"))
     return "found=0" if item is None else f"found=1 item={item_word(item)}"
 
 

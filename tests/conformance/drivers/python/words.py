@@ -27,6 +27,11 @@ def numbers(arguments: Arguments, *names: str) -> dict[str, Any]:
     return {name: int(arguments[name]) for name in names if name in arguments}
 
 
+def seconds(arguments: Arguments, *names: str) -> dict[str, Any]:
+    given = numbers(arguments, *(f"{name}_ms" for name in names))
+    return {name.removesuffix("_ms"): ms / 1000 for name, ms in given.items()}
+
+
 def addresses(word: str) -> dict[int, str]:
     """`ID@HOST:PORT,...`, or `-` for none."""
     members = [] if word == "-" else [member.split("@") for member in word.split(",")]

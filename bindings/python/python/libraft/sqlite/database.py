@@ -3,6 +3,7 @@
 import asyncio
 import collections
 import contextlib
+import math
 import sqlite3
 import threading
 import time
@@ -10,11 +11,11 @@ import uuid
 from collections.abc import AsyncIterator, Callable, Generator, Iterator
 from typing import Any, TypeVar
 
-from libraft._libraft import Group, check_may_block
-from libraft.codes import Code, Outcome
+from libraft._libraft import Future, check_may_block
+from libraft.calls import Group
 from libraft.errors import Error
 from libraft.exceptions import ArgumentTypeError, OutcomeUnknownError, UnavailableError, UsageError
-from libraft.futures import Future
+from libraft.records import Code, Outcome
 from libraft.sqlite import encoding
 from libraft.sqlite.encoding import Position, Proposal
 from libraft.sqlite.machine import SqliteStateMachine, not_open, refuse_in_execute
@@ -67,7 +68,7 @@ class Database:
         *,
         idempotency_key: str | None = None,
         since: str | None = None,
-        timeout: float = 30.0,
+        timeout: float | None = 30.0,
     ) -> Any:
         """Has all members execute a command, and returns its result once this member has.
 
@@ -82,7 +83,7 @@ class Database:
             since: What `mark` returned before the first attempt with this key. With it, the command
                 is never executed twice, even after the window. Without it, a call after the window
                 is a new command.
-            timeout: How many seconds to wait in all.
+            timeout: How many seconds to wait in all. None means no limit.
 
         Raises:
             CommandError: `execute` raised an exception. The command changed nothing.
@@ -100,13 +101,13 @@ class Database:
         *,
         idempotency_key: str | None = None,
         since: str | None = None,
-        timeout: float = 30.0,
+        timeout: float | None = 30.0,
     ) -> Any:
         """Like `propose`, but awaitable. If its task is cancelled, the outcome is unknown."""
         deadline = _deadline(timeout)
         return await _await(self._propose(command, idempotency_key, since, deadline))
 
-    def mark(self, *, timeout: float = 30.0) -> str:
+    def mark(self, *, timeout: float | None = 30.0) -> str:
         """Returns the group's present position in the log, as a short text.
 
         Take it before the first attempt of a command, store it with the idempotency key, and pass
@@ -115,12 +116,14 @@ class Database:
         """
         return str(_run(self._position(_deadline(timeout))))
 
-    async def amark(self, *, timeout: float = 30.0) -> str:
+    async def amark(self, *, timeout: float | None = 30.0) -> str:
         """Like `mark`, but awaitable."""
         return str(await _await(self._position(_deadline(timeout))))
 
     @contextlib.contextmanager
-    def read(self, *, local: bool = False, timeout: float = 30.0) -> Iterator[sqlite3.Connection]:
+    def read(
+        self, *, local: bool = False, timeout: float | None = 30.0
+    ) -> Iterator[sqlite3.Connection]:
         """Lends a read-only connection that sees one state, while commands are applied.
 
         The read is linearizable: it sees every command that was acknowledged before, on any member.
@@ -142,7 +145,7 @@ class Database:
 
     @contextlib.asynccontextmanager
     async def aread(
-        self, *, local: bool = False, timeout: float = 30.0
+        self, *, local: bool = False, timeout: float | None = 30.0
     ) -> AsyncIterator[sqlite3.Connection]:
         """Like `read`, for `async with`. Queries block: run long ones with `asyncio.to_thread`.
 
@@ -229,7 +232,9 @@ class _Window:
             return self._expired_through
 
 
-def _deadline(timeout: float) -> float:
+def _deadline(timeout: float | None) -> float:
+    if timeout is None:
+        return math.inf
     if not isinstance(timeout, int | float):
         message = f"`timeout` must be a number of seconds, not {type(timeout).__name__}"
         raise ArgumentTypeError(message, code=Code.INVALID_ARGUMENT)

@@ -5,8 +5,8 @@ import struct
 import uuid
 from typing import Any, NamedTuple
 
-from libraft.codes import Code, Outcome
 from libraft.exceptions import ArgumentTypeError, OutcomeUnknownError, UsageError
+from libraft.records import Code, Outcome
 
 KEY_BYTES_MAX = 1024
 NO_FORMATION = bytes(16)

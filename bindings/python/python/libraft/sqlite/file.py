@@ -12,8 +12,8 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import ClassVar, NamedTuple
 
-from libraft.codes import Code
 from libraft.exceptions import ClosedError
+from libraft.records import Code
 from libraft.snapshot import SnapshotReader, SnapshotWriter
 from libraft.sqlite.connection import BUSY_TIMEOUT_MS, Connection
 from libraft.sqlite.functions import Functions

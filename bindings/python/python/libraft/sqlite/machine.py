@@ -15,9 +15,9 @@ from pathlib import Path
 from typing import Any, ClassVar
 
 from libraft._libraft import Entry
-from libraft.codes import Code
 from libraft.exceptions import UnavailableError
 from libraft.machine import OnDiskStateMachine
+from libraft.records import Code
 from libraft.snapshot import SnapshotReader, SnapshotWriter
 from libraft.sqlite import comparison, encoding, integrity
 from libraft.sqlite.connection import Connection

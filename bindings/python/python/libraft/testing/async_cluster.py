@@ -6,8 +6,7 @@ import inspect
 from collections.abc import Awaitable, Callable
 from typing import Any, Generic, TypeVar, overload
 
-from libraft.codes import Code
-from libraft.exceptions import UsageError
+from libraft._values import invalid
 from libraft.testing.cluster import Cluster, ClusterNode
 
 _T = TypeVar("_T")
@@ -93,8 +92,7 @@ class AsyncCluster(Generic[_T]):
     @property
     def _cluster(self) -> Cluster[_T]:
         if self._opened is None:
-            message = "the cluster has not started: use it in `async with`"
-            raise UsageError(message, code=Code.INVALID_ARGUMENT)
+            raise invalid("the cluster has not started: use it in `async with`")
         return self._opened
 
 

@@ -3,30 +3,17 @@
 import contextlib
 import os
 import shutil
-import socket
-import sys
 import tempfile
-import time
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any, Generic, TypeVar
 
-from libraft._libraft import Catalog, Group, Node, generate_cluster_key
-from libraft.catalog import GroupFactory
-from libraft.codes import Code, Outcome
-from libraft.errors import Error
-from libraft.exceptions import ClosedError, UsageError, WaitTimeoutError
-from libraft.machine import ConcurrentStateMachine, StateMachine
-from libraft.status import MemberRole, Role
-from libraft.store import Store
+from libraft._libraft import RUNTIME, block, call
+from libraft._values import invalid
+from libraft.calls import Catalog, Group, Node, Store
+from libraft.catalog import AnyMachine, GroupFactory
 
 _T = TypeVar("_T")
-_Found = TypeVar("_Found")
-
-# With the default of ten ticks, an election begins after 0.2 to 0.4 s.
-_TICK_MS = 20
-_POLL_S = 0.01
-_OWN_OPTIONS = ("node_id", "listen_address", "log_directory", "snapshot_directory")
 
 
 class ClusterNode:
@@ -41,47 +28,27 @@ class ClusterNode:
         """A folder for the program's own files. It survives a restart, but not `empty`."""
         self.initial_members = members
         """The addresses of all nodes, by their ids."""
-        self.groups: dict[int, Group] = {}
-        """The groups that the cluster knows of, by their ids."""
         self._cleanups: list[Callable[[], object]] = []
         self._stores: list[Store] = []
-        self._catalog: Catalog | None = None
 
-    def start_group(
-        self, group_id: int, machine: StateMachine | ConcurrentStateMachine[Any], **options: Any
-    ) -> Group:
-        """Like `Node.start_group`, with all nodes as the initial members. Registers the group."""
+    def start_group(self, group_id: int, machine: AnyMachine, **options: Any) -> Group:
+        """Like `Node.start_group`, with all nodes as the initial members."""
         options.setdefault("initial_members", self.initial_members)
-        return self.register(self.node.start_group(group_id, machine, **options))
+        return self.node.start_group(group_id, machine, **options)
 
     def start_store(self, group_id: int = 1, **options: Any) -> Store:
-        """Like `Node.start_store`, with all nodes as the initial members. Registers its group.
+        """Like `Node.start_store`, with all nodes as the initial members.
 
         `Cluster(ClusterNode.start_store)` is a cluster of stores.
         """
         options.setdefault("initial_members", self.initial_members)
-        store = self.node.start_store(group_id, **options)
-        self.register(store.group)
-        self._stores.append(store)
-        return store
+        self._stores.append(self.node.start_store(group_id, **options))
+        return self._stores[-1]
 
     def start_catalog(self, group_id: int, factory: GroupFactory, **options: Any) -> Catalog:
-        """Like `Node.start_catalog`, with all nodes as its voters. From then on, `wait_ready` and
-        `leader` include all groups of the node.
-        """
+        """Like `Node.start_catalog`, with all nodes as its voters."""
         options.setdefault("initial_members", self.initial_members)
-        self._catalog = self.node.start_catalog(group_id, factory, **options)
-        self.register(self._catalog.group)
-        return self._catalog
-
-    def _known_groups(self) -> dict[int, Group]:
-        of_catalog = self.node.groups() if self._catalog else []
-        return {group.group_id: group for group in of_catalog} | self.groups
-
-    def register(self, group: Group) -> Group:
-        """Includes a group that was started in another way in `wait_ready` and `leader`."""
-        self.groups[group.group_id] = group
-        return group
+        return self.node.start_catalog(group_id, factory, **options)
 
     def on_stop(self, cleanup: Callable[[], object]) -> None:
         """Calls `cleanup` before this node, or one that stops with it, is closed. Newest first."""
@@ -101,7 +68,7 @@ class Cluster(Generic[_T]):
         size: The number of nodes. Their ids are 1 to `size`.
         directory: Where to create the cluster's folder, which `close` deletes. By default the
             system's temporary folder.
-        timeout: How many seconds each wait may take before it raises WaitTimeoutError.
+        timeout: How many seconds each wait may take before it fails with Code.TIMEOUT.
         node_options: More options of `Node.open`, for all nodes. `tick_ms` is 20 by default.
     """
 
@@ -111,34 +78,21 @@ class Cluster(Generic[_T]):
         *,
         size: int = 3,
         directory: str | os.PathLike[str] | None = None,
-        timeout: float = 60.0,
+        timeout: float | None = 60.0,
         **node_options: Any,
     ) -> None:
-        if size < 1:
-            raise _invalid(f"`size` is {size}, but a cluster needs at least one node")
-        for name in node_options.keys() & _OWN_OPTIONS:
-            raise _invalid(f"`{name}` differs from node to node, so the cluster chooses it")
         self.node_ids = list(range(1, size + 1))
         """The ids of all nodes."""
         self._start = start
         self._timeout = timeout
-        self._options = {"cluster": "test", "tick_ms": _TICK_MS, **node_options}
-        if not node_options.keys() & {"cluster_keys", "certificate"}:
-            # Only an authenticated node is readmitted after it was emptied.
-            self._options.setdefault("cluster_key", generate_cluster_key())
         self._nodes: dict[int, ClusterNode] = {}
         self._programs: dict[int, _T] = {}
-        self._is_closed = False
         self._resources = contextlib.ExitStack()
-        self._emptied: dict[int, int] = {}
-        self._directory = Path(tempfile.mkdtemp(prefix="libraft-", dir=directory))
-        self._resources.callback(shutil.rmtree, self._directory)
+        folder = tempfile.mkdtemp(prefix="libraft-", dir=directory)
+        self._resources.callback(shutil.rmtree, folder)
         try:
-            self._ports = {node_id: self._reserve_port() for node_id in self.node_ids}
-            self._addresses = {
-                node_id: f"127.0.0.1:{holder.getsockname()[1]}"
-                for node_id, holder in self._ports.items()
-            }
+            self._native = call("Cluster.create", RUNTIME, size, folder, node_options)
+            self._resources.callback(call, "Cluster.close", self._native)
             self.start(*self.node_ids)
         except BaseException:
             with contextlib.suppress(Exception):  # it would hide the cause
@@ -155,7 +109,7 @@ class Cluster(Generic[_T]):
 
     def node(self, node_id: int) -> ClusterNode:
         """A running node. Raises UsageError if it is stopped."""
-        self._check(node_id, is_running=True)
+        call("Cluster.node", self._native, node_id)
         return self._nodes[node_id]
 
     @property
@@ -169,10 +123,11 @@ class Cluster(Generic[_T]):
         Raises the failure of a state machine that no call has raised, as `Node.close` does.
         """
         for node_id in node_ids:
-            self._check(node_id, is_running=True)
+            self.node(node_id)
         # A cleanup may need a quorum, for example to release a lock.
         with contextlib.ExitStack() as closes, contextlib.ExitStack() as cleanups:
             for node_id in set(node_ids):
+                call("Cluster.remove", self._native, node_id)
                 node = self._nodes.pop(node_id)
                 self._programs.pop(node_id, None)
                 closes.callback(node.node.close)
@@ -184,13 +139,10 @@ class Cluster(Generic[_T]):
     def empty(self, *node_ids: int) -> None:
         """Deletes all data of nodes, as if their disks were lost. Stops those that run."""
         for node_id in node_ids:
-            self._check(node_id)
+            self._directory(node_id)  # a wrong id must change nothing
         self.stop(*(node_id for node_id in node_ids if node_id in self._nodes))
         for node_id in node_ids:
-            with contextlib.suppress(FileNotFoundError):
-                shutil.rmtree(self._folder(node_id))
-            # A callback that has outlasted its node must not find the next files.
-            self._emptied[node_id] = self._emptied.get(node_id, 0) + 1
+            call("Cluster.empty", self._native, node_id)
 
     def start(self, *node_ids: int, wait: bool = True) -> None:
         """Starts stopped nodes. If a majority then runs, calls `wait_ready`, unless not `wait`.
@@ -198,7 +150,8 @@ class Cluster(Generic[_T]):
         Pass `wait=False` if a group on only some of the nodes will still lack its own majority.
         """
         for node_id in node_ids:
-            self._check(node_id, is_running=False)
+            if node_id in self._nodes:
+                raise invalid(f"node {node_id} is running already")
         for node_id in sorted(set(node_ids)):
             self._start_node(node_id)
         if wait and 2 * len(self._nodes) > len(self.node_ids):
@@ -215,15 +168,7 @@ class Cluster(Generic[_T]):
         Also waits until emptied nodes have replaced their old members, so that another node may be
         stopped next. Raises the failure of a group, if it has one.
         """
-        deadline = time.monotonic() + self._timeout
-        for node in self._nodes.values():
-            if node._catalog:
-                with contextlib.suppress(ClosedError):
-                    self._wait_for_group(node, node._catalog.group, deadline)
-                    node._catalog.wait_ready(max(_POLL_S, deadline - time.monotonic())).result()
-            for group in node._known_groups().values():
-                with contextlib.suppress(ClosedError):  # the test has stopped or removed it
-                    self._wait_for_group(node, group, deadline)
+        block("Cluster.wait_ready", self._timeout, self._native)
 
     def leader(self, group_id: int | None = None) -> int:
         """Waits until a running node leads a group, and returns the node's id.
@@ -231,32 +176,12 @@ class Cluster(Generic[_T]):
         `group_id` may be omitted if there is only one group. On a busy host, the leadership can
         move at any time.
         """
-        known = sorted({known for node in self._nodes.values() for known in node._known_groups()})
-        if group_id is None and len(known) == 1:
-            [group_id] = known
-        if group_id not in known:
-            raise _invalid(f"`group_id` must be one of the groups of the running nodes: {known}")
-
-        def find() -> int | None:
-            groups = {id_: node._known_groups().get(group_id) for id_, node in self._nodes.items()}
-            statuses = {node_id: group.status() for node_id, group in groups.items() if group}
-            term = max((status.term for status in statuses.values()), default=0)
-            leaders = (
-                node_id
-                for node_id, status in statuses.items()
-                if status.role == Role.LEADER and status.term == term
-            )
-            return next(leaders, None)
-
-        return self._wait(f"a leader of group {group_id}", find, time.monotonic() + self._timeout)
+        return int(block("Cluster.leader", self._timeout, self._native, group_id))
 
     def close(self) -> None:
         """Stops all nodes, and deletes their data. Raises as `stop` does, but closes anyway."""
         with self._resources:
-            try:
-                self.stop(*self._nodes)
-            finally:
-                self._is_closed = True
+            self.stop(*self._nodes)
 
     def __enter__(self) -> "Cluster[_T]":
         return self
@@ -265,18 +190,10 @@ class Cluster(Generic[_T]):
         self.close()
 
     def _start_node(self, node_id: int) -> None:
-        own_files = self._folder(node_id) / "program"
-        own_files.mkdir(parents=True, exist_ok=True)
-        if sys.platform != "linux":
-            # Only Linux lets the node listen on a port that another socket is bound to.
-            self._ports[node_id].close()
-        opened = Node.open(
-            node_id=node_id,
-            directory=self._folder(node_id) / "libraft",
-            listen_address=self._addresses[node_id],
-            **self._options,
-        )
-        self._nodes[node_id] = ClusterNode(node_id, opened, own_files, dict(self._addresses))
+        directory = self._directory(node_id)
+        members = dict(enumerate(call("Cluster.addresses", self._native), 1))
+        opened = block("Cluster.open", None, self._native, node_id)
+        self._nodes[node_id] = ClusterNode(node_id, opened, directory, members)
         try:
             self._programs[node_id] = self._call(self._start, self._nodes[node_id])
         except BaseException:
@@ -288,59 +205,5 @@ class Cluster(Generic[_T]):
         """Calls a function of the test. AsyncCluster does that on its event loop."""
         return function(*arguments)
 
-    def _wait_for_group(self, node: ClusterNode, group: Group, deadline: float) -> None:
-        incarnation = node.node.status().incarnation
-
-        def is_ready() -> bool:
-            try:
-                group.wait_ready(max(_POLL_S, deadline - time.monotonic())).result()
-            except Error as error:
-                if error.retriable or error.code == Code.TIMEOUT:
-                    return False
-                raise
-            return not any(
-                member.role == MemberRole.OUTGOING
-                or (member.node_id == node.node_id and member.incarnation != incarnation)
-                for member in group.members()
-            )
-
-        self._wait(f"group {group.group_id} on node {node.node_id}", is_ready, deadline)
-
-    def _wait(self, what: str, find: Callable[[], _Found | None], deadline: float) -> _Found:
-        while not (found := find()):
-            if time.monotonic() >= deadline:
-                problems = "".join(
-                    f"\nnode {node_id}: {problem}"
-                    for node_id in self.running
-                    for problem in self._nodes[node_id].node.health().problems
-                )
-                raise WaitTimeoutError(
-                    f"waited {self._timeout} s for {what}; "
-                    f"the running nodes are {self.running}{problems}",
-                    code=Code.TIMEOUT,
-                    outcome=Outcome.UNKNOWN,
-                )
-            time.sleep(_POLL_S)
-        return found
-
-    def _reserve_port(self) -> socket.socket:
-        """A bound socket that does not listen keeps the port while the node is stopped."""
-        holder = self._resources.enter_context(socket.socket())
-        holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        holder.bind(("127.0.0.1", 0))
-        return holder
-
-    def _folder(self, node_id: int) -> Path:
-        return self._directory / f"node-{node_id}-disk-{self._emptied.get(node_id, 0)}"
-
-    def _check(self, node_id: int, is_running: bool | None = None) -> None:
-        if self._is_closed:
-            raise _invalid("the cluster is closed")
-        if node_id not in self.node_ids:
-            raise _invalid(f"there is no node {node_id!r}: the ids are {self.node_ids}")
-        if is_running is not None and is_running != (node_id in self._nodes):
-            raise _invalid(f"node {node_id} is {'stopped' if is_running else 'running already'}")
-
-
-def _invalid(message: str) -> UsageError:
-    return UsageError(message, code=Code.INVALID_ARGUMENT)
+    def _directory(self, node_id: int) -> Path:
+        return Path(call("Cluster.directory", self._native, node_id))

@@ -1,0 +1,759 @@
+# Generated from Rust by `make generate`. Do not edit: see docs/interface.md.
+
+"""What calls return: enums and dataclasses."""
+
+from __future__ import annotations
+
+import enum
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, Any
+
+from libraft import _record_idioms as idioms
+
+if TYPE_CHECKING:
+    from libraft.errors import Error
+
+
+class Role(str, enum.Enum):
+    """The role of a replica in its group."""
+
+    FORMING = "forming"
+    """The group is forming or starting, or this node waits to be added."""
+    FOLLOWER = "follower"
+    """Follows a leader."""
+    PRE_CANDIDATE = "pre_candidate"
+    """Asks the other voters whether they would vote for it."""
+    CANDIDATE = "candidate"
+    """Asks the other voters for their votes."""
+    LEADER = "leader"
+    """Leads the group."""
+    LEARNER = "learner"
+    """Receives all entries but does not vote."""
+    STOPPED = "stopped"
+    """Stopped: by the program, by a failure, or because it was removed from the group."""
+
+    __str__ = str.__str__
+
+
+class MemberRole(str, enum.Enum):
+    """Whether a member votes."""
+
+    VOTER = "voter"
+    """Votes."""
+    LEARNER = "learner"
+    """Receives all entries but does not vote."""
+    OUTGOING = "outgoing"
+    """Still votes. The membership change in progress demotes or removes it."""
+
+    __str__ = str.__str__
+
+
+class Code(enum.IntEnum):
+    """The cause of an error."""
+
+    INVALID_ARGUMENT = 101
+    """An argument is missing, out of range, or contradicts another."""
+    INVALID_HANDLE = 102
+    """A handle was freed, was never valid, or is of another kind. Only C has handles."""
+    INVALID_SIZE = 103
+    """The size in a struct is invalid, or the struct uses fields that this version of the
+    library does not know. Only C has such structs.
+    """
+    INVALID_UTF8 = 104
+    """A string is not valid UTF-8."""
+    EMPTY_PROPOSAL = 105
+    """A proposal is empty. It needs at least one byte."""
+    TOO_LARGE = 106
+    """A proposal, a batch, or the result that the state machine returned, is larger than
+    allowed.
+    """
+    WOULD_DEADLOCK = 107
+    """A blocking call was made in a callback, or on another thread of the library, where it
+    would deadlock.
+    """
+    FORKED = 108
+    """This process was forked from one that had opened a node. It cannot use that node, nor open
+    another one. Fork before you open a node, or call exec in the child.
+    """
+    INSECURE_ADDRESS = 109
+    """The address to listen on is not loopback, and connections are neither encrypted nor
+    authenticated. Set `insecure_transport` to allow this.
+    """
+    UNSUPPORTED = 110
+    """This kind of state machine, or this build of the library, does not support the operation."""
+    NOT_LEADER = 201
+    """Only the leader can do this, and this replica is not the leader. The error names the
+    leader if it is known.
+    """
+    NO_LEADER = 202
+    """The group has no leader at present. A majority of its voters must run and reach each other
+    to elect one.
+    """
+    BUSY = 203
+    """Too many calls or entries are pending, uncommitted or unapplied. Wait for completions,
+    then try again.
+    """
+    TIMEOUT = 204
+    """The call took longer than its timeout. A proposal may still be applied later: the outcome
+    says whether that is possible.
+    """
+    OVERWRITTEN = 205
+    """A new leader took over before the membership change was committed, so the change was not
+    made. Retry it on the new leader.
+    """
+    OUTCOME_LOST = 206
+    """This replica cannot determine the outcome of the proposal, because it received a snapshot
+    instead of the entries. The proposal may have been applied.
+    """
+    FORMING = 207
+    """The group is still forming: some of its initial members have not connected to each other
+    yet.
+    """
+    GROUP_NOT_FOUND = 301
+    """There is no such group on this node."""
+    GROUP_EXISTS = 302
+    """The group already runs on this node."""
+    MEMBERSHIP_INVALID = 303
+    """The membership change is impossible. For example, it would leave no voter, or add a member
+    twice.
+    """
+    MEMBERSHIP_BUSY = 304
+    """Another membership change is still in progress."""
+    UNKNOWN_MEMBER = 305
+    """The node is not a member of the group."""
+    INITIAL_MEMBERS_CONFLICT = 306
+    """The only initial member is another node, or the initial members contradict the data
+    directory. Or they name only this node, and the group has other members, or is asked to add
+    one.
+    """
+    REMOVED = 307
+    """This replica was removed from the group. If its node is added again, the replica resumes
+    automatically.
+    """
+    IO = 401
+    """A file could not be read or written."""
+    NO_SPACE = 402
+    """The disk is full. Service resumes automatically when space is available."""
+    CORRUPTED = 403
+    """A file is damaged. The message names the file and the position."""
+    DIRECTORY_IN_USE = 404
+    """Another process, or another node of this process, has the data directory open."""
+    WRONG_IDENTITY = 405
+    """The data directory belongs to another cluster or to another node, or the checkpoint store
+    does not match it.
+    """
+    NEWER_FORMAT = 406
+    """The data directory was written by a newer version of libraft."""
+    PERMISSION_DENIED = 407
+    """This user may not read or write the data directory."""
+    STORAGE_FAILED = 408
+    """Data could not be written durably. The node no longer votes or acknowledges entries: close
+    it, and check the disk.
+    """
+    NOT_FOUND = 409
+    """The storage has no object with this name, or the archive has no such backup."""
+    RESOURCE_EXHAUSTED = 410
+    """The process or its host is short of file descriptors, memory or threads. Service resumes
+    automatically when they are available.
+    """
+    APPLY_FAILED = 501
+    """`apply` failed, and the group stopped on this node. Every member applies the same entry,
+    so `apply` fails on all of them, and again after a restart. Check a command before you
+    propose it, and let `apply` return errors as results.
+    """
+    OPEN_FAILED = 502
+    """`open` of the state machine failed, so the group did not start on this node."""
+    MACHINE_AHEAD = 503
+    """The state machine has applied entries that this node's log does not hold."""
+    SAVE_FAILED = 504
+    """`prepare_snapshot` or `save_snapshot` failed, so there is no new snapshot. The group
+    continues.
+    """
+    RESTORE_FAILED = 505
+    """`restore_snapshot` failed, or took too long. The group stopped on this node."""
+    SYNC_FAILED = 506
+    """`sync` of the state machine failed, and the group stopped on this node."""
+    ADDRESS_IN_USE = 601
+    """The address to listen on is in use."""
+    ADDRESS_INVALID = 602
+    """An address has the wrong form, or its host name cannot be resolved."""
+    UNREACHABLE = 603
+    """Another node could not be reached. The call had no effect."""
+    HANDSHAKE_REFUSED = 604
+    """A connection was refused during the handshake, because the nodes do not belong together.
+    The message says why.
+    """
+    CLOSED = 701
+    """The node is closed, or was closed while the call was pending."""
+    STOPPED = 702
+    """The group is stopped, or was stopped while the call was pending."""
+    CANCELLED = 703
+    """The program cancelled the call. The outcome says whether it may still take effect."""
+    COMPACTED = 801
+    """The revision was compacted. Read the current state, and continue from its revision."""
+    FUTURE_REVISION = 802
+    """The store has not reached the revision yet."""
+    QUOTA_EXCEEDED = 803
+    """The write would exceed the quota of the store, or its table of idempotency keys is full.
+    Delete keys, wait for compaction or expiry, or raise the limit.
+    """
+    LEASE_LOST = 804
+    """The lease has expired or was revoked, or its holder could not renew it in time."""
+    IDEMPOTENCY_CONFLICT = 805
+    """The idempotency key was already used for a different transaction."""
+    PANICKED = 901
+    """The library panicked, which is a defect. The call failed, or the group is out of service.
+    Please report it.
+    """
+    INTERNAL = 902
+    """The library detected a state that should be impossible, which is a defect. Please report
+    it.
+    """
+
+
+class GroupEventKind(str, enum.Enum):
+    """Something that happened to a group on this node."""
+
+    ROLE = "role"
+    """This replica's role changed. Fields: `role`, `term`."""
+    LEADER = "leader"
+    """The group has a new leader, or none that this replica knows of. Fields: `node_id`, `term`."""
+    MEMBERSHIP = "membership"
+    """A new membership has taken effect. Fields: `index`."""
+    SNAPSHOT_TAKEN = "snapshot_taken"
+    """This node took a snapshot of its state machine. Fields: `index`, `bytes`."""
+    SNAPSHOT_INSTALLED = "snapshot_installed"
+    """This node restored its state machine from a snapshot that another member sent. Fields:
+    `index`.
+    """
+    FAILED = "failed"
+    """The group is out of service on this node. The group's status says why."""
+    SNAPSHOT_SENDING = "snapshot_sending"
+    """This node is sending a snapshot to another node. The event is emitted at the start of the
+    transfer, then after every 16 MiB, and at the end. Fields: `node_id`, `index`, `bytes`,
+    `total_bytes`.
+    """
+    SNAPSHOT_RECEIVING = "snapshot_receiving"
+    """This node is receiving a snapshot from another node. The event is emitted at the start of
+    the transfer, then after every 16 MiB, and at the end. Fields: `node_id`, `index`, `bytes`,
+    `total_bytes`.
+    """
+    WARNING = "warning"
+    """The warning in the group's status appeared, changed or disappeared. A warning is a problem
+    that keeps this replica from working normally.
+    """
+    SNAPSHOT_STALLED = "snapshot_stalled"
+    """A snapshot transfer to or from this node has made no progress for 10 seconds. It continues
+    if the other node responds within `snapshot_transfer_timeout_ms`. Fields: `node_id`, `index`,
+    `bytes`, `total_bytes`.
+    """
+    SNAPSHOT_INTERRUPTED = "snapshot_interrupted"
+    """A snapshot transfer to or from this node failed. The leader retries, and the transfer
+    resumes from the data already received. Fields: `node_id`, `index`, `bytes`, `total_bytes`,
+    `code`.
+    """
+    STATE_DIFFERS = "state_differs"
+    """This member's state differs from that of other members after applying the same entries. If
+    no majority has equal states, the event is emitted for each member. See
+    `state_comparison_interval_ms`. Fields: `node_id`, `index`.
+    """
+
+    __str__ = str.__str__
+
+
+@dataclass(frozen=True)
+class GroupEvent:
+    """Something that happened to a group on this node. Fields without a value are 0 or None."""
+
+    kind: GroupEventKind
+    """Decides which fields are set."""
+    role: Role | None = None
+    """The replica's new role."""
+    term: int = 0
+    """The current term."""
+    node_id: int = 0
+    """The leader; the node that sends or receives the snapshot; or the one whose state differs."""
+    index: int = 0
+    """The index that the event is about: the snapshot's, the one since which the membership is
+    in force, or the one at which states were compared.
+    """
+    bytes: int = 0
+    """The size of the snapshot; during a transfer, the bytes sent or received so far."""
+    total_bytes: int = 0
+    """The size of the snapshot in transfer. 0 if it is unknown, because an on-disk state machine
+    writes it while it is sent.
+    """
+    code: Code | None = None
+    """The cause. The log of the process has the message."""
+
+
+class EventKind(str, enum.Enum):
+    """Whether a key was put or deleted."""
+
+    PUT = "put"
+    """The key was created or modified."""
+    DELETE = "delete"
+    """The key was deleted, by a transaction or by the end of its lease."""
+
+    __str__ = str.__str__
+
+
+class Outcome(str, enum.Enum):
+    """Whether a call had an effect."""
+
+    APPLIED = "applied"
+    """The proposal was committed and applied. An error never has this outcome."""
+    REJECTED = "rejected"
+    """The call had no effect, and never will have one. It is safe to retry."""
+    UNKNOWN = "unknown"
+    """The call may have taken effect, or may still do so. Check the state machine before you
+    retry.
+    """
+
+    __str__ = str.__str__
+
+
+@dataclass(frozen=True)
+class Health(idioms.HealthIdioms):
+    """Whether a node is healthy, and if not, why. `raftctl health` reports the same."""
+
+    healthy: bool
+    """Whether the node and all of its groups are in service. If so, a rolling restart can
+    proceed to the next node.
+    """
+    can_stop: bool
+    """Whether every group of the node remains available if the node stops now."""
+    problems: list[str] = field(hash=False)
+    """Why the node is not healthy: one human-readable sentence for each cause."""
+
+
+@dataclass(frozen=True)
+class NodeStatus:
+    """The status of a node."""
+
+    cluster: str
+    """The cluster's name."""
+    node_id: int
+    """This node's id."""
+    incarnation: str
+    """Identifies this data directory. If the directory is emptied, the node gets a new
+    incarnation.
+    """
+    boot_counter: int
+    """How many times the data directory has been opened."""
+    address: str
+    """The address that other nodes connect to, with the actual port."""
+    groups: int
+    """How many groups run on this node."""
+    connected_peers: int
+    """How many other nodes are connected now."""
+    refused_frames: int
+    """How many frames (messages between nodes) were refused since the node was opened."""
+    refused_connections: int
+    """How many connections were refused since the node was opened."""
+    journal_bytes: int
+    """The size of the journal's files in bytes."""
+    checkpoint_bytes: int
+    """The size of the checkpoint store in bytes. It holds the entries that were moved out of the
+    journal. 0 if the program has supplied a store of its own.
+    """
+    segments: int
+    """How many journal segments are in use."""
+    full: bool
+    """Whether new entries are refused because the disk is full."""
+    failure: Error | None
+    """The error that put the whole node out of service, if there is one."""
+    free_bytes: int
+    """Free space on the disk of the log in bytes, as last measured."""
+    free_bytes_min: int
+    """The free space that the log leaves on its disk, in bytes. New entries are refused if they
+    would use it.
+    """
+    snapshot_bytes: int
+    """The size of the snapshots in bytes."""
+    disk_wait_ms: int
+    """How long the current write to the disk has taken so far, in milliseconds. 0 if there is
+    none.
+    """
+    certificate_expires_seconds: int
+    """When the certificate of this node expires, in seconds since the Unix epoch. 0 if it never
+    does, as with `cluster_key`.
+    """
+    sending_snapshots: int
+    """How many snapshots this node is sending."""
+    waiting_snapshots: int
+    """How many more wait for their turn: see `snapshot_transfers_max`."""
+    sleeping_groups: int
+    """How many of its groups sleep, because they are idle."""
+    led_groups: int
+    """How many of its groups this node leads."""
+    drained: bool
+    """Whether the node keeps leadership away from itself: see `drain`."""
+
+
+@dataclass(frozen=True)
+class Backup:
+    """A backup of a group."""
+
+    group_id: int
+    """The group's id."""
+    index: int
+    """The index of the last entry that the state includes."""
+    term: int
+    """The term of that entry."""
+    bytes: int
+    """The length of the state in bytes."""
+    written_bytes: int
+    """Bytes of the state that were written because the archive did not have them yet. 0 if
+    nothing was applied since an earlier backup; `backup` then returns that backup.
+    """
+
+
+@dataclass(frozen=True)
+class Leader:
+    """The leader of a group, as far as this node knows."""
+
+    node_id: int
+    """The leader's node id."""
+    address: str
+    """The address that the leader advertises to its peers."""
+
+
+@dataclass(frozen=True)
+class GroupStatus:
+    """The status of a group's replica on this node. The term and the indexes are 0 until the
+    group has read its log, shortly after its start.
+    """
+
+    group_id: int
+    """The group's id."""
+    raft_id: int
+    """This replica's number within the group, which is never reused. 0 while the node waits to
+    be added.
+    """
+    formation: str
+    """Identifies this formation of the group. A group that is formed again gets a new one. Zero
+    while the group forms.
+    """
+    term: int
+    """The current term."""
+    first_index: int
+    """The index of the first entry in the log."""
+    last_index: int
+    """The index of the last entry in the log."""
+    commit_index: int
+    """The index of the last committed entry, as far as this replica knows."""
+    applied_index: int
+    """The index up to which the state machine has applied the log."""
+    snapshot_index: int
+    """The index of the newest snapshot; 0 if there is none."""
+    pending_proposals: int
+    """How many calls of this node to the group are pending: proposals, reads and others."""
+    pending_bytes: int
+    """Bytes of the pending proposals."""
+    leader: Leader | None
+    """The leader, if it is known."""
+    role: Role
+    """The role of this replica in the group."""
+    failure: Error | None
+    """The error that stopped the group on this node, if there is one."""
+    warning: Error | None
+    """A problem that keeps this replica from working normally, if there is one. The replica
+    keeps running, and the warning clears when the problem is resolved.
+    """
+    received_snapshot_bytes: int
+    """How many bytes of a snapshot this node has received from another member so far. 0 if no
+    transfer is in progress.
+    """
+    received_snapshot_total_bytes: int
+    """The size of that snapshot in bytes. 0 if it is unknown, because an on-disk state machine
+    writes it while it is sent.
+    """
+    compared_index: int
+    """The last index at which the states of all members were compared and found equal. 0 if
+    there is none.
+    """
+    machine_version: int
+    """The active version of the state machine: see `machine_version`."""
+    feature_level: int
+    """The feature level of the group: which extensions of the log and message formats it uses.
+    It rises when the group first needs a newer one, and every member's libraft supports it.
+    """
+    failures_tolerated: int
+    """How many more voters may fail before the group becomes unavailable, as last reported by
+    the leader. 0 if there is no leader.
+    """
+    healthy: bool
+    """Whether this replica is in service: it is a member, has a working leader, has caught up,
+    and has no warning. If not, the node's health gives the reason.
+    """
+    can_stop: bool
+    """Whether the group remains available if this replica stops now. False for a voter that
+    knows no leader.
+    """
+    pending_change: str
+    """A human-readable description of the membership changes that were requested on this node or
+    initiated by it, and of what they are waiting for. Empty if there are none. Only a leader has
+    any.
+    """
+    backup_index: int
+    """The index of the newest backup in `backup_to` that was verified. Only the leader knows it;
+    on other members it is 0.
+    """
+    backup_age_ms: int
+    """How long ago a verified backup in `backup_to` was last known to hold the current state, in
+    milliseconds. It stays low while the group is idle. If no backup is known, this is the time
+    since the member became the leader. Only the leader knows it; on other members it is 0.
+    """
+    backup_failure: Error | None
+    """Why the last scheduled backup or prune failed, if it did. It is retried. Only the leader
+    knows it.
+    """
+    has_predecessor: bool
+    """Whether this formation began with a restore or a recovery. An earlier formation may then
+    have acknowledged entries that this one lacks. False until the replica knows its members.
+    """
+
+
+@dataclass(frozen=True)
+class Member:
+    """A member of a group."""
+
+    raft_id: int
+    """The replica's number within the group, which is never reused."""
+    node_id: int
+    """The node's id."""
+    incarnation: str
+    """Identifies the node's data directory. If the directory is emptied, the node gets a new
+    incarnation.
+    """
+    address: str
+    """The address that the node advertises."""
+    role: MemberRole
+    """Whether the member votes."""
+    match_index: int
+    """The index of the last entry that is known to be in the member's log. Only the leader knows
+    it; on other members it is 0.
+    """
+    applied_index: int
+    """The index up to which the member's state machine has applied the log, as the member last
+    reported. Only the leader knows it; on other members it is 0.
+    """
+    last_contact_ms: int
+    """How long ago the leader last heard from the member, in milliseconds. Only the leader knows
+    it; on other members it is 0.
+    """
+    sent_snapshot_bytes: int
+    """How many bytes of a snapshot this node has sent to the member so far. 0 if no transfer is
+    in progress.
+    """
+    sent_snapshot_total_bytes: int
+    """The size of that snapshot in bytes. 0 if it is unknown, because an on-disk state machine
+    writes it while it is sent.
+    """
+    different_at_index: int
+    """The index at which the member's state was last found to differ from that of other members.
+    0 if there is none.
+    """
+    text: str
+    """The application-defined text of the member: its `member_text`."""
+    machine_version: int
+    """The newest version of the state machine that the member supports, as it last reported: its
+    `machine_version`.
+    """
+    feature_level: int
+    """The highest feature level that the member's libraft supports, as the member last reported.
+    Only the leader knows it; on other members it is 0.
+    """
+    problem: str
+    """The member's problem, as a human-readable phrase that follows its name: "is behind". Empty
+    if there is none. Only the leader knows it; on other members it is empty.
+    """
+
+
+@dataclass(frozen=True)
+class ArchivedBackup:
+    """A backup and its origin."""
+
+    cluster: str
+    """The name of the cluster."""
+    formation: str
+    """The formation of the group: see `GroupStatus`."""
+    made_at_seconds: int
+    """When it was created, in seconds since the Unix epoch; 0 if unknown."""
+    backup: Backup
+    """Its group, index and size."""
+
+
+@dataclass(frozen=True)
+class BackupList:
+    """What an archive holds."""
+
+    backups: list[ArchivedBackup] = field(hash=False)
+    """The backups of all formations, by group and oldest first."""
+    problems: list[str] = field(hash=False)
+    """One sentence for each manifest that cannot be read."""
+
+
+@dataclass(frozen=True, slots=True)
+class Item(idioms.ItemIdioms):
+    """A key and its value, at some revision."""
+
+    key: bytes
+    """The key. Never empty."""
+    value: bytes
+    """The value. Empty if only keys were asked for."""
+    create_revision: int
+    """The revision that created the key. A key that is deleted and put again gets a new one."""
+    mod_revision: int
+    """The revision that last modified the key."""
+    version: int
+    """How many times the key was put since it was created."""
+    lease: int
+    """The lease whose end deletes the key; 0 if there is none."""
+
+
+@dataclass(frozen=True, slots=True)
+class Page(idioms.PageIdioms):
+    """The result of reading a range."""
+
+    items: list[Item] = field(hash=False)
+    """In ascending order of their keys, compared as bytes."""
+    count: int
+    """How many keys the range has, regardless of the limit."""
+    more: bool
+    """Whether the limit has cut off further items."""
+    revision: int
+    """The revision of the store when the read began. Unless the query named another, the items
+    are those of this revision, and a watch after it misses no change.
+    """
+
+
+@dataclass(frozen=True, slots=True)
+class TxnResult(idioms.TxnResultIdioms):
+    """The result of a transaction."""
+
+    succeeded: bool
+    """Whether all comparisons held."""
+    results: list[Any] = field(hash=False)
+    """One for each operation of the branch that was executed. It is a Page for `get`, None for
+    `put`, the number of deleted keys for `delete`, and the new value for `increment`.
+    """
+    revision: int
+    """The revision of the store after the transaction."""
+
+
+@dataclass(frozen=True, slots=True)
+class Event(idioms.EventIdioms):
+    """One change of one key."""
+
+    kind: EventKind
+    """What happened to the key."""
+    item: Item
+    """The key after the change. Its `mod_revision` is the revision of the change. After a
+    deletion, the value is empty and the other numbers are 0.
+    """
+    previous: Item | None
+    """The key before the change, if it existed."""
+
+
+@dataclass(frozen=True, slots=True)
+class Changes:
+    """A part of the history of a range."""
+
+    events: list[Event] = field(hash=False)
+    """In the order in which they were applied. A revision is never split between two results."""
+    revision: int
+    """The revision through which the events are complete. Continue after it."""
+
+
+@dataclass(frozen=True, slots=True)
+class LeaseInfo:
+    """The status of a lease."""
+
+    id: int
+    """The lease's id."""
+    ttl: float
+    """The TTL that was granted."""
+    remaining: float
+    """An estimate of the time until the lease expires, on this member's clock. It is no
+    guarantee: the holder must use `valid_for`.
+    """
+    keys: list[bytes] = field(hash=False)
+    """The keys that its end will delete, in order."""
+
+
+@dataclass(frozen=True, slots=True)
+class Limits:
+    """The limits that decide results. They are replicated state, so that all members decide
+    alike: see `set_limits`.
+    """
+
+    quota_bytes: int
+    """Puts and new leases are refused if the keys, their history and the leases would take more
+    memory than this. 1 GiB by default.
+    """
+    history_ms: int
+    """History is compacted when it is older than this, or earlier if it takes more than half of
+    the quota that the keys leave free. 0 means never by age. Five minutes by default.
+    """
+    idempotency_window_ms: int
+    """An idempotency key is kept for at least this long. Ten minutes by default."""
+    idempotency_bytes_max: int
+    """New idempotency keys are refused if the keys and their results would take more memory than
+    this. 256 MiB by default, in addition to the quota.
+    """
+    lock_ttl_ms_max: int
+    """The longest TTL of a lock. After a restore or a recovery, no lock is granted for this
+    long. 60 seconds by default.
+    """
+
+
+@dataclass(frozen=True, slots=True)
+class StoreStatus:
+    """The status of a store, as one member has applied it."""
+
+    revision: int
+    """The current revision."""
+    compacted_revision: int
+    """The oldest revision that can be read; 0 if nothing was compacted."""
+    applied_index: int
+    """The index of the last entry that the store has applied."""
+    keys: int
+    """How many keys exist."""
+    used_bytes: int
+    """What the keys, their history and the leases count toward the quota."""
+    history_bytes: int
+    """The part of `used_bytes` that a compaction would free."""
+    leases: int
+    """How many leases exist, including those of locks."""
+    watchers: int
+    """How many watchers are waiting for a change on this member."""
+    idempotency_keys: int
+    """How many idempotency keys are kept."""
+    idempotency_bytes: int
+    """What they count toward `idempotency_bytes_max`."""
+    limits: Limits
+    """The limits in force."""
+
+
+@dataclass(frozen=True)
+class CatalogGroup:
+    """What the catalog records of a group."""
+
+    group_id: int
+    """The group's id."""
+    generation: int
+    """Higher than that of any earlier group of the catalog, and less than 2^48."""
+    members: list[int] = field(hash=False)
+    """The nodes that have its voters, or are to get them, in ascending order. Empty in `delete`."""
+    leaving: list[int] = field(hash=False)
+    """The nodes that keep their replicas until a move is complete."""
+    settled: bool
+    """Whether exactly `members` vote. False while the group forms, moves, or takes an emptied
+    node back.
+    """
+    problem: str
+    """Why the last attempt to settle has failed; empty if none has. It is repeated."""
+    data: bytes
+    """The `data` with which it was created."""
