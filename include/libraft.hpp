@@ -7,8 +7,8 @@
  * on the node, each with a state machine that it derives from StateMachine, and proposes entries.
  * Every member of a group applies the same entries in the same order. Acknowledged entries survive
  * the loss of a minority of the members. A program that needs only keys, watches and locks writes
- * no state machine: it opens a Store (libraft/store.hpp). A program whose groups come and go while
- * it runs leaves them to a Catalog (libraft/catalog.hpp).
+ * no state machine: it opens a Store (libraft/store.hpp). The catalog, checkpoint stores, supplied
+ * connections and stopped nodes are in libraft/experimental.hpp.
  *
  * The C++ API consists of headers only and needs C++17 or later. It is built on the C API in
  * libraft.h and uses the same names. What is not explained here is explained there.
@@ -54,7 +54,7 @@
  *     group_options.initial_members = {{1, "127.0.0.1:4001"}};
  *     libraft::Group group = node.start_group(group_options, std::make_unique<Sum>()).value();
  *     group.wait_ready(10s).value();
- *     libraft::Applied applied = group.propose("hello").get().value();
+ *     libraft::Applied applied = group.propose("hello").value();
  *     std::cout << "applied at " << applied.index << ", the sum is " << applied.result << "\n";
  *   } catch (const libraft::Error &error) {
  *     std::cerr << error.name() << ": " << error.what() << "\n";
@@ -62,9 +62,19 @@
  *   }
  *
  *
+ * CALLS
+ *
+ * A function that returns a Call returns at once. Its last argument says How it is made:
+ *
+ *   store.get("a").get()                         waits, and returns a Result
+ *   store.get("a", 500ms).value()                the same with a timeout, and returns the value
+ *   store.get("a", callback).accepted()          passes the Result to a callback
+ *   store.get("a", {500ms, callback}).cancel()   ends it early
+ *
+ *
  * ERRORS
  *
- * A call that can fail returns a Result, which is a value or an Error. `value()` throws the error
+ * A function that can fail gives a Result, which is a value or an Error. `value()` throws the error
  * as a class that says what to do next, such as libraft::UnavailableError. A program that is
  * compiled with -fno-exceptions uses the same calls, and checks the Result:
  *
@@ -81,35 +91,14 @@
  * Node and Group are move-only handles. Destroying a Node closes it, and waits until running
  * callbacks have returned and the data directory is released. Destroying a Group only releases the
  * handle. The library copies the texts and bytes that a program passes to a call. Texts and bytes
- * that a callback receives are valid only until it returns. Any thread may call any function. The
+ * that a callback receives are valid only until it returns. Any thread may call any function, even
+ * while another closes the object. Only moving and destroying it must not overlap with its use. The
  * documentation says which functions block; in a callback they fail with Code::would_deadlock.
  */
 #ifndef LIBRAFT_HPP
 #define LIBRAFT_HPP
 
-#include "libraft/backup.hpp"
-#include "libraft/batch.hpp"
-#include "libraft/bytes.hpp"
-#include "libraft/catalog.hpp"
-#include "libraft/checkpoint_store.hpp"
-#include "libraft/completion.hpp"
-#include "libraft/code.hpp"
-#include "libraft/connector.hpp"
-#include "libraft/error.hpp"
-#include "libraft/event.hpp"
-#include "libraft/group.hpp"
-#include "libraft/group_factory.hpp"
 #include "libraft/log.hpp"
-#include "libraft/membership.hpp"
-#include "libraft/credentials.hpp"
 #include "libraft/node.hpp"
-#include "libraft/options.hpp"
-#include "libraft/request.hpp"
-#include "libraft/result.hpp"
-#include "libraft/state_machine.hpp"
-#include "libraft/status.hpp"
-#include "libraft/stopped.hpp"
-#include "libraft/storage.hpp"
-#include "libraft/store.hpp"
 
 #endif

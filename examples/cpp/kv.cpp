@@ -198,11 +198,11 @@ class Requests {
     if (name == "del" && !arguments.empty()) return change('D', arguments, "");
     if (name == "get" && !arguments.empty()) {
       // After this, the state of this process has everything that was acknowledged before.
-      group_.read_index().get().value();
+      group_.read_index().value();
       return store_->get(arguments);
     }
     if (name == "keys") {
-      group_.read_index().get().value();
+      group_.read_index().value();
       return store_->keys();
     }
     if (name == "dump") {
@@ -214,7 +214,7 @@ class Requests {
     if (name == "members") return members();
     using libraft::Change;
     if (name == "transfer") {
-      group_.transfer_leadership(take_number(arguments)).get().value();
+      group_.transfer_leadership(take_number(arguments)).value();
       return "ok\n";
     }
     if (name == "add" || name == "promote" || name == "remove") {
@@ -222,7 +222,7 @@ class Requests {
       const Change step = name == "add"       ? Change::add_learner(node, arguments)
                           : name == "promote" ? Change::promote(node)
                                               : Change::remove(node);
-      group_.change_membership({step}).get().value();
+      group_.change_membership({step}).value();
       return "ok\n";
     }
     throw std::invalid_argument(
@@ -239,7 +239,7 @@ class Requests {
   // Proposes a change, and waits until it is applied here.
   std::string change(char kind, const std::string &key, const std::string &value) {
     const libraft::Applied applied =
-        group_.propose(kind + key + std::string(1, '\0') + value).get().value();
+        group_.propose(kind + key + std::string(1, '\0') + value).value();
     return applied.result == "0" ? "none\n" : "ok " + std::to_string(applied.index) + "\n";
   }
 
@@ -398,7 +398,7 @@ Settings read_settings(int argc, char **argv) {
   Settings settings;
   settings.node.cluster = "kv";
   if (const char *key = std::getenv("LIBRAFT_CLUSTER_KEY"))  // the same secret for all processes
-    settings.node.cluster_key = key;
+    settings.node.credentials.cluster_key = key;
   settings.group.group_id = 1;
   bool is_understood = argc % 2 == 1;
   for (int i = 1; is_understood && i + 1 < argc; i += 2) {
@@ -415,9 +415,9 @@ Settings read_settings(int argc, char **argv) {
     else if (name == "--cluster")
       settings.node.cluster = value;
     else if (name == "--snapshot-entries")
-      settings.group.snapshot_entries = number;
+      settings.group.tuning["snapshot_entries"] = number;
     else if (name == "--retained-entries")
-      settings.group.retained_entries = number;
+      settings.group.tuning["retained_entries"] = number;
     else if (name == "--member" && value.find('=') != value.npos)
       settings.group.initial_members.push_back({number, value.substr(value.find('=') + 1)});
     else

@@ -82,15 +82,18 @@
 #include <csignal>
 #include <cstring>
 #include <iostream>
-#include <libraft.hpp>
+#include <libraft/experimental.hpp>
 #include <stdexcept>
 #include <string>
 #include <thread>
+#include <tuple>
 
 #include "rocksdb_checkpoint.hpp"
 #include "rocksdb_requests.hpp"
 
 using libraft::Result;
+using libraft::experimental::Catalog;
+namespace stopped = libraft::experimental::stopped;
 
 constexpr std::size_t line_bytes_max = 4096;
 constexpr std::size_t value_bytes_max = kv::entry_bytes_max - 2 * line_bytes_max;
@@ -186,9 +189,10 @@ const char *const usage =
 Settings read_settings(int argc, char **argv) {
   Settings settings;
   settings.node.cluster = "kv-on-rocksdb";
-  if (const char *key = std::getenv("LIBRAFT_CLUSTER_KEY")) settings.node.cluster_key = key;
+  if (const char *key = std::getenv("LIBRAFT_CLUSTER_KEY"))
+    settings.node.credentials.cluster_key = key;
   // A member that lags compares the leader's snapshot with its own state, and gets only the rest.
-  settings.group.snapshot_reuse_state = true;
+  settings.group.tuning["snapshot_reuse_state"] = 1;
   const std::pair<const char *, std::string *> texts[] = {
       {"--directory", &settings.directory},
       {"--listen", &settings.node.listen_address},
@@ -201,16 +205,17 @@ Settings read_settings(int argc, char **argv) {
       {"--node", &settings.node.node_id},
       {"--regions", &settings.store.regions},
       {"--group", &settings.stopped_group},
-      {"--segment-bytes", &settings.node.segment_bytes},
-      {"--segments", &settings.node.segments_max},
       {"--clients", &settings.clients_port},
       {"--backup-seconds", &settings.backup_seconds},
       {"--recent-bytes", &settings.store.recent_bytes},
       {"--blob-bytes", &settings.store.blob_bytes},
-      {"--memory-bytes", &settings.store.memory_bytes},
-      {"--snapshot-entries", &settings.group.snapshot_entries},
-      {"--snapshot-log-bytes", &settings.group.snapshot_log_bytes},
-      {"--retained-entries", &settings.group.retained_entries}};
+      {"--memory-bytes", &settings.store.memory_bytes}};
+  const std::tuple<const char *, libraft::Tuning *, const char *> tunings[] = {
+      {"--segment-bytes", &settings.node.tuning, "segment_bytes"},
+      {"--segments", &settings.node.tuning, "segments_max"},
+      {"--snapshot-entries", &settings.group.tuning, "snapshot_entries"},
+      {"--snapshot-log-bytes", &settings.group.tuning, "snapshot_log_bytes"},
+      {"--retained-entries", &settings.group.tuning, "retained_entries"}};
   bool is_understood = true;
   for (int i = 1; i < argc && is_understood; ++i) {
     const std::string name = argv[i];
@@ -220,6 +225,8 @@ Settings read_settings(int argc, char **argv) {
       if (name == known) *text = argv[i], is_understood = true;
     for (const auto &[known, number] : numbers)
       if (name == known) *number = std::strtoull(argv[i], nullptr, 10), is_understood = true;
+    for (const auto &[known, tuning, key] : tunings)
+      if (name == known) (*tuning)[key] = std::strtoull(argv[i], nullptr, 10), is_understood = true;
     if (name == "--old-directory") settings.store.old_directory = argv[i], is_understood = true;
     if (const std::string value = argv[i]; name == "--member" && value.find('=') != value.npos) {
       settings.group.initial_members.push_back(
@@ -258,10 +265,10 @@ std::shared_ptr<kv::RocksCheckpoint> open_checkpoint(const Settings &settings) {
 }
 
 void inspect(const libraft::NodeOptions &options) {
-  const libraft::Inspection node = libraft::stopped::inspect(options).value();
+  const libraft::experimental::Inspection node = stopped::inspect(options).value();
   std::cout << "node " << node.node_id << " of cluster " << node.cluster << "\n";
   if (!node.mark.empty()) std::cout << "the directory is marked: " << node.mark << "\n";
-  for (const libraft::StoppedGroup &group : node.groups) {
+  for (const libraft::experimental::StoppedGroup &group : node.groups) {
     std::cout << "group " << group.group_id << " ends at term " << group.last_term << " index "
               << group.last_index << ", members";
     for (const libraft::Member &member : group.members)
@@ -276,7 +283,7 @@ void inspect(const libraft::NodeOptions &options) {
 // Does what the command of raftctl with this name does.
 Result<void> run_stopped(const Settings &settings) {
   const std::string &command = settings.stopped_command;
-  if (command == "verify") return libraft::stopped::verify(settings.node);
+  if (command == "verify") return stopped::verify(settings.node);
   inspect(settings.node);
   if (command == "inspect") return {};
   if (command != "recover" && command != "forget-group" && command != "lift-mark")
@@ -287,14 +294,14 @@ Result<void> run_stopped(const Settings &settings) {
                                 "read docs/operations.md, then repeat this with --confirm yes, " +
                                 "or with --confirm force where that page says --force");
   const std::uint64_t group_id = settings.stopped_group;
-  if (command == "recover") return libraft::stopped::recover(settings.node, group_id);
-  if (command == "lift-mark") return libraft::stopped::lift_mark(settings.node);
-  return libraft::stopped::forget_group(settings.node, group_id, is_forced);
+  if (command == "recover") return stopped::recover(settings.node, group_id);
+  if (command == "lift-mark") return stopped::lift_mark(settings.node);
+  return stopped::forget_group(settings.node, group_id, is_forced);
 }
 
 // Starts the catalog, which starts the node's regions; or the only region, without a catalog.
-std::optional<libraft::Catalog> start_regions(libraft::Node &node, libraft::GroupOptions options,
-                                              const std::shared_ptr<kv::Store> &store) {
+std::optional<Catalog> start_regions(libraft::Node &node, libraft::GroupOptions options,
+                                     const std::shared_ptr<kv::Store> &store) {
   if (store->regions() == 1) {
     options.group_id = 1;
     node.start_group(options, std::make_shared<kv::Region>(store, 1)).value();
@@ -303,7 +310,7 @@ std::optional<libraft::Catalog> start_regions(libraft::Node &node, libraft::Grou
   libraft::GroupOptions catalog;
   catalog.group_id = kv::catalog_id;
   catalog.initial_members = options.initial_members;
-  return node.start_catalog(catalog, std::make_shared<kv::Regions>(store, options)).value();
+  return Catalog::start(node, catalog, std::make_shared<kv::Regions>(store, options)).value();
 }
 
 int main(int argc, char **argv) try {
@@ -322,7 +329,8 @@ int main(int argc, char **argv) try {
   }).value();
 
   // This comes after the signal mask, because RocksDB starts threads.
-  settings.node.checkpoint_store = open_checkpoint(settings);
+  settings.node.extensions = {
+      libraft::experimental::make_extension(open_checkpoint(settings)).value()};
   if (!settings.stopped_command.empty()) {
     run_stopped(settings).value();
     std::cout << settings.stopped_command << ": done\n";

@@ -10,7 +10,7 @@
 #include <cerrno>
 #include <cstdint>
 #include <filesystem>
-#include <libraft.hpp>
+#include <libraft/experimental.hpp>
 #include <memory>
 #include <optional>
 #include <stdexcept>
@@ -22,7 +22,7 @@
 
 namespace kv {
 
-class RocksCheckpoint : public libraft::CheckpointStore {
+class RocksCheckpoint : public libraft::experimental::CheckpointStore {
  public:
   enum class Access { create, write, read };
 

@@ -6,7 +6,7 @@
 #include <rocksdb/utilities/write_batch_with_index.h>
 
 #include <cstring>
-#include <libraft.hpp>
+#include <libraft/experimental.hpp>
 #include <memory>
 #include <stdexcept>
 #include <string>
@@ -15,6 +15,9 @@
 #include "rocksdb_store.hpp"
 
 namespace kv {
+
+using libraft::experimental::CatalogGroup;
+using libraft::experimental::Replica;
 
 // ---------------------------------------------------------------- entries
 
@@ -151,22 +154,22 @@ class Region : public libraft::OnDiskStateMachine<std::unique_ptr<View>> {
 constexpr std::uint64_t catalog_id = 1'000'000;
 
 // The catalog calls this when it gives this node a region, or takes one away.
-class Regions : public libraft::GroupFactory {
+class Regions : public libraft::experimental::GroupFactory {
  public:
   Regions(std::shared_ptr<Store> store, libraft::GroupOptions options)
       : store_(std::move(store)), options_(std::move(options)) {}
 
   // The `data` of a region is the number of regions, on which all nodes must agree.
-  Result<libraft::Replica> start(const libraft::CatalogGroup &group) override {
+  Result<Replica> start(const CatalogGroup &group) override {
     if (group.data != std::to_string(store_->regions()))
       throw std::runtime_error("the cluster has --regions " + group.data + ", unlike this node");
     libraft::GroupOptions options = options_;
     options.group_id = group.group_id;
     options.initial_members.clear();
-    return libraft::Replica{options, std::make_shared<Region>(store_, group.group_id)};
+    return Replica{options, std::make_shared<Region>(store_, group.group_id)};
   }
 
-  Result<void> delete_state(const libraft::CatalogGroup &group) override {
+  Result<void> delete_state(const CatalogGroup &group) override {
     store_->delete_region(group.group_id);
     return {};
   }

@@ -4,9 +4,8 @@
 
 #include <algorithm>
 #include <charconv>
-#include <future>
 #include <iostream>
-#include <libraft.hpp>
+#include <libraft/experimental.hpp>
 #include <optional>
 #include <stdexcept>
 #include <string>
@@ -39,7 +38,7 @@ struct Session {
 class Requests {
  public:
   // There is no catalog if the store has one region.
-  Requests(libraft::Node &node, std::optional<libraft::Catalog> catalog,
+  Requests(libraft::Node &node, std::optional<libraft::experimental::Catalog> catalog,
            std::shared_ptr<Store> store, libraft::SharedStorage archive)
       : node_(node), catalog_(std::move(catalog)), store_(std::move(store)),
         archive_(std::move(archive)) {}
@@ -76,10 +75,10 @@ class Requests {
   [[noreturn]] void back_up_every(std::chrono::seconds interval) {
     for (;;) {
       std::this_thread::sleep_for(interval);
-      for (libraft::Group &region : node_.groups().value_or({})) {
-        const std::uint64_t id = region.status()->group_id;
-        if (id == catalog_id) continue;
-        if (const Result<libraft::Backup> made = back_up(std::move(region)))
+      for (const std::uint64_t id : node_.groups().value_or({})) {
+        Result<libraft::Group> region = node_.group(id);
+        if (id == catalog_id || !region) continue;
+        if (const Result<libraft::Backup> made = back_up(*std::move(region)))
           std::cout << "kv: backup of index " << made->index << " of region " << id << ": "
                     << made->written_bytes << " of " << made->bytes << " bytes were new"
                     << std::endl;
@@ -140,9 +139,9 @@ class Requests {
     else if (is("create", numbers.size()))
       create(numbers);
     else if (is("move", 3))
-      catalog().move_replica(numbers[0], numbers[1], numbers[2]).get().value();
+      catalog().move_replica(numbers[0], numbers[1], numbers[2]).value();
     else if (is("drop", 1))
-      catalog().delete_group(numbers[0]).get().value();
+      catalog().delete_group(numbers[0]).value();
     else
       throw std::invalid_argument("there is no such request; see the start of kv_on_rocksdb.cpp");
     return "ok\n";
@@ -155,21 +154,21 @@ class Requests {
     Result<libraft::Group> found = node_.group(region);
     if (found || !catalog_) return std::move(found).value();
     std::string where = " does not exist";
-    for (const libraft::CatalogGroup &listed : catalog_->list_groups().get().value())
+    for (const CatalogGroup &listed : catalog_->list_groups().value())
       if (listed.group_id == region) where = " is on the nodes" + words(listed.members);
     throw libraft::Error(libraft::Code::group_not_found, "region" + words({region}) + where);
   }
 
   // Proposes an entry, and waits until it is applied here.
   std::string change(std::uint64_t region, const std::string &entry) {
-    const libraft::Applied applied = group(region).propose(entry).get().value();
+    const libraft::Applied applied = group(region).propose(entry).value();
     return applied.result == "0" ? "conflict\n" : "ok" + words({applied.index}) + "\n";
   }
 
   // After read_index, the state of this process has everything that was acknowledged before.
   std::unique_ptr<View> linearizable_view(std::uint64_t region) {
     libraft::Group replica = group(region);
-    replica.read_index().get().value();
+    replica.read_index().value();
     std::unique_ptr<View> view = store_->view(region);
     // Otherwise the view may be that of a later replica, which has not caught up.
     if (replica.status()->role == libraft::Role::stopped)
@@ -217,18 +216,18 @@ class Requests {
 
   // ---------------------------------------------------------------- the cluster
 
-  libraft::Catalog &catalog() {
+  libraft::experimental::Catalog &catalog() {
     if (!catalog_) throw std::invalid_argument("a store with --regions 1 has no catalog");
     return *catalog_;
   }
 
   void change_cluster(const libraft::Change &step) {
-    (catalog_ ? catalog_->group() : node_.group(1))->change_membership({step}).get().value();
+    (catalog_ ? catalog_->group() : node_.group(1))->change_membership({step}).value();
   }
 
   // A request, and not a part of the start, which would bring back a region that was dropped.
   void create(const Numbers &nodes) {
-    std::vector<std::future<Result<libraft::CatalogGroup>>> calls;
+    std::vector<libraft::Call<CatalogGroup>> calls;
     for (std::uint64_t region = 1; region <= store_->regions(); ++region)
       calls.push_back(catalog().create_group({region, nodes, std::to_string(store_->regions())}));
     for (auto &call : calls)
@@ -238,7 +237,7 @@ class Requests {
 
   std::string regions() {
     std::string text = "regions";
-    for (const libraft::CatalogGroup &region : catalog().list_groups().get().value()) {
+    for (const CatalogGroup &region : catalog().list_groups().value()) {
       std::string members = words(region.members).substr(1);
       std::replace(members.begin(), members.end(), ' ', ',');
       text += words({region.group_id}) + "=" + members;
@@ -254,7 +253,7 @@ class Requests {
   }
 
   libraft::Node &node_;
-  std::optional<libraft::Catalog> catalog_;
+  std::optional<libraft::experimental::Catalog> catalog_;
   const std::shared_ptr<Store> store_;
   const libraft::SharedStorage archive_;
 };

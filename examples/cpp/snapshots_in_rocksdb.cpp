@@ -81,7 +81,7 @@ int main(int count, char **arguments) try {
   if (count != 3) throw std::invalid_argument("usage: snapshots_in_rocksdb DIRECTORY WORD");
   libraft::NodeOptions options;
   options.cluster = "words";
-  if (const char *key = std::getenv("LIBRAFT_CLUSTER_KEY")) options.cluster_key = key;
+  if (const char *key = std::getenv("LIBRAFT_CLUSTER_KEY")) options.credentials.cluster_key = key;
   options.node_id = 1;
   options.directory = arguments[1];
   options.snapshot_storage = std::make_shared<RocksStorage>(options.directory + ".rocksdb");
@@ -92,7 +92,7 @@ int main(int count, char **arguments) try {
   libraft::Group group = node.start_group(group_options, std::make_unique<Words>()).value();
   group.wait_ready(std::chrono::seconds(10)).value();
   std::cout << "the words are " << group.propose(arguments[2]).get()->result << "\n";
-  std::cout << "a snapshot at index " << group.take_snapshot().get().value() << " is in RocksDB\n";
+  std::cout << "a snapshot at index " << group.take_snapshot().value() << " is in RocksDB\n";
 } catch (const std::exception &error) {
   std::cerr << error.what() << "\n";
   return 1;

@@ -27,5 +27,5 @@ int main() {
   group_options.initial_members = {{1, node.status().value().address}};
   libraft::Group group = node.start_group(group_options, std::make_unique<Counter>()).value();
   group.wait_ready(std::chrono::seconds(10)).value();
-  std::cout << "the counter is " << group.propose("+1").get().value().result << "\n";
+  std::cout << "the counter is " << group.propose("+1").value().result << "\n";
 }

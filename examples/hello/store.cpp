@@ -12,11 +12,11 @@ int main() {
 
   libraft::Watch watch = store.watch(libraft::KeyRange::key("runs")).value();
   {
-    const libraft::Lock lock = store.lock("job").get().value(); // one holder in the whole cluster
-    store.increment("runs").get().value();
+    const libraft::Lock lock = store.lock("job").value(); // one holder in the whole cluster
+    store.increment("runs").value();
   } // unlocks
   for (const auto &event : watch) {
-    std::cout << "the counter is " << event->value() << "\n";
+    std::cout << "the counter is " << event->item.value << "\n";
     break;
   }
 }

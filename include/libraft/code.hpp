@@ -1,15 +1,13 @@
-// Generated from core/src/types/error.rs by `make generate`: edit that file.
+// Generated from Rust by `make generate`. Do not edit: see docs/interface.md.
+
 #ifndef LIBRAFT_CODE_HPP
 #define LIBRAFT_CODE_HPP
-
-#include <cstdint>
-#include <string>
 
 #include "config.hpp"
 
 LIBRAFT_NAMESPACE_BEGIN
 
-/// The cause of an error. A newer library may answer with others.
+/// The cause of an error.
 enum class Code : std::int32_t {
   /// Success.
   ok = LIBRAFT_OK,
@@ -125,6 +123,8 @@ enum class Code : std::int32_t {
   closed = LIBRAFT_ERR_CLOSED,
   /// The group is stopped, or was stopped while the call was pending.
   stopped = LIBRAFT_ERR_STOPPED,
+  /// The program cancelled the call. The outcome says whether it may still take effect.
+  cancelled = LIBRAFT_ERR_CANCELLED,
   /// The revision was compacted. Read the current state, and continue from its revision.
   compacted = LIBRAFT_ERR_COMPACTED,
   /// The store has not reached the revision yet.
@@ -151,14 +151,6 @@ enum class Outcome : std::int32_t {
   rejected = LIBRAFT_OUTCOME_REJECTED,
   /// The call may have taken effect, or may still do so. Check the state machine before you retry.
   unknown = LIBRAFT_OUTCOME_UNKNOWN,
-};
-
-/// The leader of a group, as far as this node knows.
-struct Leader {
-  /// The leader's node id.
-  std::uint64_t node_id = 0;
-  /// The address that the leader advertises to its peers.
-  std::string address;
 };
 
 LIBRAFT_NAMESPACE_END

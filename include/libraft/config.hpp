@@ -4,6 +4,8 @@
 
 #include <libraft.h>
 
+#include <cstdint>
+
 // 1 if errors can be thrown. A program may define it as 0 even if exceptions are enabled.
 #ifndef LIBRAFT_EXCEPTIONS
 #ifdef __cpp_exceptions

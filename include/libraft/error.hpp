@@ -2,7 +2,6 @@
 #ifndef LIBRAFT_ERROR_HPP
 #define LIBRAFT_ERROR_HPP
 
-#include <cstdint>
 #include <exception>
 #include <memory>
 #include <optional>
@@ -13,15 +12,23 @@
 
 LIBRAFT_NAMESPACE_BEGIN
 
+/// The leader of a group, as far as this node knows.
+struct Leader {
+  std::uint64_t node_id = 0;
+  /// The address that it advertises to its peers.
+  std::string address;
+
+  static Leader from_c(const libraft_leader &raw) { return {raw.node_id, raw.address}; }
+};
+
 /// Why a call failed. It is returned in a Result. Result::value throws it as a subclass that says
 /// what to do next, such as UnavailableError: see error_kinds.hpp. Copying it never throws.
 class Error : public std::exception {
  public:
-  /// An error created by the program, for example in a state machine. Its outcome is
-  /// Outcome::rejected.
-  Error(Code code, std::string message)
+  /// An error created by the program, for example in a state machine.
+  Error(Code code, std::string message, Outcome outcome = Outcome::rejected)
       : content_(std::make_shared<Content>(
-            Content{code, Outcome::rejected, std::move(message), false, std::nullopt})) {}
+            Content{code, outcome, std::move(message), false, std::nullopt})) {}
 
   Code code() const noexcept { return content_->code; }
   /// The code's name, such as "NOT_LEADER".
@@ -43,7 +50,7 @@ class Error : public std::exception {
       content.message = std::string("libraft answered ") + libraft_code_name(code);
     } else {
       content.outcome = static_cast<Outcome>(libraft_error_outcome(error));
-      content.message = spelled(libraft_error_message(error));
+      content.message = libraft_error_message(error);
       content.retriable = libraft_error_retriable(error) == 1;
       std::uint64_t node_id = 0;
       const char *address = nullptr;
@@ -54,18 +61,6 @@ class Error : public std::exception {
     return Error(std::move(content));
   }
 
-  /// As `copy`, and frees it.
-  static Error take(libraft_error *error, std::int32_t code) {
-    const std::unique_ptr<libraft_error, void (*)(libraft_error *)> owned(error,
-                                                                          libraft_error_free);
-    return copy(error, code);
-  }
-
-#if LIBRAFT_EXCEPTIONS
-  /// Throws it as the subclass that its code and outcome select.
-  [[noreturn]] void raise() const;
-#endif
-
  private:
   struct Content {
     Code code;
@@ -75,19 +70,11 @@ class Error : public std::exception {
     std::optional<Leader> leader;
   };
 
-  // Messages name options as C does. Here an option that is a duration has no unit in its name.
-  static std::string spelled(std::string message) {
-    for (std::size_t at = 0; (at = message.find("_ms`", at)) != std::string::npos;) message.erase(at, 3);
-    return message;
-  }
-
   explicit Error(Content content) : content_(std::make_shared<Content>(std::move(content))) {}
 
   std::shared_ptr<const Content> content_;
 };
 
 LIBRAFT_NAMESPACE_END
-
-#include "error_kinds.hpp"
 
 #endif

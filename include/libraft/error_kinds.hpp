@@ -1,8 +1,7 @@
-// Generated from core/src/types/error.rs by `make generate`: edit that file.
+// Generated from Rust by `make generate`. Do not edit: see docs/interface.md.
+
 #ifndef LIBRAFT_ERROR_KINDS_HPP
 #define LIBRAFT_ERROR_KINDS_HPP
-
-#include <utility>
 
 #include "error.hpp"
 
@@ -43,8 +42,9 @@ class OutcomeUnknownError final : public Error {
   explicit OutcomeUnknownError(Error error) : Error(std::move(error)) {}
 };
 
-/// The node is closed, or the group was stopped or removed on this node. The call had no effect.
-/// Use another member. Codes: Code::removed, Code::closed, Code::stopped.
+/// The node is closed, the group was stopped or removed on this node, or the call was cancelled.
+/// The call had no effect. Use another member. Codes: Code::removed, Code::closed, Code::stopped,
+/// Code::cancelled.
 class ClosedError final : public Error {
  public:
   explicit ClosedError(Error error) : Error(std::move(error)) {}
@@ -76,8 +76,9 @@ class InternalError final : public Error {
 };
 
 #if LIBRAFT_EXCEPTIONS
-[[noreturn]] inline void Error::raise() const {
-  switch (code()) {
+/// Throws an error as the class that its code and outcome select.
+[[noreturn]] inline void throw_error(const Error &error) {
+  switch (error.code()) {
     case Code::invalid_argument:
     case Code::invalid_handle:
     case Code::invalid_size:
@@ -99,8 +100,8 @@ class InternalError final : public Error {
     case Code::future_revision:
     case Code::lease_lost:
     case Code::idempotency_conflict:
-      if (outcome() == Outcome::unknown) throw OutcomeUnknownError(*this);
-      throw UsageError(*this);
+      if (error.outcome() == Outcome::unknown) throw OutcomeUnknownError(error);
+      throw UsageError(error);
     case Code::no_leader:
     case Code::busy:
     case Code::timeout:
@@ -110,26 +111,27 @@ class InternalError final : public Error {
     case Code::resource_exhausted:
     case Code::unreachable:
     case Code::quota_exceeded:
-      if (outcome() == Outcome::unknown) throw OutcomeUnknownError(*this);
-      throw UnavailableError(*this);
+      if (error.outcome() == Outcome::unknown) throw OutcomeUnknownError(error);
+      throw UnavailableError(error);
     case Code::not_leader:
     case Code::overwritten:
-      if (outcome() == Outcome::unknown) throw OutcomeUnknownError(*this);
-      throw NotLeaderError(*this);
+      if (error.outcome() == Outcome::unknown) throw OutcomeUnknownError(error);
+      throw NotLeaderError(error);
     case Code::outcome_lost:
-      throw OutcomeUnknownError(*this);
+      throw OutcomeUnknownError(error);
     case Code::removed:
     case Code::closed:
     case Code::stopped:
-      if (outcome() == Outcome::unknown) throw OutcomeUnknownError(*this);
-      throw ClosedError(*this);
+    case Code::cancelled:
+      if (error.outcome() == Outcome::unknown) throw OutcomeUnknownError(error);
+      throw ClosedError(error);
     case Code::apply_failed:
     case Code::open_failed:
     case Code::machine_ahead:
     case Code::save_failed:
     case Code::restore_failed:
     case Code::sync_failed:
-      throw StateMachineError(*this);
+      throw StateMachineError(error);
     case Code::io:
     case Code::corrupted:
     case Code::directory_in_use:
@@ -139,14 +141,14 @@ class InternalError final : public Error {
     case Code::storage_failed:
     case Code::address_in_use:
     case Code::handshake_refused:
-      throw OperationalError(*this);
+      throw OperationalError(error);
     case Code::panicked:
     case Code::internal:
-      throw InternalError(*this);
+      throw InternalError(error);
     case Code::ok:
       break;
   }
-  throw *this;
+  throw error;
 }
 #endif
 

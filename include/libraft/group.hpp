@@ -2,376 +2,204 @@
 #ifndef LIBRAFT_GROUP_HPP
 #define LIBRAFT_GROUP_HPP
 
-#include <chrono>
-#include <cstdint>
 #include <functional>
-#include <future>
 #include <memory>
-#include <optional>
-#include <utility>
 #include <vector>
 
 #include "batch.hpp"
-#include "completion.hpp"
-#include "event.hpp"
 #include "membership.hpp"
-#include "options.hpp"
+#include "storage.hpp"
 
 LIBRAFT_NAMESPACE_BEGIN
 
-/// A timeout without limit.
-inline constexpr std::chrono::milliseconds wait_forever = std::chrono::milliseconds::max();
+/// Selects the cheapest form of a proposal or a read. It has no Call, so it cannot be cancelled,
+/// and its callback borrows the result. It returns what Call::accepted would.
+struct Delivery {
+  /// Whether the callback takes only microseconds and never blocks. The node's event loop then
+  /// calls it directly, which saves a thread switch.
+  bool is_quick = false;
+  /// By default the group's `proposal_timeout`.
+  std::optional<Timeout> timeout{};
+};
 
-namespace detail {
-
-inline std::uint64_t timeout_ms(std::chrono::milliseconds timeout) noexcept {
-  return timeout == wait_forever ? LIBRAFT_WAIT_FOREVER : milliseconds(timeout);
-}
-
-// What `promised` and `called_back` call.
-
-inline auto proposing(libraft_group *group, bytes_view data) {
-  return [group, data](const libraft_completer *completer, void *user_data, libraft_error **error) {
-    return libraft_group_propose(group, data.data(), data.size(), completer, user_data, error);
-  };
-}
-
-inline auto proposing(libraft_group *group, const Batch &batch) {
-  return
-      [group, &batch](const libraft_completer *completer, void *user_data, libraft_error **error) {
-        return libraft_group_propose_batch(group, batch.data(), batch.offsets(), batch.size(),
-                                           completer, user_data, error);
-      };
-}
-
-inline auto waiting_for_room(libraft_group *group, std::chrono::milliseconds timeout) {
-  return
-      [group, timeout](const libraft_completer *completer, void *user_data, libraft_error **error) {
-        return libraft_group_wait_for_room_async(group, timeout_ms(timeout), completer, user_data,
-                                                 error);
-      };
-}
-
-inline auto reading(libraft_group *group) {
-  return [group](const libraft_completer *completer, void *user_data, libraft_error **error) {
-    return libraft_group_read_index(group, completer, user_data, error);
-  };
-}
-
-inline auto changing(libraft_group *group, const std::vector<libraft_change> &steps) {
-  return
-      [group, &steps](const libraft_completer *completer, void *user_data, libraft_error **error) {
-        return libraft_group_change_membership(group, steps.data(), steps.size(), completer,
-                                               user_data, error);
-      };
-}
-
-inline auto transferring(libraft_group *group, std::uint64_t to) {
-  return [group, to](const libraft_completer *completer, void *user_data, libraft_error **error) {
-    return libraft_group_transfer_leadership(group, to, completer, user_data, error);
-  };
-}
-
-inline auto taking_snapshot(libraft_group *group) {
-  return [group](const libraft_completer *completer, void *user_data, libraft_error **error) {
-    return libraft_group_take_snapshot(group, completer, user_data, error);
-  };
-}
-
-inline auto backing_up(libraft_group *group, const SharedStorage &archive) {
-  return
-      [group, &archive](const libraft_completer *completer, void *user_data, libraft_error **error) {
-        return libraft_group_backup(group, archive.handle(), completer, user_data, error);
-      };
-}
-
-}  // namespace detail
+inline constexpr Delivery quick{true};
 
 /// A handle to one Raft group on a node. The group itself runs until it is stopped or its node is
 /// closed; Node::group gives another handle.
-///
-/// Every asynchronous call has two forms. With a callback, it returns whether the call was
-/// accepted; if so, the callback is called exactly once, possibly before the call returns. Without
-/// one, it returns a future, which also reports a refusal. Never wait for a future in a callback or
-/// a state machine: completing it may need the waiting thread.
-///
-/// Threads: any thread may call any method at any time, even while another stops the group. Only
-/// assigning and destroying the handle itself must not overlap with other uses.
-class Group {
+class Group : public detail::Handle<libraft_group, libraft_group_free> {
  public:
-  /// A handle to no group: every call on it fails with Code::invalid_argument.
-  Group() noexcept = default;
-  /// Takes ownership of a handle of the C API.
-  explicit Group(libraft_group *handle) noexcept : handle_(handle) {}
+  using Handle::Handle;
 
-  /// The handle, for the C API. This object keeps ownership.
-  libraft_group *handle() const noexcept { return handle_.get(); }
-
-  /// Waits until the group has a leader, and this replica has applied every entry that was
-  /// committed before the call. Blocks.
-  ///
-  /// Errors: Code::timeout; what stopped the group, such as Code::open_failed or
-  /// Code::apply_failed; Code::would_deadlock in a callback.
-  Result<void> wait_ready(std::chrono::milliseconds timeout) {
-    return detail::checked([&](libraft_error **error) {
-      return libraft_group_wait_ready(handle(), detail::timeout_ms(timeout), error);
-    });
+  /// Completes when the group has a leader, and this replica has applied every entry that was
+  /// committed before the call. The default timeout is 30 seconds.
+  Call<void> wait_ready(How<void> how = {}) {
+    return detail::call(how, libraft_group_wait_ready, handle());
   }
 
-  /// Proposes one entry. It completes when the entry is committed and this node's state machine has
-  /// applied it. Any member may propose: a follower forwards the proposal to the leader. The bytes
-  /// are copied.
+  /// Proposes one entry, from any member. Completes when the entry is committed and this node's
+  /// state machine has applied it. A change of leader only delays that.
   ///
   /// An entry that makes `apply` fail stops the group on every member, and again after each
-  /// restart, since every member applies the same entries. So check a command before you propose
-  /// it, and let `apply` return errors as results.
+  /// restart. So check a command before you propose it, and let `apply` return errors as results.
   ///
-  /// Errors: Code::empty_proposal, Code::too_large, Code::busy, Code::no_space, Code::stopped,
-  /// Code::closed at once; later any of 2xx to 9xx. A change of leadership delays the call, but is
-  /// not an error. Nor is a lost connection. After Code::timeout and
-  /// Code::outcome_lost check the outcome: if it is unknown, the entry may have been applied, so
-  /// check the state machine first. After Code::busy wait for completions, or call `wait_for_room`.
-  std::future<Result<Applied>> propose(bytes_view data) {
-    return detail::promised<detail::ToApplied>(detail::proposing(handle(), data));
-  }
-  /// As above; `callback` gets a Completion.
-  template <typename Callback, typename = detail::if_completion_callback<Callback>>
-  Result<void> propose(bytes_view data, Callback &&callback) {
-    return detail::called_back(std::forward<Callback>(callback), false,
-                               detail::proposing(handle(), data));
-  }
-  /// As above; `callback` runs on the event loop, so it must not block.
-  template <typename Callback, typename = detail::if_completion_callback<Callback>>
-  Result<void> propose(bytes_view data, Callback &&callback, quick_t) {
-    return detail::called_back(std::forward<Callback>(callback), true,
-                               detail::proposing(handle(), data));
+  /// Fails with Code::empty_proposal, Code::too_large or Code::outcome_lost; with Code::busy or
+  /// Code::no_space: see `wait_for_room`.
+  Call<Applied> propose(bytes_view data, How<Applied> how = {}) {
+    const auto read = [](const detail::Finished &finished) { return entry_of(finished, 0); };
+    return {how, read, 1, libraft_group_propose, handle(), data.data(), data.size()};
   }
 
-  /// Proposes many entries at once: all are accepted or none. Each accepted entry succeeds or fails
-  /// independently, so check every result: when the leader is overloaded, some fail with
-  /// Code::busy.
-  ///
-  /// Errors: as `propose`; Code::invalid_argument if there are none.
-  std::future<Result<std::vector<Result<Applied>>>> propose_batch(const Batch &batch) {
-    return detail::promised<detail::ToBatch>(detail::proposing(handle(), batch));
-  }
-  /// As above; `callback` gets Completions, once, one for each entry in order.
-  template <typename Callback, typename = detail::if_batch_callback<Callback>>
-  Result<void> propose_batch(const Batch &batch, Callback &&callback) {
-    return detail::called_back(std::forward<Callback>(callback), false,
-                               detail::proposing(handle(), batch));
-  }
-  /// As above; `callback` runs on the event loop, so it must not block.
-  template <typename Callback, typename = detail::if_batch_callback<Callback>>
-  Result<void> propose_batch(const Batch &batch, Callback &&callback, quick_t) {
-    return detail::called_back(std::forward<Callback>(callback), true,
-                               detail::proposing(handle(), batch));
-  }
-
-  /// Completes when it is worth proposing again after Code::busy or Code::no_space: there is room
-  /// for the proposal that was refused last, and at least half of the limits on pending calls is
-  /// free. The room is shared: others may propose first. A follower waits longer after each
-  /// refusal by its leader.
-  ///
-  /// Errors: Code::busy if 1,024 calls wait for room already; Code::timeout; what stopped the
-  /// group.
-  std::future<Result<void>> wait_for_room(std::chrono::milliseconds timeout) {
-    return detail::promised<detail::ToNothing>(detail::waiting_for_room(handle(), timeout));
-  }
-  /// As above; `callback` gets a Completion.
-  template <typename Callback, typename = detail::if_completion_callback<Callback>>
-  Result<void> wait_for_room(std::chrono::milliseconds timeout, Callback &&callback) {
-    return detail::called_back(std::forward<Callback>(callback), false,
-                               detail::waiting_for_room(handle(), timeout));
-  }
-
-  /// Makes a read of the program's own state linearizable: completes once this node's state machine
-  /// has applied everything that was committed, anywhere, before the call. The value is an index up
-  /// to which it has applied the log.
-  std::future<Result<std::uint64_t>> read_index() {
-    return detail::promised<detail::ToIndex>(detail::reading(handle()));
-  }
-  /// As above; `callback` gets a Completion.
-  template <typename Callback, typename = detail::if_completion_callback<Callback>>
-  Result<void> read_index(Callback &&callback) {
-    return detail::called_back(std::forward<Callback>(callback), false, detail::reading(handle()));
-  }
-  /// As above; `callback` runs on the event loop, so it must not block.
-  template <typename Callback, typename = detail::if_completion_callback<Callback>>
-  Result<void> read_index(Callback &&callback, quick_t) {
-    return detail::called_back(std::forward<Callback>(callback), true, detail::reading(handle()));
-  }
-
-  /// Changes the membership: all steps take effect together, or none. Completes when the new
-  /// membership has taken effect. Any member may make the call: a follower forwards it.
-  ///
-  /// The change waits until it is safe: until its new voters have caught up, and a majority of the
-  /// future voters responds. The timeout is paused while they catch up.
-  ///
-  /// Errors: Code::no_leader; Code::not_leader if the leadership moves meanwhile;
-  /// Code::membership_invalid, also for any change of a group that a Catalog has created;
-  /// Code::unknown_member, Code::membership_busy, Code::unreachable, Code::timeout (the message
-  /// names the missing members)...
-  std::future<Result<void>> change_membership(const std::vector<Change> &changes) {
-    const std::vector<libraft_change> steps = detail::to_c(changes);
-    return detail::promised<detail::ToNothing>(detail::changing(handle(), steps));
-  }
-  /// As above; `callback` gets a Completion.
-  template <typename Callback, typename = detail::if_completion_callback<Callback>>
-  Result<void> change_membership(const std::vector<Change> &changes, Callback &&callback) {
-    const std::vector<libraft_change> steps = detail::to_c(changes);
-    return detail::called_back(std::forward<Callback>(callback), false,
-                               detail::changing(handle(), steps));
-  }
-
-  /// Transfers leadership to another voter. Completes when another leader is known. That one keeps
-  /// the leadership, whatever its `priority`, until it fails, stops or is drained. Only the leader
-  /// can make this call.
-  ///
-  /// Errors: Code::not_leader, Code::unknown_member, Code::busy; Code::timeout after an election
-  /// timeout.
-  std::future<Result<void>> transfer_leadership(std::uint64_t to_node_id) {
-    return detail::promised<detail::ToNothing>(detail::transferring(handle(), to_node_id));
-  }
-  /// As above; `callback` gets a Completion.
-  template <typename Callback, typename = detail::if_completion_callback<Callback>>
-  Result<void> transfer_leadership(std::uint64_t to_node_id, Callback &&callback) {
-    return detail::called_back(std::forward<Callback>(callback), false,
-                               detail::transferring(handle(), to_node_id));
-  }
-
-  /// Takes a snapshot of this node's state machine now; completes with the snapshot's index when it
-  /// is durable.
-  ///
-  /// Errors: Code::busy, Code::save_failed, or any of 4xx to 9xx.
-  std::future<Result<std::uint64_t>> take_snapshot() {
-    return detail::promised<detail::ToIndex>(detail::taking_snapshot(handle()));
-  }
-  /// As above; `callback` gets a Completion.
-  template <typename Callback, typename = detail::if_completion_callback<Callback>>
-  Result<void> take_snapshot(Callback &&callback) {
-    return detail::called_back(std::forward<Callback>(callback), false,
-                               detail::taking_snapshot(handle()));
-  }
-
-  /// Backs up the state of this replica to an archive while the group keeps running. Any replica
-  /// will do: the leader, a follower or a learner. Only the parts of the state that the archive
-  /// lacks are written. If nothing was applied since the last backup, the value is that one. An
-  /// archive may hold backups of many groups. See find_backup.
-  ///
-  /// Errors: those of read_index, if this replica lags or has no leader; Code::busy,
-  /// Code::save_failed, what stopped the group, or those of the archive.
-  std::future<Result<Backup>> backup(const SharedStorage &archive) {
-    return detail::promised<detail::ToBackup>(detail::backing_up(handle(), archive));
-  }
-  /// As above; `callback` gets a Completion.
-  template <typename Callback, typename = detail::if_completion_callback<Callback>>
-  Result<void> backup(const SharedStorage &archive, Callback &&callback) {
-    return detail::called_back(std::forward<Callback>(callback), false,
-                               detail::backing_up(handle(), archive));
-  }
-
-  /// The current status of the group's replica on this node. Also works after the group was
-  /// stopped.
-  ///
-  /// Errors: Code::invalid_argument, Code::invalid_handle, Code::forked.
-  Result<GroupStatus> status() const {
-    libraft_group_status info;
-    libraft_group_status_init(&info);
-    const Result<void> asked = detail::checked(
-        [&](libraft_error **error) { return libraft_group_get_status(handle(), &info, error); });
-    return asked ? Result<GroupStatus>(detail::group_status(info)) : asked.error();
-  }
-
-  /// The error that stopped the group on this node, if there is one.
-  ///
-  /// Errors: Code::closed.
-  Result<std::optional<Error>> failure() const {
-    libraft_error *failure = nullptr;
-    const Result<void> asked = detail::checked(
-        [&](libraft_error **error) { return libraft_group_failure(handle(), &failure, error); });
-    return detail::failure(asked, failure);
-  }
-
-  /// The problem that keeps this replica from working normally, if there is one. The replica keeps
-  /// running, and the warning clears when the problem is resolved.
-  ///
-  /// Errors: Code::closed.
-  Result<std::optional<Error>> warning() const {
-    libraft_error *warning = nullptr;
-    const Result<void> asked = detail::checked(
-        [&](libraft_error **error) { return libraft_group_warning(handle(), &warning, error); });
-    return detail::failure(asked, warning);
-  }
-
-  /// The error of the last scheduled backup or prune, if there is one and this node leads the
-  /// group: see `backup_to`.
-  ///
-  /// Errors: Code::closed.
-  Result<std::optional<Error>> backup_failure() const {
-    libraft_error *failure = nullptr;
-    const Result<void> asked = detail::checked([&](libraft_error **error) {
-      return libraft_group_backup_failure(handle(), &failure, error);
-    });
-    return detail::failure(asked, failure);
-  }
-
-  /// The members of the group, as this node knows them now.
-  ///
-  /// Errors: Code::invalid_argument, Code::invalid_handle, Code::forked.
-  Result<std::vector<Member>> members() const {
-    detail::Handle<libraft_members, libraft_members_free> members;
-    const Result<void> asked = detail::checked([&](libraft_error **error) {
-      return libraft_group_members(handle(), members.out(), error);
-    });
-    return asked ? Result<std::vector<Member>>(detail::members(members.get())) : asked.error();
-  }
-
-  /// Sets the callback for the group's events, replacing the previous one; an empty function
-  /// removes it. Events are delivered on the completion thread, in order, one at a time. While the
-  /// callback blocks, up to 1,024 events are queued; later ones are dropped.
-  ///
-  /// Errors: Code::invalid_argument, Code::invalid_handle, Code::forked.
-  Result<void> set_event_callback(std::function<void(const Event &)> callback) {
-    using Callback = std::function<void(const Event &)>;
-    const bool is_set = static_cast<bool>(callback);
-    auto *user_data = is_set ? new Callback(std::move(callback)) : nullptr;
-    return detail::checked([&](libraft_error **error) {
-      return libraft_group_set_event_callback(
-          handle(), is_set ? on_event : nullptr, user_data,
-          [](void *data) { delete static_cast<Callback *>(data); }, error);
-    });
-  }
-
-  /// Stops the group on this node, fails pending calls with Code::stopped, and returns when the
-  /// library has released the state machine. The data stays, so the group can be started again.
-  /// Stopping a stopped group is not an error. Waits for running callbacks, but not for pending
-  /// requests: these may still be answered, and keep the state machine alive until then.
-  ///
-  /// Errors: Code::would_deadlock in a callback: the group still stops, asynchronously.
-  Result<void> stop() {
-    return detail::checked(
-        [&](libraft_error **error) { return libraft_group_stop(handle(), error); });
-  }
-
-  /// Begins what `stop` does; `callback` gets a `const Result<void> &` when it is done.
-  ///
-  /// Errors: on an error, `callback` is not called. Code::stopped if it is stopped already.
+  /// The cheapest form: `callback` gets a Completion.
   template <typename Callback>
-  Result<void> stop_async(Callback &&callback) {
-    return detail::begin(std::forward<Callback>(callback), [&](auto done, void *data, auto error) {
-      return libraft_group_stop_async(handle(), done, data, error);
-    });
+  Result<void> propose(bytes_view data, Callback callback, const Delivery &delivery) {
+    return deliver(single(std::move(callback)), delivery, libraft_group_propose, data.data(),
+                   data.size());
   }
+
+  /// Proposes many entries in one call, which is faster. Each may fail alone, so check every
+  /// result.
+  Call<std::vector<Result<Applied>>> propose_batch(const Batch &batch,
+                                                   How<std::vector<Result<Applied>>> how = {}) {
+    return {how,      entries_of,   batch.size(),    libraft_group_propose_batch,
+            handle(), batch.data(), batch.offsets(), batch.size()};
+  }
+
+  /// The cheapest form: `callback` gets all Completions at once.
+  template <typename Callback>
+  Result<void> propose_batch(const Batch &batch, Callback callback, const Delivery &delivery) {
+    return deliver(std::move(callback), delivery, libraft_group_propose_batch, batch.data(),
+                   batch.offsets(), batch.size());
+  }
+
+  /// Makes a read of the program's own state linearizable, on any member. Completes once this
+  /// replica has applied every entry that was committed before the call, with the applied index.
+  Call<std::uint64_t> read_index(How<std::uint64_t> how = {}) {
+    const auto read = [](const detail::Finished &finished) {
+      const Result<Applied> done = entry_of(finished, 0);
+      return done ? Result<std::uint64_t>(done->index) : done.error();
+    };
+    return {how, read, 1, libraft_group_read_index, handle()};
+  }
+
+  /// The cheapest form: `callback` gets a Completion.
+  template <typename Callback>
+  Result<void> read_index(Callback callback, const Delivery &delivery) {
+    return deliver(single(std::move(callback)), delivery, libraft_group_read_index);
+  }
+
+  /// Completes when it is worth proposing again after Code::busy or Code::no_space. The room is the
+  /// group's, so others may propose first. The default timeout is 30 seconds.
+  Call<void> wait_for_room(How<void> how = {}) {
+    return detail::call(how, libraft_group_wait_for_room, handle());
+  }
+
+  /// Changes the membership, from any member. All steps take effect together. Returns the index of
+  /// the change. A node that is added must run the group, started without `initial_members`.
+  ///
+  /// The leader waits until the new voters have caught up, and a majority of the future voters
+  /// responds. By default the call times out only if that makes no progress for `proposal_timeout`.
+  /// It also fails with Code::membership_invalid, Code::unreachable or Code::not_leader.
+  Call<std::uint64_t> change_membership(const std::vector<Change> &changes,
+                                        How<std::uint64_t> how = {}) {
+    const auto raw = detail::to_c(changes);
+    return detail::call<libraft_call_get_number>(how, libraft_group_change_membership, handle(),
+                                                 raw.data(), raw.size());
+  }
+
+  /// Transfers the leadership to another voter, which keeps it whatever its `priority`. Fails with
+  /// Code::not_leader on a follower. The default timeout is two election timeouts.
+  Call<void> transfer_leadership(std::uint64_t to, How<void> how = {}) {
+    return detail::call(how, libraft_group_transfer_leadership, handle(), to);
+  }
+
+  /// Takes a snapshot of this node's state machine, and returns its index once it is durable. After
+  /// Code::save_failed the group continues. By default a save that makes progress has no timeout.
+  Call<std::uint64_t> take_snapshot(How<std::uint64_t> how = {}) {
+    return detail::call<libraft_call_get_number>(how, libraft_group_take_snapshot, handle());
+  }
+
+  /// Backs up the state while the group runs, from any replica. The backup includes every entry
+  /// that was committed before the call. Only data that the archive lacks is written. By default a
+  /// backup that makes progress has no timeout.
+  Call<Backup> backup(const SharedStorage &archive, How<Backup> how = {}) {
+    return detail::call<libraft_call_get_backup>(how, libraft_group_backup, handle(),
+                                                 archive.handle());
+  }
+
+  /// The status of the group's replica on this node. Also works after the group was stopped.
+  Result<GroupStatus> status() const {
+    return detail::fetched<GroupStatus>(libraft_group_get_status, handle());
+  }
+
+  /// The members of the group, as far as this node knows them.
+  Result<std::vector<Member>> members() const {
+    return detail::fetched<std::vector<Member>>(libraft_group_members, handle());
+  }
+
+  /// All that this node knows of the group, as JSON. Its fields may change between versions.
+  Result<std::string> diagnostics() const {
+    return detail::fetched<std::string>(libraft_group_diagnostics, handle());
+  }
+
+  /// Sets the callback for the group's events, in place of the previous one; an empty function
+  /// removes it. It runs on the completion thread. While it blocks, up to 1,024 events are queued,
+  /// and others are dropped.
+  Result<void> set_event_callback(std::function<void(const Event &)> callback) {
+    using Callback = decltype(callback);
+    const libraft_event_callback call = [](void *self, std::uint64_t, const libraft_event *event) {
+      detail::call_back([&] { (*static_cast<Callback *>(self))(Event::from_c(*event)); });
+    };
+    auto *user_data = callback ? new Callback(std::move(callback)) : nullptr;
+    return detail::checked(libraft_group_set_event_callback, handle(), user_data ? call : nullptr,
+                           user_data, detail::destroy<Callback>);
+  }
+
+  /// Stops the group on this node, unless it is stopped. Pending calls fail with Code::stopped. The
+  /// data stays, so the group can be started again. It waits for running callbacks, but not for
+  /// requests that are answered later. By default the call has no timeout.
+  Call<void> stop(How<void> how = {}) { return detail::call(how, libraft_group_stop, handle()); }
 
  private:
-  static void on_event(void *user_data, const libraft_event *event) noexcept {
-    detail::call_back([&] {
-      (*static_cast<std::function<void(const Event &)> *>(user_data))(detail::event(*event));
-    });
+  static Result<Applied> entry_of(const detail::Finished &finished, std::size_t position) {
+    if (finished.completions != nullptr) {
+      return Completion::from_c(*finished.completions[position]).applied();
+    }
+    const libraft_completion *raw = nullptr;
+    const auto got = detail::checked(libraft_call_get_completion, finished.call, position, &raw);
+    return got ? Result<Applied>(Applied::from_c(*raw)) : got.error();
   }
 
-  detail::Handle<libraft_group, libraft_group_free> handle_;
+  static Result<std::vector<Result<Applied>>> entries_of(const detail::Finished &finished) {
+    std::vector<Result<Applied>> results;
+    results.reserve(finished.count);
+    for (std::size_t position = 0; position < finished.count; ++position) {
+      results.push_back(entry_of(finished, position));
+    }
+    return results;
+  }
+
+  template <typename Callback>
+  static auto single(Callback callback) {
+    return [inner = std::move(callback)](Completions all) mutable { inner(all[0]); };
+  }
+
+  template <typename Callback, typename Function, typename... Arguments>
+  Result<void> deliver(Callback callback, const Delivery &delivery, Function function,
+                       Arguments... arguments) {
+    auto pending = std::make_unique<Callback>(std::move(callback));
+    libraft_call_options options = detail::call_options(delivery.timeout);
+    options.quick = delivery.is_quick;
+    options.user_data = pending.get();
+    options.callback = [](void *self, const libraft_completion *const *all, std::size_t count) {
+      const std::unique_ptr<Callback> owned(static_cast<Callback *>(self));
+      detail::call_back([&] { (*owned)(Completions(all, count)); });
+    };
+    Result<void> accepted = detail::checked(function, handle(), arguments..., &options, nullptr);
+    if (accepted) {
+      (void)pending.release();  // the completion frees it, or has done so already
+    }
+    return accepted;
+  }
 };
 
 LIBRAFT_NAMESPACE_END

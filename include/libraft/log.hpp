@@ -2,12 +2,11 @@
 #ifndef LIBRAFT_LOG_HPP
 #define LIBRAFT_LOG_HPP
 
-#include <cstdint>
 #include <functional>
 #include <string_view>
 #include <utility>
 
-#include "trampoline.hpp"
+#include "callback.hpp"
 
 LIBRAFT_NAMESPACE_BEGIN
 
@@ -51,13 +50,9 @@ inline Result<void> set_log_callback(LogLevel level,
           {static_cast<LogLevel>(record->level), record->target, record->line, record->message});
     });
   };
-  const bool is_set = static_cast<bool>(callback);
-  auto *user_data = is_set ? new Callback(std::move(callback)) : nullptr;
-  return detail::checked([&](libraft_error **error) {
-    return libraft_set_log_callback(
-        static_cast<std::int32_t>(level), is_set ? on_record : nullptr, user_data,
-        [](void *data) { delete static_cast<Callback *>(data); }, error);
-  });
+  auto *user_data = callback ? new Callback(std::move(callback)) : nullptr;
+  return detail::checked(libraft_set_log_callback, static_cast<std::int32_t>(level),
+                         user_data ? on_record : nullptr, user_data, detail::destroy<Callback>);
 }
 
 LIBRAFT_NAMESPACE_END

@@ -1,14 +1,11 @@
-// Membership: the members of a group, and changes to them.
+// Changes of the members of a group.
 #ifndef LIBRAFT_MEMBERSHIP_HPP
 #define LIBRAFT_MEMBERSHIP_HPP
 
-#include <algorithm>
-#include <cstdint>
 #include <string>
 #include <utility>
-#include <vector>
 
-#include "status.hpp"
+#include "convert.hpp"
 
 LIBRAFT_NAMESPACE_BEGIN
 
@@ -26,34 +23,34 @@ struct Change {
   ChangeKind kind = ChangeKind::add_learner;
   std::uint64_t node_id = 0;
   /// For steps that add a node or set its address: the address that the node advertises.
-  std::string address;
-  /// Selects the incarnation (data directory) of the node, as in Member; zeros if only one is a
+  std::string address{};
+  /// Selects the incarnation (data directory) of the node, as in Member; empty if only one is a
   /// member. A node whose directory was emptied has two until the old one is removed.
-  Uuid incarnation{};
+  std::string incarnation{};
   /// Makes the change even if fewer than a majority of the new voters respond and have caught up.
   bool force = false;
 
   /// Adds a node as a learner: it gets all entries and does not vote.
   static Change add_learner(std::uint64_t node_id, std::string address) {
-    return {ChangeKind::add_learner, node_id, std::move(address), {}, false};
+    return {ChangeKind::add_learner, node_id, std::move(address)};
   }
   /// Adds a node as a voter. It joins as a learner, and votes once it has caught up.
   static Change add_voter(std::uint64_t node_id, std::string address) {
-    return {ChangeKind::add_voter, node_id, std::move(address), {}, false};
+    return {ChangeKind::add_voter, node_id, std::move(address)};
   }
   /// Makes a learner a voter, once it has caught up.
-  static Change promote(std::uint64_t node_id) { return plain(ChangeKind::promote, node_id); }
+  static Change promote(std::uint64_t node_id) { return {ChangeKind::promote, node_id}; }
   /// Makes a voter a learner.
-  static Change demote(std::uint64_t node_id) { return plain(ChangeKind::demote, node_id); }
+  static Change demote(std::uint64_t node_id) { return {ChangeKind::demote, node_id}; }
   /// Removes a member.
-  static Change remove(std::uint64_t node_id) { return plain(ChangeKind::remove, node_id); }
+  static Change remove(std::uint64_t node_id) { return {ChangeKind::remove, node_id}; }
   /// Changes a member's address.
   static Change set_address(std::uint64_t node_id, std::string address) {
-    return {ChangeKind::set_address, node_id, std::move(address), {}, false};
+    return {ChangeKind::set_address, node_id, std::move(address)};
   }
 
   /// The same step, for this incarnation of the node.
-  Change of(const Uuid &directory) const {
+  Change of(const std::string &directory) const {
     Change step = *this;
     step.incarnation = directory;
     return step;
@@ -65,47 +62,18 @@ struct Change {
     return step;
   }
 
- private:
-  static Change plain(ChangeKind kind, std::uint64_t node_id) {
-    return {kind, node_id, {}, {}, false};
+  /// It points into this object.
+  libraft_member_change to_c() const noexcept {
+    auto raw = detail::sized<libraft_member_change>();
+    raw.kind = static_cast<std::int32_t>(kind);
+    raw.force = force;
+    raw.node_id = node_id;
+    raw.address = detail::or_null(address);
+    raw.incarnation = detail::or_null(incarnation);
+    return raw;
   }
 };
 
-namespace detail {
-
-inline std::vector<Member> members(const libraft_members *list) {
-  std::vector<Member> members;
-  const std::size_t count = libraft_members_count(list);
-  members.reserve(count);
-  for (std::size_t position = 0; position < count; ++position) {
-    const libraft_member *member = libraft_members_at(list, position);
-    members.push_back({member->raft_id, member->node_id, uuid(member->incarnation), member->address,
-                       static_cast<MemberRole>(member->role), member->match_index,
-                       member->applied_index, member->last_contact_ms,
-                       member->sent_snapshot_bytes, member->sent_snapshot_total_bytes,
-                       member->different_at_index, member->text,
-                       member->machine_version, member->feature_level, member->problem});
-  }
-  return members;
-}
-
-/// The same for the C API; it points into `changes`.
-inline std::vector<libraft_change> to_c(const std::vector<Change> &changes) {
-  std::vector<libraft_change> steps;
-  steps.reserve(changes.size());
-  for (const Change &change : changes) {
-    libraft_change step{};
-    step.kind = static_cast<std::int32_t>(change.kind);
-    step.node_id = change.node_id;
-    step.address = change.address.empty() ? nullptr : change.address.c_str();
-    std::copy(change.incarnation.begin(), change.incarnation.end(), step.incarnation);
-    step.force = change.force ? 1 : 0;
-    steps.push_back(step);
-  }
-  return steps;
-}
-
-}  // namespace detail
 LIBRAFT_NAMESPACE_END
 
 #endif

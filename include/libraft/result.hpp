@@ -4,21 +4,21 @@
 
 #include <cstdio>
 #include <cstdlib>
-#include <memory>
 #include <optional>
 #include <type_traits>
 #include <utility>
 #include <variant>
 
-#include "error.hpp"
+#include "error_kinds.hpp"
 
 LIBRAFT_NAMESPACE_BEGIN
+
 namespace detail {
 
 /// Called when the value of a failed result is accessed.
 [[noreturn]] inline void no_value(const Error &error) {
 #if LIBRAFT_EXCEPTIONS
-  error.raise();
+  throw_error(error);
 #else
   std::fprintf(stderr, "libraft: the value of a failed call was used: %s: %s\n", error.name(),
                error.what());
@@ -111,52 +111,6 @@ class [[nodiscard]] Result<void> {
   std::optional<Error> error_;
 };
 
-namespace detail {
-
-/// Makes a call of the C API: `call` gets the error output.
-template <typename Call>
-Result<void> checked(Call &&call) {
-  libraft_error *error = nullptr;
-  const std::int32_t code = call(&error);
-  if (code != LIBRAFT_OK) {
-    return Error::take(error, code);
-  }
-  return {};
-}
-
-/// What Node::failure and Group::failure return: `asked` says whether the query succeeded.
-inline Result<std::optional<Error>> failure(const Result<void> &asked, libraft_error *failure) {
-  if (!asked) {
-    return asked.error();
-  }
-  if (failure == nullptr) {
-    return std::optional<Error>();
-  }
-  return std::optional<Error>(Error::take(failure, libraft_error_code(failure)));
-}
-
-/// A handle of the C API, and the function that frees it.
-template <typename T, void (*free)(T *)>
-class Handle {
- public:
-  Handle() noexcept = default;
-  explicit Handle(T *handle) noexcept : handle_(handle) {}
-  Handle(Handle &&other) noexcept : handle_(std::exchange(other.handle_, nullptr)) {}
-  Handle &operator=(Handle &&other) noexcept {
-    Handle(std::move(other)).swap(*this);
-    return *this;
-  }
-  ~Handle() { free(handle_); }
-
-  T *get() const noexcept { return handle_; }
-  T **out() noexcept { return &handle_; }
-  void swap(Handle &other) noexcept { std::swap(handle_, other.handle_); }
-
- private:
-  T *handle_ = nullptr;
-};
-
-}  // namespace detail
 LIBRAFT_NAMESPACE_END
 
 #endif

@@ -16,23 +16,21 @@ LIBRAFT_NAMESPACE_BEGIN
 /// exceptions it may throw instead. A failure stops the group on this node, since continuing would
 /// make the replicas diverge (a failed save only fails the snapshot). Its text, for an exception
 /// with its type and those nested in it, is part of the error that pending calls, wait_ready and
-/// Group::failure report.
+/// the status report.
 ///
 /// Threads: the functions of one state machine never overlap, except for save_snapshot of a
 /// prepared snapshot, which runs concurrently with the others. They run on threads of the library,
 /// and may block indefinitely, unless the state machine is quick. Inside them, blocking calls of
-/// the library fail with Code::would_deadlock; and waiting for a future of the library may
-/// deadlock.
-class AnyStateMachine {
+/// the library fail with Code::would_deadlock.
+class AnyStateMachine : public detail::Interface {
  public:
-  AnyStateMachine() = default;
-  AnyStateMachine(const AnyStateMachine &) = delete;
-  AnyStateMachine &operator=(const AnyStateMachine &) = delete;
-  virtual ~AnyStateMachine() = default;
-
   /// True if apply takes microseconds and never blocks: it is then called on the event loop, which
   /// saves two wake-ups. Asked once, when the group is started.
   virtual bool quick() const noexcept { return false; }
+
+  /// Must be true if restore_snapshot answers later. Such a restore cannot be repeated, so the
+  /// library verifies the whole snapshot first. Asked once, when the group is started.
+  virtual bool restores_asynchronously() const noexcept { return false; }
 
   /// Opens the state machine. Called once each time the group starts, before anything else. An
   /// on-disk state machine reports its applied index with OpenRequest::set_opened.
@@ -56,7 +54,7 @@ class AnyStateMachine {
   virtual Result<void> restore_snapshot(SnapshotReader &reader) = 0;
 
  private:
-  friend struct detail::Trampoline;
+  friend struct detail::MachineCallbacks;
 
   virtual std::int32_t kind() const noexcept = 0;
   // A prepared snapshot, as the C API carries it.
@@ -65,8 +63,8 @@ class AnyStateMachine {
   virtual void release_any(void *snapshot) noexcept = 0;
 };
 
-/// The state is in memory, and rebuilt from a snapshot and the log at every start. Nothing is
-/// applied while it is saved.
+/// The state is in memory, and rebuilt from a snapshot and the log at every start, when it must be
+/// empty. Nothing is applied while it is saved.
 class StateMachine : public AnyStateMachine {
  public:
   Result<void> open(OpenRequest &) override { return {}; }
@@ -136,6 +134,79 @@ class OnDiskStateMachine : public detail::PreparingStateMachine<Snapshot> {
  private:
   std::int32_t kind() const noexcept final { return LIBRAFT_MACHINE_ON_DISK; }
 };
+
+namespace detail {
+
+struct MachineCallbacks {
+  /// Passes a request to a function of the state machine, as its last argument.
+  template <typename Kind, typename Method, typename... Arguments>
+  static std::int32_t serve(void *self, Kind request, Method method, Arguments... arguments) {
+    AnyStateMachine &machine = object_of<AnyStateMachine>(self);
+    const auto code = request.answer([&] { return (machine.*method)(arguments..., request); });
+    return code == LIBRAFT_OK && request.is_deferred_ ? LIBRAFT_PENDING : code;
+  }
+
+  static std::int32_t open(void *self, libraft_request *request) noexcept {
+    return serve(self, OpenRequest(request), &AnyStateMachine::open);
+  }
+
+  static std::int32_t apply(void *self, libraft_request *request,
+                            const libraft_entry *const *entries, std::size_t count,
+                            libraft_results *results) noexcept {
+    return serve(self, ApplyRequest(request, {entries, count}, results), &AnyStateMachine::apply);
+  }
+
+  static std::int32_t sync(void *self, libraft_request *request) noexcept {
+    return serve(self, SyncRequest(request), &AnyStateMachine::sync);
+  }
+
+  static std::int32_t prepare(void *self, libraft_request *request) noexcept {
+    return answer(request, Code::save_failed, [&]() -> Result<void> {
+      const Result<void *> prepared = object_of<AnyStateMachine>(self).prepare_any();
+      if (!prepared) {
+        return prepared.error();
+      }
+      Result<void> set = checked(libraft_request_set_snapshot, request, *prepared);
+      if (!set) {
+        release(self, *prepared);
+      }
+      return set;
+    });
+  }
+
+  static std::int32_t save(void *self, libraft_request *request, void *snapshot,
+                           libraft_snapshot_writer *writer) noexcept {
+    return serve(self, SnapshotWriter(request, writer), &AnyStateMachine::save_any, snapshot);
+  }
+
+  static std::int32_t restore(void *self, libraft_request *request,
+                              libraft_snapshot_reader *reader) noexcept {
+    return serve(self, SnapshotReader(request, reader), &AnyStateMachine::restore_snapshot);
+  }
+
+  static void release(void *self, void *snapshot) noexcept {
+    object_of<AnyStateMachine>(self).release_any(snapshot);
+  }
+
+  static libraft_state_machine table(std::shared_ptr<AnyStateMachine> machine) {
+    auto raw = table_of<libraft_state_machine>(machine);
+    raw.kind = machine->kind();
+    raw.quick = machine->quick();
+    raw.restores_asynchronously = machine->restores_asynchronously();
+    raw.open = open;
+    raw.apply = apply;
+    raw.sync = raw.kind == LIBRAFT_MACHINE_ON_DISK ? sync : nullptr;
+    if (raw.kind != LIBRAFT_MACHINE_IN_MEMORY) {
+      raw.prepare_snapshot = prepare;
+      raw.release_snapshot = release;
+    }
+    raw.save_snapshot = save;
+    raw.restore_snapshot = restore;
+    return raw;
+  }
+};
+
+}  // namespace detail
 
 LIBRAFT_NAMESPACE_END
 

@@ -1,9 +1,11 @@
+// EXPERIMENTAL.
+//
 // Inspects, verifies and repairs the directory of a stopped node, as the commands of raftctl with
 // the same names do. A program with a CheckpointStore must offer these calls to its operators,
 // because raftctl cannot open that store.
 //
 // Each function takes the options with which the node is opened. It uses the directories and the
-// `checkpoint_store`, and never calls a `snapshot_storage`. If `cluster` or `node_id` is set, it
+// checkpoint store, and never calls a `snapshot_storage`. If `cluster` or `node_id` is set, it
 // must match the directory. The functions block, and no node can open the directory meanwhile.
 //
 // Errors of all functions: Code::not_found if the directory holds no node; Code::directory_in_use
@@ -12,24 +14,21 @@
 #ifndef LIBRAFT_STOPPED_HPP
 #define LIBRAFT_STOPPED_HPP
 
-#include <cstddef>
-#include <cstdint>
-#include <string>
-#include <vector>
+#include <libraft_experimental.h>
 
-#include "membership.hpp"
 #include "options.hpp"
 
 LIBRAFT_NAMESPACE_BEGIN
+namespace experimental {
 
 /// A group in the directory of a stopped node.
 struct StoppedGroup {
   /// The group's id.
   std::uint64_t group_id = 0;
-  /// The number of this node's replica within the group; 0 if it waits to be added.
-  std::uint64_t raft_id = 0;
+  /// Whether the node waits to be added to the group.
+  bool waits_to_be_added = false;
   /// Identifies the formation of the group.
-  Uuid formation{};
+  std::string formation;
   /// How often the group was recovered from the loss of its majority.
   std::uint64_t recoveries = 0;
   /// The replica's current term.
@@ -49,6 +48,23 @@ struct StoppedGroup {
   bool lacks_snapshot = false;
   /// The members, as far as this node knows. Their progress is not known.
   std::vector<Member> members;
+
+  static StoppedGroup from_c(const libraft_stopped_group &raw) {
+    StoppedGroup record;
+    detail::copy(record.group_id, raw.group_id);
+    detail::copy(record.waits_to_be_added, raw.waits_to_be_added);
+    detail::copy(record.formation, raw.formation);
+    detail::copy(record.recoveries, raw.recoveries);
+    detail::copy(record.term, raw.term);
+    detail::copy(record.commit_index, raw.commit_index);
+    detail::copy(record.first_index, raw.first_index);
+    detail::copy(record.last_index, raw.last_index);
+    detail::copy(record.last_term, raw.last_term);
+    detail::copy(record.snapshot_index, raw.snapshot_index);
+    detail::copy(record.lacks_snapshot, raw.lacks_snapshot);
+    detail::copy(record.members, raw.members, raw.members_count);
+    return record;
+  }
 };
 
 /// What a stopped node would find at its next start.
@@ -58,60 +74,38 @@ struct Inspection {
   /// The node's id.
   std::uint64_t node_id = 0;
   /// Identifies the data directory.
-  Uuid incarnation{};
+  std::string incarnation;
   /// Why the node does not start, if a member has reported its directory as rolled back or copied;
   /// otherwise empty.
   std::string mark;
   /// The groups that the node holds, by ascending id.
   std::vector<StoppedGroup> groups;
+
+  static Inspection from_c(const libraft_stopped_node &raw) {
+    Inspection record;
+    detail::copy(record.cluster, raw.cluster);
+    detail::copy(record.node_id, raw.node_id);
+    detail::copy(record.incarnation, raw.incarnation);
+    detail::copy(record.mark, raw.mark);
+    detail::copy(record.groups, raw.groups, raw.groups_count);
+    return record;
+  }
 };
-
-namespace detail {
-
-/// Calls a function of the C API that takes the options first, and the error last.
-template <typename Function, typename... Arguments>
-Result<void> on_stopped(Function function, const NodeOptions &options, Arguments... arguments) {
-  std::vector<const char *> keys;
-  const libraft_node_options given = options.to_c(keys);
-  return checked([&](libraft_error **error) { return function(&given, arguments..., error); });
-}
-
-}  // namespace detail
 
 namespace stopped {
 
 /// Describes the node and its groups. Writes neither to the directories nor to the store.
 inline Result<Inspection> inspect(const NodeOptions &options) {
-  detail::Handle<libraft_inspection, libraft_inspection_free> handle;
-  Result<void> done = detail::on_stopped(libraft_stopped_inspect, options, handle.out());
-  if (!done) {
-    return done.error();
-  }
-  const libraft_stopped_node &node = *libraft_inspection_node(handle.get());
-  Inspection inspection{node.cluster, node.node_id, detail::uuid(node.incarnation), node.mark, {}};
-  for (std::size_t position = 0; position < node.groups_count; ++position) {
-    detail::Handle<libraft_members, libraft_members_free> members;
-    done = detail::checked([&](libraft_error **error) {
-      return libraft_inspection_members(handle.get(), position, members.out(), error);
-    });
-    if (!done) {
-      return done.error();
-    }
-    const libraft_stopped_group &group = *libraft_inspection_group_at(handle.get(), position);
-    inspection.groups.push_back({group.group_id, group.raft_id, detail::uuid(group.formation),
-                                 group.recoveries, group.term, group.commit_index,
-                                 group.first_index, group.last_index, group.last_term,
-                                 group.snapshot_index, group.lacks_snapshot != 0,
-                                 detail::members(members.get())});
-  }
-  return inspection;
+  const detail::RawNodeOptions given(options);
+  return detail::fetched<Inspection>(libraft_stopped_inspect, &given.raw);
 }
 
 /// Reads and checks every entry, and every snapshot in the snapshot directory. Writes nothing.
 ///
 /// Errors: Code::corrupted, whose message has a line for each damaged part.
 inline Result<void> verify(const NodeOptions &options) {
-  return detail::on_stopped(libraft_stopped_verify, options);
+  const detail::RawNodeOptions given(options);
+  return detail::checked(libraft_stopped_verify, &given.raw);
 }
 
 /// Makes this node the only member of a group that has permanently lost its majority. Durable on
@@ -125,7 +119,8 @@ inline Result<void> verify(const NodeOptions &options) {
 ///
 /// Errors: Code::group_not_found; Code::membership_invalid if the node is not a member.
 inline Result<void> recover(const NodeOptions &options, std::uint64_t group_id) {
-  return detail::on_stopped(libraft_stopped_recover, options, group_id);
+  const detail::RawNodeOptions given(options);
+  return detail::checked(libraft_stopped_recover, &given.raw, group_id);
 }
 
 /// Deletes this node's data of a group. If the group has formed, the node never forms it again, and
@@ -138,16 +133,20 @@ inline Result<void> recover(const NodeOptions &options, std::uint64_t group_id) 
 /// not set.
 inline Result<void> forget_group(const NodeOptions &options, std::uint64_t group_id,
                                  bool force = false) {
-  return detail::on_stopped(libraft_stopped_forget_group, options, group_id, force ? 1 : 0);
+  const detail::RawNodeOptions given(options);
+  return detail::checked(libraft_stopped_forget_group, &given.raw, group_id, force);
 }
 
 /// Lets a node start although its directory has a mark. This can lose acknowledged writes, unless
 /// the member that caused the mark was wrong.
 inline Result<void> lift_mark(const NodeOptions &options) {
-  return detail::on_stopped(libraft_stopped_lift_mark, options);
+  const detail::RawNodeOptions given(options);
+  return detail::checked(libraft_stopped_lift_mark, &given.raw);
 }
 
 }  // namespace stopped
+
+}  // namespace experimental
 LIBRAFT_NAMESPACE_END
 
 #endif

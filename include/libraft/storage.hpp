@@ -1,39 +1,21 @@
-// Storages: where snapshots are kept.
+// Storages: where snapshots are kept, and archives of backups.
 #ifndef LIBRAFT_STORAGE_HPP
 #define LIBRAFT_STORAGE_HPP
 
-#include <algorithm>
-#include <cstddef>
-#include <cstdint>
 #include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
-#include <type_traits>
-#include <utility>
 #include <vector>
 
-#include "request.hpp"
+#include "call.hpp"
+#include "records.hpp"
 
 LIBRAFT_NAMESPACE_BEGIN
 
 namespace detail {
-
-/// The request that a storage answers on this thread, while this object lives.
-class StorageCall {
- public:
-  explicit StorageCall(libraft_request *request) noexcept
-      : outer_(std::exchange(current, request)) {}
-  StorageCall(const StorageCall &) = delete;
-  StorageCall &operator=(const StorageCall &) = delete;
-  ~StorageCall() { current = outer_; }
-
-  static inline thread_local libraft_request *current = nullptr;
-
- private:
-  libraft_request *outer_;
-};
-
+/// The request that a storage answers on this thread.
+inline thread_local libraft_request *storage_request = nullptr;
 }  // namespace detail
 
 /// Keeps the objects of snapshots, which are written once and never changed: in files, in a
@@ -49,15 +31,9 @@ class StorageCall {
 ///
 /// Threads: the functions run on several threads at once, and may block. A node waits for a call
 /// for 30 s, and for `list` for 10 minutes. After that the call may keep running, but its result is
-/// ignored. find_backup and remove_backup call them on the thread of their caller, and wait without
-/// limit.
-class Storage {
+/// ignored.
+class Storage : public detail::Interface {
  public:
-  Storage() = default;
-  Storage(const Storage &) = delete;
-  Storage &operator=(const Storage &) = delete;
-  virtual ~Storage() = default;
-
   /// Stores an object atomically: after a crash it must be either complete or absent. The same
   /// object may be put again.
   virtual Result<void> put(std::string_view name, bytes_view content) = 0;
@@ -78,107 +54,65 @@ class Storage {
   /// Whether the storage call on this thread was cancelled: it has timed out, or the node has
   /// closed. A function that waits or retries should poll this, and fail.
   static bool call_cancelled() noexcept {
-    const libraft_request *request = detail::StorageCall::current;
+    const libraft_request *request = detail::storage_request;
     return request != nullptr && libraft_request_cancelled(request) != 0;
   }
 };
 
 namespace detail {
 
-/// The callbacks of a storage. `user_data` is a shared_ptr, which destroy deletes.
-struct StorageTrampoline {
-  using Pointer = std::shared_ptr<Storage>;
-
-  static Storage &storage(void *user_data) noexcept { return **static_cast<Pointer *>(user_data); }
-
-  /// Answers with the result or the exception of `body`.
+struct StorageCallbacks {
   template <typename Body>
-  static std::int32_t answer(libraft_request *request, Body &&body) noexcept {
-    const StorageCall call(request);
-#if LIBRAFT_EXCEPTIONS
-    try {
-      return settle(request, caught(Code::io, body));
-    } catch (...) {  // such as no memory for the text
-      return LIBRAFT_ERR_IO;
-    }
-#else
-    return settle(request, body());
-#endif
+  static std::int32_t serve(void *self, libraft_request *request, Body body) noexcept {
+    libraft_request *const outer = std::exchange(storage_request, request);
+    const auto code = answer(request, Code::io, [&] { return body(object_of<Storage>(self)); });
+    storage_request = outer;
+    return code;
   }
 
-  static std::int32_t settle(libraft_request *request, const Result<void> &result) {
-    if (result) {
-      return LIBRAFT_OK;
-    }
-    set_message(request, result.error().message());
-    return failed(result.error(), Code::io);
+  static std::int32_t put(void *self, libraft_request *request, const char *name, const void *data,
+                          std::size_t size) noexcept {
+    return serve(self, request, [&](Storage &storage) { return storage.put(name, {data, size}); });
   }
 
-  static void destroy(void *user_data) noexcept { delete static_cast<Pointer *>(user_data); }
-
-  static std::int32_t put(void *user_data, libraft_request *request, const char *name,
-                          const void *data, std::size_t length) noexcept {
-    return answer(request, [&] { return storage(user_data).put(name, {data, length}); });
-  }
-
-  static std::int32_t get(void *user_data, libraft_request *request, const char *name, void *buffer,
+  static std::int32_t get(void *self, libraft_request *request, const char *name, void *buffer,
                           std::size_t capacity, std::size_t *length) noexcept {
-    return answer(request, [&]() -> Result<void> {
-      const Result<std::optional<std::string>> found = storage(user_data).get(name);
+    return serve(self, request, [&](Storage &storage) -> Result<void> {
+      const Result<std::optional<std::string>> found = storage.get(name);
       if (!found) {
         return found.error();
       }
       if (!*found) {
         return Error(Code::not_found, "there is no such object");
       }
-      const std::string &content = **found;
-      if (content.size() > capacity) {
-        return Error(Code::corrupted, "it has " + std::to_string(content.size()) +
-                                          " bytes, more than any object that was put");
+      if ((*found)->size() > capacity) {
+        return Error(Code::corrupted, "it is larger than any object that was put");
       }
-      std::copy(content.begin(), content.end(), static_cast<char *>(buffer));
-      *length = content.size();
+      *length = (*found)->copy(static_cast<char *>(buffer), capacity);
       return {};
     });
   }
 
-  static std::int32_t remove(void *user_data, libraft_request *request, const char *name) noexcept {
-    return answer(request, [&] { return storage(user_data).remove(name); });
+  static std::int32_t remove(void *self, libraft_request *request, const char *name) noexcept {
+    return serve(self, request, [&](Storage &storage) { return storage.remove(name); });
   }
 
-  static std::int32_t list(void *user_data, libraft_request *request, const char *prefix,
+  static std::int32_t list(void *self, libraft_request *request, const char *prefix,
                            libraft_names *names) noexcept {
-    return answer(request, [&]() -> Result<void> {
-      const Result<std::vector<std::string>> listed = storage(user_data).list(prefix);
+    return serve(self, request, [&](Storage &storage) -> Result<void> {
+      const Result<std::vector<std::string>> listed = storage.list(prefix);
       if (!listed) {
         return listed.error();
       }
       for (const std::string &name : *listed) {
-        Result<void> added = checked(
-            [&](libraft_error **error) { return libraft_names_add(names, name.c_str(), error); });
-        if (!added) {
-          return added;
-        }
+        libraft_names_add(names, name.c_str(), nullptr);  // if it fails, so does the request
       }
       return {};
     });
   }
 
-  static std::int32_t sync(void *user_data, libraft_request *request) noexcept {
-    return answer(request, [&] { return storage(user_data).sync(); });
-  }
-
-  static libraft_storage_callbacks table(Pointer storage) {
-    libraft_storage_callbacks table;
-    libraft_storage_callbacks_init(&table);
-    table.destroy = destroy;
-    table.put = put;
-    table.get = get;
-    table.remove = remove;
-    table.list = list;
-    table.sync = sync;
-    table.user_data = new Pointer(std::move(storage));
-    return table;
+  static std::int32_t sync(void *self, libraft_request *request) noexcept {
+    return serve(self, request, [](Storage &storage) { return storage.sync(); });
   }
 };
 
@@ -197,12 +131,13 @@ class SharedStorage {
             typename = std::enable_if_t<std::is_convertible_v<Derived *, Storage *>>>
   SharedStorage(std::shared_ptr<Derived> storage) {
     if (storage) {
-      const libraft_storage_callbacks table = detail::StorageTrampoline::table(std::move(storage));
-      libraft_storage *handle = nullptr;
-      detail::checked([&](libraft_error **error) {
-        return libraft_storage_open(&table, &handle, error);
-      }).value();
-      *this = SharedStorage(handle);
+      auto table = detail::table_of<libraft_storage_callbacks, Storage>(std::move(storage));
+      table.put = detail::StorageCallbacks::put;
+      table.get = detail::StorageCallbacks::get;
+      table.remove = detail::StorageCallbacks::remove;
+      table.list = detail::StorageCallbacks::list;
+      table.sync = detail::StorageCallbacks::sync;
+      *this = detail::fetched<SharedStorage>(libraft_storage_open, &table).value();
     }
   }
 
@@ -219,15 +154,38 @@ class SharedStorage {
 /// Opens a storage that keeps each object in a file below the directory `path`, and creates the
 /// directory if it does not exist. Several nodes and processes may use it at the same time. Blocks
 /// on the disk.
-///
-/// Errors: Code::permission_denied, Code::no_space, Code::io; Code::invalid_argument for no path;
-/// Code::would_deadlock in a callback.
 inline Result<SharedStorage> open_directory_storage(const std::string &path) {
-  libraft_storage *handle = nullptr;
-  const Result<void> opened = detail::checked([&](libraft_error **error) {
-    return libraft_storage_open_directory(path.c_str(), &handle, error);
-  });
-  return opened ? Result<SharedStorage>(SharedStorage(handle)) : opened.error();
+  return detail::fetched<SharedStorage>(libraft_storage_open_directory, path.c_str());
+}
+
+// Group::backup makes backups. The calls below need no node, and by default have no timeout.
+
+/// Finds the newest backup of a group, if there is one. Only the formation that was backed up last
+/// counts. Fails with Code::corrupted, or as the archive does.
+inline Call<std::optional<Backup>> find_backup(const SharedStorage &archive, std::uint64_t group_id,
+                                               const FindOptions &options = {},
+                                               How<std::optional<Backup>> how = {}) {
+  const auto raw = options.to_c();
+  return detail::call<libraft_call_get_backup>(how, libraft_find_backup, archive.handle(), group_id,
+                                               &raw);
+}
+
+/// Lists all backups in an archive.
+inline Call<BackupList> list_backups(const SharedStorage &archive, How<BackupList> how = {}) {
+  return detail::call<libraft_call_get_backup_list>(how, libraft_list_backups, archive.handle());
+}
+
+/// Removes the backup of a group at `index`, if it exists. Its blocks stay until prune_backups.
+inline Call<void> remove_backup(const SharedStorage &archive, std::uint64_t group_id,
+                                std::uint64_t index, How<void> how = {}) {
+  return detail::call(how, libraft_remove_backup, archive.handle(), group_id, index);
+}
+
+/// Removes the blocks that no backup needs, and returns their number. Fails with Code::busy while a
+/// backup is in progress.
+inline Call<std::uint64_t> prune_backups(const SharedStorage &archive,
+                                         How<std::uint64_t> how = {}) {
+  return detail::call<libraft_call_get_number>(how, libraft_prune_backups, archive.handle());
 }
 
 LIBRAFT_NAMESPACE_END

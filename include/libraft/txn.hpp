@@ -1,37 +1,53 @@
-// The transactions of a store, and their results.
+// The parts of a transaction: ranges of keys, comparisons and operations.
 #ifndef LIBRAFT_TXN_HPP
 #define LIBRAFT_TXN_HPP
 
-#include <cstdint>
-#include <optional>
 #include <string>
 #include <utility>
-#include <vector>
 
-#include "item.hpp"
+#include "store_records.hpp"
 
 LIBRAFT_NAMESPACE_BEGIN
 
-/// With a key, a write is applied at most once: a repetition through any member returns the first
-/// result. The store then retries by itself when the outcome is unknown.
-using IdempotencyKey = std::optional<bytes_view>;
-
-/// The lease of a put: a Lease, a Lock, or an id. 0 means none.
-struct LeaseId {
-  constexpr LeaseId(std::uint64_t number = 0) noexcept : id(number) {}
-  /// That of a Lease or a Lock. An empty one counts as ended, or its keys would be permanent.
-  static constexpr LeaseId held(std::uint64_t number) noexcept {
-    return number != 0 ? number : UINT64_MAX;
+/// A set of adjacent keys, which are compared as bytes. It owns copies of its bounds.
+class KeyRange {
+ public:
+  /// Exactly this key.
+  static KeyRange key(bytes_view key) { return {LIBRAFT_STORE_RANGE_KEY, key, {}}; }
+  /// The keys that start with `prefix`. An empty prefix selects all keys.
+  static KeyRange prefix(bytes_view prefix) { return {LIBRAFT_STORE_RANGE_PREFIX, prefix, {}}; }
+  /// The keys from `start`, inclusive, to `end`, exclusive.
+  static KeyRange between(bytes_view start, bytes_view end) {
+    return {LIBRAFT_STORE_RANGE_BETWEEN, start, end};
   }
-  std::uint64_t id;
+  /// `start` and all greater keys.
+  static KeyRange starting_at(bytes_view start) { return {LIBRAFT_STORE_RANGE_FROM, start, {}}; }
+  /// All keys.
+  static KeyRange all() { return prefix({}); }
+
+  /// It points into this object.
+  libraft_store_key_range to_c() const noexcept {
+    auto raw = detail::sized<libraft_store_key_range>();
+    raw.kind = kind_;
+    detail::lend(key_, raw.key, raw.key_len);
+    detail::lend(end_, raw.end, raw.end_len);
+    return raw;
+  }
+
+ private:
+  KeyRange(std::int32_t kind, bytes_view key, bytes_view end)
+      : kind_(kind), key_(key.text()), end_(end.text()) {}
+
+  std::int32_t kind_;
+  std::string key_, end_;
 };
 
 /// The operator of a Compare. The key's field is the left operand.
 enum class Relation : std::int32_t {
-  equal = LIBRAFT_RELATION_EQUAL,
-  not_equal = LIBRAFT_RELATION_NOT_EQUAL,
-  less = LIBRAFT_RELATION_LESS,
-  greater = LIBRAFT_RELATION_GREATER,
+  equal = LIBRAFT_STORE_RELATION_EQUAL,
+  not_equal = LIBRAFT_STORE_RELATION_NOT_EQUAL,
+  less = LIBRAFT_STORE_RELATION_LESS,
+  greater = LIBRAFT_STORE_RELATION_GREATER,
 };
 
 /// A condition on one key. The numbers of a key that does not exist are 0, and every comparison of
@@ -39,30 +55,35 @@ enum class Relation : std::int32_t {
 class Compare {
  public:
   static Compare value(bytes_view key, bytes_view value, Relation relation = Relation::equal) {
-    return {LIBRAFT_TARGET_VALUE, relation, key, value, 0};
+    return {LIBRAFT_STORE_TARGET_VALUE, relation, key, value, 0};
   }
   static Compare version(bytes_view key, std::uint64_t version,
                          Relation relation = Relation::equal) {
-    return {LIBRAFT_TARGET_VERSION, relation, key, {}, version};
+    return {LIBRAFT_STORE_TARGET_VERSION, relation, key, {}, version};
   }
   static Compare create_revision(bytes_view key, std::uint64_t revision,
                                  Relation relation = Relation::equal) {
-    return {LIBRAFT_TARGET_CREATE_REVISION, relation, key, {}, revision};
+    return {LIBRAFT_STORE_TARGET_CREATE_REVISION, relation, key, {}, revision};
   }
   static Compare mod_revision(bytes_view key, std::uint64_t revision,
                               Relation relation = Relation::equal) {
-    return {LIBRAFT_TARGET_MOD_REVISION, relation, key, {}, revision};
+    return {LIBRAFT_STORE_TARGET_MOD_REVISION, relation, key, {}, revision};
   }
   static Compare lease(bytes_view key, LeaseId lease, Relation relation = Relation::equal) {
-    return {LIBRAFT_TARGET_LEASE, relation, key, {}, lease.id};
+    return {LIBRAFT_STORE_TARGET_LEASE, relation, key, {}, lease.id};
   }
   static Compare exists(bytes_view key) { return version(key, 0, Relation::greater); }
   static Compare absent(bytes_view key) { return version(key, 0); }
 
-  /// The comparison for the C API. It points into this object.
-  libraft_compare to_c() const noexcept {
-    return {target_, static_cast<std::int32_t>(relation_), key_.data(), key_.size(), value_.data(),
-            value_.size(), number_, {}};
+  /// It points into this object.
+  libraft_store_compare to_c() const noexcept {
+    auto raw = detail::sized<libraft_store_compare>();
+    raw.target = target_;
+    raw.relation = static_cast<std::int32_t>(relation_);
+    detail::lend(key_, raw.key, raw.key_len);
+    detail::lend(value_, raw.value, raw.value_len);
+    raw.number = number_;
+    return raw;
   }
 
  private:
@@ -80,131 +101,72 @@ class Compare {
   std::uint64_t number_;
 };
 
-/// What an Operation does.
-enum class OperationKind : std::int32_t {
-  get = LIBRAFT_OPERATION_GET,
-  put = LIBRAFT_OPERATION_PUT,
-  deletion = LIBRAFT_OPERATION_DELETE,
-  increment = LIBRAFT_OPERATION_INCREMENT,
-};
-
 /// One step of a transaction. Each does what the method of Store with its name does. It owns copies
 /// of its bytes.
 class Operation {
  public:
   static Operation get(bytes_view key) { return range(KeyRange::key(key)); }
-  static Operation range(Query query) { return {OperationKind::get, std::move(query)}; }
+  static Operation range(KeyRange keys, const RangeOptions &options = {}) {
+    Operation step(OperationKind::get, std::move(keys));
+    step.options_ = options.to_c();
+    return step;
+  }
   static Operation put(bytes_view key, bytes_view value, LeaseId lease = {}) {
-    return {OperationKind::put, KeyRange::key(key), value, lease};
+    Operation step(OperationKind::put, KeyRange::key(key));
+    step.value_ = value.text();
+    step.lease_ = lease;
+    return step;
   }
   static Operation delete_key(bytes_view key) { return delete_range(KeyRange::key(key)); }
-  static Operation delete_range(KeyRange range) {
-    return {OperationKind::deletion, std::move(range)};
+  static Operation delete_range(KeyRange keys) {
+    return {OperationKind::deletion, std::move(keys)};
   }
   static Operation increment(bytes_view key, std::int64_t amount = 1) {
-    return {OperationKind::increment, KeyRange::key(key), {}, {}, amount};
+    Operation step(OperationKind::increment, KeyRange::key(key));
+    step.amount_ = amount;
+    return step;
   }
 
-  /// The operation for the C API. It points into this object.
-  libraft_operation to_c() const noexcept {
-    libraft_operation raw{};
+  /// It points into this object, and to `keys`, which it fills.
+  libraft_store_operation to_c(libraft_store_key_range &keys) const noexcept {
+    auto raw = detail::sized<libraft_store_operation>();
     raw.kind = static_cast<std::int32_t>(kind_);
-    raw.keys_only = query_.keys_only;
-    raw.range = query_.range.to_c();
-    raw.value = value_.data();
-    raw.value_len = value_.size();
+    keys = keys_.to_c();
+    raw.range = &keys;
+    raw.options = kind_ == OperationKind::get ? &options_ : nullptr;
+    detail::lend(value_, raw.value, raw.value_len);
     raw.lease = lease_.id;
     raw.amount = amount_;
-    raw.revision = query_.revision;
-    raw.limit = query_.limit;
     return raw;
   }
 
  private:
-  Operation(OperationKind kind, Query query, bytes_view value = {}, LeaseId lease = {},
-            std::int64_t amount = 0)
-      : kind_(kind),
-        query_(std::move(query)),
-        value_(value.text()),
-        lease_(lease),
-        amount_(amount) {}
+  Operation(OperationKind kind, KeyRange keys) : kind_(kind), keys_(std::move(keys)) {}
 
   OperationKind kind_;
-  Query query_;
+  KeyRange keys_;
+  libraft_store_range_options options_{};
   std::string value_;
   LeaseId lease_;
-  std::int64_t amount_;
-};
-
-/// The result of an Operation. Fields that its kind does not use are empty.
-struct OperationResult {
-  OperationKind kind = OperationKind::put;
-  /// For a get, the items.
-  Page page;
-  /// For a deletion, how many keys were deleted.
-  std::uint64_t deleted = 0;
-  /// For an increment, the new value.
-  std::int64_t value = 0;
-};
-
-/// The result of a transaction.
-struct TxnResult {
-  /// Whether all comparisons held.
-  bool succeeded = false;
-  /// One for each operation of the branch that was executed.
-  std::vector<OperationResult> results;
-  /// The revision of the store after the transaction.
-  std::uint64_t revision = 0;
+  std::int64_t amount_ = 0;
 };
 
 namespace detail {
 
-inline TxnResult txn_result(const libraft_txn_result *raw) {
-  TxnResult read{raw->succeeded != 0, {}, raw->revision};
-  for (std::size_t at = 0; at < raw->results_count; ++at) {
-    const libraft_operation_result &result = raw->results[at];
-    read.results.push_back({static_cast<OperationKind>(result.kind),
-                            result.page == nullptr ? Page() : page(result.page), result.deleted,
-                            result.value});
+/// `raw` points into this object, and into the operations.
+struct RawOperations {
+  explicit RawOperations(const std::vector<Operation> &operations) : ranges(operations.size()) {
+    for (std::size_t at = 0; at < operations.size(); ++at) {
+      raw.push_back(operations[at].to_c(ranges[at]));
+    }
   }
-  return read;
-}
 
-/// Comparisons or operations for the C API.
-template <typename Part>
-auto txn_parts(const std::vector<Part> &parts) {
-  std::vector<decltype(parts.front().to_c())> raw;
-  raw.reserve(parts.size());
-  for (const Part &part : parts) {
-    raw.push_back(part.to_c());
-  }
-  return raw;
-}
-
-/// A transaction without comparisons and operations.
-inline libraft_txn keyed_txn(const IdempotencyKey &key) noexcept {
-  libraft_txn raw;
-  libraft_txn_init(&raw);
-  if (key) {
-    // For C, NULL would mean that there is no key, and an empty one must be refused.
-    raw.idempotency_key = key->empty() ? static_cast<const void *>("") : key->data();
-    raw.idempotency_key_len = key->size();
-  }
-  return raw;
-}
-
-/// An operation on one key, which it borrows.
-inline libraft_operation key_operation(std::int32_t kind, bytes_view key,
-                                       bytes_view value = {}) noexcept {
-  libraft_operation raw{};
-  raw.kind = kind;
-  raw.range = {LIBRAFT_RANGE_KEY, 0, key.data(), key.size(), nullptr, 0};
-  raw.value = value.data();
-  raw.value_len = value.size();
-  return raw;
-}
+  std::vector<libraft_store_key_range> ranges;
+  std::vector<libraft_store_operation> raw;
+};
 
 }  // namespace detail
+
 LIBRAFT_NAMESPACE_END
 
 #endif

@@ -9,7 +9,6 @@
 #include <cstdint>
 #include <filesystem>
 #include <functional>
-#include <future>
 #include <libraft.hpp>
 #include <map>
 #include <memory>
@@ -20,6 +19,8 @@
 namespace testing {
 
 using namespace std::chrono_literals;
+using libraft::Code;
+using libraft::Result;
 
 // A test that waits longer fails.
 inline constexpr std::chrono::seconds timeout = 60s;
@@ -56,125 +57,99 @@ class Gate {
   int passed_ = 0;
 };
 
-/// The value of a future. The test fails if it does not complete in time.
-template <typename Value>
-Value get(std::future<Value> future) {
-  REQUIRE(future.wait_for(timeout) == std::future_status::ready);
-  return future.get();
-}
-
 /// The value of a result that must be a success. If it is an error, the test fails and shows it.
 template <typename Value>
-Value ok(libraft::Result<Value> result) {
+Value ok(Result<Value> result) {
   CAPTURE(result.error().message());
   REQUIRE(result.has_value());
   return *std::move(result);
 }
-inline void ok(const libraft::Result<void> &result) {
-  CAPTURE(result.error().message());
-  REQUIRE(result.has_value());
+
+/// The result of a call. The test fails if it does not complete in time.
+template <typename Value>
+Result<Value> get(libraft::Call<Value> call) {
+  REQUIRE(call.wait_for(timeout));
+  return call.get();
 }
 
-/// All entries, concatenated. The result of an entry is the entry with a '!' in front.
-struct State {
-  std::string bytes;
-  std::uint64_t last_index = 0;
+template <typename Value>
+Value done(libraft::Call<Value> call) {
+  return ok(get(std::move(call)));
+}
 
-  void apply(libraft::ApplyRequest &request) {
-    for (const libraft::Entry entry : request.entries()) {
-      bytes += entry.data.text();
-      last_index = entry.index;
-      request.set_result(entry.position, "!" + entry.data.string());
-    }
-  }
-  libraft::Result<void> save(libraft::SnapshotWriter &writer) const { return writer.write(bytes); }
-  libraft::Result<void> restore(libraft::SnapshotReader &reader) {
-    std::string read;
-    char buffer[7];
-    for (;;) {
-      const libraft::Result<std::size_t> got = reader.read(buffer, sizeof buffer);
-      if (!got) {
-        return got.error();
-      }
-      if (*got == 0) {
-        bytes = read;
-        return {};
-      }
-      read.append(buffer, *got);
-    }
-  }
-};
+template <typename Value>
+Code code_of(libraft::Call<Value> call) {
+  return get(std::move(call)).error().code();
+}
 
-/// A state machine in memory. A test may replace its callbacks.
-class Memory : public libraft::StateMachine {
- public:
-  explicit Memory(Gate *destroyed = nullptr) : destroyed_(destroyed) {}
-  ~Memory() override {
-    if (destroyed_ != nullptr) {
-      destroyed_->pass();
-    }
-  }
+template <typename Value>
+void check_failure(libraft::Call<Value> call, Code code, const std::string &text) {
+  const libraft::Error error = get(std::move(call)).error();
+  CAPTURE(error.message());
+  CHECK(error.code() == code);
+  CHECK(error.message().find(text) != std::string::npos);
+}
 
-  libraft::Result<void> apply(libraft::ApplyRequest &request) override {
+/// Its state is all entries, and the result of one is the entry with a '!' in front. A test may
+/// replace its callbacks.
+struct Memory : libraft::StateMachine {
+  Result<void> apply(libraft::ApplyRequest &request) override {
     if (instead_of_apply) {
       return instead_of_apply(request);
     }
-    state.apply(request);
+    for (const libraft::Entry entry : request.entries()) {
+      state += entry.data.text();
+      request.set_result(entry.position, "!" + entry.data.string());
+    }
     return {};
   }
-  libraft::Result<void> save_snapshot(libraft::SnapshotWriter &writer) override {
-    return instead_of_save ? instead_of_save(writer) : state.save(writer);
+  Result<void> save_snapshot(libraft::SnapshotWriter &writer) override {
+    return instead_of_save ? instead_of_save(writer) : writer.write(state);
   }
-  libraft::Result<void> restore_snapshot(libraft::SnapshotReader &reader) override {
-    return instead_of_restore ? instead_of_restore(reader) : state.restore(reader);
+  Result<void> restore_snapshot(libraft::SnapshotReader &reader) override {
+    state.resize(reader.info()->bytes);
+    return instead_of_restore ? instead_of_restore(reader)
+                              : reader.read_exactly(state.data(), state.size());
   }
 
-  State state;
-  std::function<libraft::Result<void>(libraft::ApplyRequest &)> instead_of_apply;
-  std::function<libraft::Result<void>(libraft::SnapshotWriter &)> instead_of_save;
-  std::function<libraft::Result<void>(libraft::SnapshotReader &)> instead_of_restore;
-
- private:
-  Gate *destroyed_;
+  std::string state;
+  std::function<Result<void>(libraft::ApplyRequest &)> instead_of_apply;
+  std::function<Result<void>(libraft::SnapshotWriter &)> instead_of_save;
+  std::function<Result<void>(libraft::SnapshotReader &)> instead_of_restore;
 };
 
-inline libraft::NodeOptions node_options(const std::string &directory) {
+inline libraft::NodeOptions node_options(const std::string &directory = fresh_directory()) {
   libraft::NodeOptions options;
   options.cluster = "tests";
   options.node_id = 1;
   options.directory = directory;
-  options.tick = 20ms;
-  options.segment_bytes = 4 << 20;
+  options.election_timeout = 200ms;
+  options.tuning["segment_bytes"] = 4 << 20;
   return options;
 }
 
 /// Options of group 1, with this node as its only member. After a snapshot, the state is nowhere
 /// else.
-inline libraft::GroupOptions group_options(const libraft::Node &node) {
+inline libraft::GroupOptions group_options() {
   libraft::GroupOptions options;
   options.group_id = 1;
-  options.initial_members = {{1, ok(node.status()).address}};
-  options.retained_entries = 0;
+  options.initial_members = {{1, "127.0.0.1:0"}};
+  options.tuning["retained_entries"] = 0;
   options.proposal_timeout = timeout;
   return options;
 }
 
-/// A node that runs one group.
+/// A node that runs one group, which is ready.
 struct World {
-  std::string directory;
+  explicit World(const libraft::NodeOptions &of_node = node_options(),
+                 const libraft::GroupOptions &of_group = group_options())
+      : node(ok(libraft::Node::open(of_node))), group(ok(node.start_group(of_group, machine))) {
+    done(group.wait_ready(timeout));
+  }
+
+  std::shared_ptr<Memory> machine = std::make_shared<Memory>();
   libraft::Node node;
   libraft::Group group;
-
-  explicit World(std::shared_ptr<libraft::AnyStateMachine> machine,
-                 const std::string &folder = fresh_directory())
-      : World(ok(libraft::Node::open(node_options(folder))), std::move(machine), folder) {}
-
-  World(libraft::Node opened, std::shared_ptr<libraft::AnyStateMachine> machine, std::string folder)
-      : directory(std::move(folder)),
-        node(std::move(opened)),
-        group(ok(node.start_group(group_options(node), std::move(machine)))) {}
-
-  void wait_ready() { ok(group.wait_ready(timeout)); }
 };
 
 }  // namespace testing

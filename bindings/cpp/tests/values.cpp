@@ -1,6 +1,5 @@
-// Values: bytes, errors, results, options.
+// Values: bytes, errors, and results.
 #include <array>
-#include <cstring>
 #include <vector>
 
 #include "harness.hpp"
@@ -49,39 +48,6 @@ TEST_CASE("a result is a value or an error") {
   CHECK((!none.value() && text.value() == "value"));
 }
 
-TEST_CASE("options have the defaults of the library") {
-  libraft_node_options node;
-  libraft_node_options_init(&node);
-  node.listen_address = nullptr;  // means the same
-  std::vector<const char *> keys;
-  const libraft_node_options given = libraft::NodeOptions().to_c(keys);
-  CHECK(std::memcmp(&node, &given, sizeof node) == 0);
-  libraft_group_options group;
-  libraft_group_options_init(&group);
-  std::vector<libraft_initial_member> members;
-  const libraft_group_options group_given = libraft::GroupOptions().to_c(members);
-  CHECK(std::memcmp(&group, &group_given, sizeof group) == 0);
-}
-
-TEST_CASE("a message names an option as C++ does") {
-  libraft::NodeOptions options = node_options(fresh_directory());
-  options.tick = 0ms;
-  CHECK(libraft::Node::open(options).error().message().find("`tick` is 0 ms") != std::string::npos);
-}
-
-TEST_CASE("a batch holds its entries one behind the other") {
-  libraft::Batch batch;
-  batch.add("one");
-  batch.add("");
-  batch.add("three");
-  CHECK(batch.size() == 3);
-  CHECK(std::string(batch.data(), batch.offsets()[3]) == "onethree");
-  CHECK(batch.offsets()[1] == batch.offsets()[2]);
-  batch.clear();
-  CHECK(batch.empty());
-  CHECK(batch.offsets()[0] == 0);
-}
-
 #if LIBRAFT_EXCEPTIONS
 TEST_CASE("the value of a failed call is its error, thrown as the class of its kind") {
   const libraft::Result<int> result = libraft::Error(libraft::Code::not_leader, "ask another");
@@ -91,31 +57,11 @@ TEST_CASE("the value of a failed call is its error, thrown as the class of its k
   const libraft::Result<void> nothing = libraft::Error(libraft::Code::timeout, "late");
   CHECK_THROWS_AS(nothing.value(), libraft::UnavailableError);
   // Without an error object, the outcome is unknown.
-  CHECK_THROWS_AS(libraft::Error::copy(nullptr, LIBRAFT_ERR_TIMEOUT).raise(),
+  CHECK_THROWS_AS(libraft::throw_error(libraft::Error::copy(nullptr, LIBRAFT_ERR_TIMEOUT)),
                   libraft::OutcomeUnknownError);
-  CHECK_THROWS_AS(libraft::Error::copy(nullptr, LIBRAFT_ERR_APPLY_FAILED).raise(),
+  CHECK_THROWS_AS(libraft::throw_error(libraft::Error::copy(nullptr, LIBRAFT_ERR_APPLY_FAILED)),
                   libraft::StateMachineError);
   const libraft::Error newer(static_cast<libraft::Code>(999), "of a newer library");
-  CHECK_THROWS_AS(newer.raise(), libraft::Error);
-}
-
-TEST_CASE("every code of the library is thrown as one of the subclasses") {
-  int codes = 0;
-  for (std::int32_t number = 1; number < 1000; ++number) {
-    const std::string name = libraft_code_name(number);
-    if (number == LIBRAFT_PENDING || name == "UNKNOWN") {
-      continue;
-    }
-    CAPTURE(name);
-    ++codes;
-    const libraft::Error error(static_cast<libraft::Code>(number), "injected");
-    try {
-      error.raise();
-    } catch (const libraft::Error &thrown) {
-      CHECK(thrown.code() == error.code());
-      CHECK(typeid(thrown) != typeid(libraft::Error));
-    }
-  }
-  CHECK(codes == 53);
+  CHECK_THROWS_AS(libraft::throw_error(newer), libraft::Error);
 }
 #endif

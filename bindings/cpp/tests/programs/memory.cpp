@@ -31,38 +31,22 @@ class Counter : public libraft::StateMachine {
   std::uint64_t count_ = 0;
 };
 
-[[noreturn]] void give_up(const libraft::Error &error) {
-  std::fprintf(stderr, "memory: %s: %s\n", error.name(), error.what());
-  std::exit(1);
-}
-
-template <typename Value>
-Value must(libraft::Result<Value> result) {
-  if (!result) {
-    give_up(result.error());
-  }
-  return *std::move(result);
-}
-
-/// Makes `batch_size` single proposals, a batch with a future, a batch with a callback, and one
-/// proposal that must fail.
+/// Makes `batch_size` single proposals, two batches, a read, and one proposal that must fail.
 void round(libraft::Group &group, const libraft::Batch &batch) {
-  std::vector<std::future<libraft::Result<libraft::Applied>>> single;
+  std::vector<libraft::Call<libraft::Applied>> single;
   for (std::size_t i = 0; i < batch_size; ++i) {
     single.push_back(group.propose("0123456789abcdef0123456789abcdef"));
   }
   auto together = group.propose_batch(batch);
   std::promise<bool> called;
-  const auto accepted = group.propose_batch(batch, [&](const libraft::Completions &completions) {
-    called.set_value(static_cast<bool>(completions[0]));
-  });
-  if (!accepted) {
-    give_up(accepted.error());
+  const auto notify = [&](const auto &results) { called.set_value(results->front().has_value()); };
+  group.propose_batch(batch, notify).accepted().value();
+  group.read_index([](libraft::Completion) {}, libraft::quick).value();
+  for (auto &call : single) {
+    call.value();
   }
-  for (auto &future : single) {
-    must(future.get());
-  }
-  must(together.get());
+  together.value();
+  group.status().value();
   if (!called.get_future().get() || group.propose("").get()) {
     std::fputs("memory: a call did not end as it must\n", stderr);
     std::exit(1);
@@ -78,17 +62,15 @@ int main() {
   options.cluster = "memory";
   options.node_id = 1;
   options.directory = "data";
-  options.segment_bytes = 1 << 20;
-  libraft::Node node = must(libraft::Node::open(options));
+  options.tuning["segment_bytes"] = 1 << 20;
+  libraft::Node node = libraft::Node::open(options).value();
   libraft::GroupOptions group_options;
   group_options.group_id = 1;
-  group_options.initial_members = {{1, must(node.status()).address}};
-  group_options.snapshot_entries = 20000;
-  group_options.retained_entries = 1000;
-  libraft::Group group = must(node.start_group(group_options, std::make_unique<Counter>()));
-  if (const auto ready = group.wait_ready(std::chrono::seconds(60)); !ready) {
-    give_up(ready.error());
-  }
+  group_options.initial_members = {{1, node.status()->address}};
+  group_options.tuning["snapshot_entries"] = 20000;
+  group_options.tuning["retained_entries"] = 1000;
+  libraft::Group group = node.start_group(group_options, std::make_unique<Counter>()).value();
+  group.wait_ready(std::chrono::seconds(60)).value();
   libraft::Batch batch;
   for (std::size_t i = 0; i < batch_size; ++i) {
     batch.add("0123456789abcdef0123456789abcdef");

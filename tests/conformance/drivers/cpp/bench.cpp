@@ -213,7 +213,7 @@ libraft::Group start(libraft::Node &node, const std::vector<std::string> &words,
     options.initial_members.push_back({std::strtoull(node_id.c_str(), nullptr, 10), address});
   }
   libraft::Group group = must("start", node.start_group(options, std::move(machine)));
-  if (const auto ready = group.wait_ready(std::chrono::seconds(60)); !ready) {
+  if (const auto ready = group.wait_ready(std::chrono::seconds(60)).get(); !ready) {
     std::fprintf(stderr, "bench-member: wait_ready: %s\n", ready.error().what());
     std::exit(1);
   }
@@ -270,7 +270,7 @@ int run_bench_member(std::uint64_t node_id, const std::string &directory) {
       return 1;
     }
   }
-  return node.close() ? 0 : 1;
+  return node.close().get() ? 0 : 1;
 }
 
 }  // namespace driver

@@ -5,6 +5,7 @@
 #include <condition_variable>
 #include <cstdio>
 #include <cstdlib>
+#include <future>
 #include <memory>
 #include <mutex>
 #include <string>
@@ -31,7 +32,7 @@ libraft::NodeOptions node_options(const std::string &directory) {
   options.node_id = 1;
   options.directory = directory;
   options.listen_address = "127.0.0.1:0";
-  options.tick = std::chrono::milliseconds(20);
+  options.election_timeout = std::chrono::milliseconds(200);
   return options;
 }
 
@@ -81,7 +82,7 @@ struct Session {
   }
 
   void make_ready() {
-    const auto ready = group.wait_ready(std::chrono::seconds(60));
+    const auto ready = group.wait_ready(std::chrono::seconds(60)).get();
     if (!ready) {
       give_up("wait_ready", ready.error());
     }
@@ -112,11 +113,11 @@ class Load {
   /// the program exits.
   void propose() {
     const std::lock_guard<std::mutex> in_order(order_);
-    (void)session_.group.propose(session_.payload(), [this](const libraft::Completion &done) {
+    (void)session_.group.propose(session_.payload(), [this](const auto &done) {
       if (!done) {
         return;  // the program ends
       }
-      Session::acknowledge(done.result());
+      Session::acknowledge(done->result);
       propose();
       const std::lock_guard<std::mutex> lock(mutex_);
       ++acknowledged_;
@@ -136,7 +137,7 @@ void print_failed(const libraft::Error &error) {
 }
 
 int end_closed(Session &session) {
-  print_line("closed " + std::string(code_name(session.node.close().error().code())));
+  print_line("closed " + std::string(code_name(session.node.close().get().error().code())));
   return 0;
 }
 
@@ -153,17 +154,18 @@ int restore_error(const std::string &directory) {
   }
   Session session(directory, "sync", "restore");
   print_line("ending");
-  print_failed(session.group.wait_ready(std::chrono::seconds(60)).error());
+  print_failed(session.group.wait_ready(std::chrono::seconds(60)).get().error());
   return end_closed(session);
 }
 
 int close_in_callback(Session &session) {
   print_line("ending");
   std::promise<libraft::Code> code;
-  session.machine->before_next_apply([&] { code.set_value(session.node.close().error().code()); });
-  (void)session.group.propose(session.payload(), [](libraft::Completion) {});
+  session.machine->before_next_apply(
+      [&] { code.set_value(session.node.close().get().error().code()); });
+  (void)session.group.propose(session.payload(), [](const auto &) {});
   print_line("failed " + std::string(code_name(code.get_future().get())) + " -");
-  (void)session.node.close();
+  (void)session.node.close().get();
   return 0;
 }
 
@@ -175,7 +177,7 @@ void begin_and_stay(Session &session, std::function<void()> in_apply) {
     inside.set_value();
     in_apply();
   });
-  (void)session.group.propose(session.payload(), [](libraft::Completion) {});
+  (void)session.group.propose(session.payload(), [](const auto &) {});
   inside.get_future().wait();
 }
 
@@ -184,7 +186,7 @@ int fork_case(Session &session, const std::string &directory) {
   const pid_t child = fork();
   if (child == 0) {
     const libraft::Error proposed = session.group.propose("x").get().error();
-    const libraft::Error closed = session.node.close().error();
+    const libraft::Error closed = session.node.close().get().error();
     const libraft::Error opened = libraft::Node::open(node_options(directory + "-child")).error();
     print_line(std::string("child ") + code_name(proposed.code()) + " " +
                code_name(closed.code()) + " " + code_name(opened.code()));
@@ -195,7 +197,7 @@ int fork_case(Session &session, const std::string &directory) {
     return 70;
   }
   session.propose_one();
-  (void)session.node.close();
+  (void)session.node.close().get();
   return 0;
 }
 
@@ -210,7 +212,7 @@ int leave_open(const std::string &name, const std::string &directory) {
     begin_and_stay(session, [] {});
   } else if (name == "shutdown_completions") {
     for (int i = 0; i < 1000; ++i) {
-      (void)session.group.propose(session.payload(), [](libraft::Completion) {});
+      (void)session.group.propose(session.payload(), [](const auto &) {});
     }
   } else if (name == "kill") {
     print_line("ending");
@@ -251,7 +253,7 @@ int run_exit(const std::string &name, const std::string &directory) {
   session.propose_a_hundred();
   if (name == "close") {
     print_line("ending");
-    return session.node.close() ? 0 : 70;
+    return session.node.close().get() ? 0 : 70;
   }
   if (name == "apply_error") {
     print_line("ending");

@@ -32,30 +32,19 @@ libraft::Result<Words> to_words(const libraft::Result<void> &nothing) {
   return nothing ? libraft::Result<Words>(Words()) : nothing.error();
 }
 
-/// Makes a call in the requested form: `by_future` makes it with a future, and `by_callback` with
-/// the callback that it is given.
-template <typename ByFuture, typename ByCallback, typename Convert>
-void make(const Request &request, ByFuture by_future, ByCallback by_callback, Convert convert) {
-  if (request.text("form") == "blocking") {
-    spawn(request, [future = std::make_shared<decltype(by_future())>(by_future())] {
-      return to_words(future->get());
+/// Makes a call in the requested form, and answers with its result. `start` gets its last argument.
+template <typename T, typename Start>
+void make(const Request &request, bool blocks, Start start) {
+  if (blocks) {
+    return spawn(request, [call = std::make_shared<libraft::Call<T>>(start(request.timeout()))] {
+      return to_words(call->get());
     });
-    return;
   }
-  const libraft::Result<void> accepted =
-      by_callback([id = request.id, convert](const libraft::Completion &completion) {
-        answer(id, completion ? convert(completion) : completion.error());
-      });
+  const auto reply = [id = request.id](libraft::Result<T> result) { answer(id, to_words(result)); };
+  const auto accepted = start(libraft::How<T>(request.timeout(), reply)).accepted();
   if (!accepted) {
     answer(request.id, accepted);
   }
-}
-
-libraft::Result<Words> with_index(const libraft::Completion &completion) {
-  return Words().add("index", completion.index());
-}
-libraft::Result<Words> with_nothing(const libraft::Completion &) {
-  return Words();
 }
 
 libraft::Result<std::vector<libraft::Change>> steps(const Request &request) {
@@ -99,32 +88,14 @@ void Host::serve(const Request &request) {
     spawn(request, [this, request, found = node(request).value_or(nullptr)] {
       return stores_.execute(request, found.get());
     });
-  } else if (command == "wait_ready" || command == "stop") {
-    const libraft::Result<Started> found = started(request);
-    spawn(request, [found, request]() -> libraft::Result<void> {
-      if (!found) {
-        return found.error();
-      }
-      return request.command == "stop" ? found->group->stop()
-                                       : found->group->wait_ready(std::chrono::milliseconds(
-                                             request.number("timeout_ms")));
-    });
-  } else if (command == "wait_for_room") {
-    const libraft::Result<Started> found = started(request);
-    spawn(request, [found, request]() -> libraft::Result<void> {
-      if (!found) {
-        return found.error();
-      }
-      const std::chrono::milliseconds timeout(request.number("timeout_ms"));
-      return found->group->wait_for_room(timeout).get();
-    });
   } else if (command == "close") {
     close(request);
   } else if (command == "close_in_callback") {
     close_in_callback(request);
   } else if (command == "propose" || command == "propose_batch" || command == "read_index" ||
              command == "read" || command == "take_snapshot" || command == "change_membership" ||
-             command == "transfer_leadership") {
+             command == "transfer_leadership" || command == "wait_ready" ||
+             command == "wait_for_room" || command == "stop") {
     call(request);
   } else {
     answer(request.id, at_once(request));
@@ -190,10 +161,8 @@ libraft::Result<Words> Host::open(const Request &request) {
   options.directory = request.bytes("directory");
   options.listen_address = request.bytes("listen");
   options.advertised_address = request.bytes("advertise");
-  request.set("tick_ms", options.tick);
-  request.set("election_ticks", options.election_ticks);
-  request.set("heartbeat_ticks", options.heartbeat_ticks);
-  request.set("segment_bytes", options.segment_bytes);
+  options.tuning =
+      request.tuning({"tick_ms", "election_ticks", "heartbeat_ticks", "segment_bytes"});
   options.insecure_transport = request.is_on("insecure");
   libraft::Result<libraft::Node> opened = libraft::Node::open(options);
   if (!opened) {
@@ -213,16 +182,11 @@ libraft::Result<Words> Host::start_group(const Request &request) {
     const auto [node_id, address] = cut(member, '@');
     options.initial_members.push_back({std::strtoull(node_id.c_str(), nullptr, 10), address});
   }
-  request.set("proposal_bytes_max", options.proposal_bytes_max);
-  request.set("pending_bytes_max", options.pending_bytes_max);
-  request.set("pending_count_max", options.pending_count_max);
-  request.set("snapshot_entries", options.snapshot_entries);
-  request.set("snapshot_log_bytes", options.snapshot_log_bytes);
-  request.set("retained_entries", options.retained_entries);
-  request.set("proposal_timeout_ms", options.proposal_timeout);
-  request.set("snapshot_transfer_timeout_ms", options.snapshot_transfer_timeout);
-  request.set("snapshot_restore_timeout_ms", options.snapshot_restore_timeout);
-  request.set("state_comparison_interval_ms", options.state_comparison_interval);
+  // The timeout is set by name, since 0 in its field would mean the default.
+  options.tuning = request.tuning({"proposal_bytes_max", "pending_bytes_max", "pending_count_max",
+                                   "snapshot_entries", "snapshot_log_bytes", "retained_entries",
+                                   "snapshot_transfer_timeout_ms", "snapshot_restore_timeout_ms",
+                                   "state_comparison_interval_ms", "proposal_timeout_ms"});
   auto machine =
       std::make_shared<Shared>(Form{request.text("machine"), request.text("style") == "async",
                                     request.is_on("quick"), request.bytes("state")});
@@ -244,31 +208,37 @@ void Host::call(const Request &request) {
     return answer(request.id, found.error());
   }
   libraft::Group &group = *found->group;
+  const bool blocks = request.text("form") == "blocking";
   if (request.command == "propose") {
-    propose(request, *found);
+    make<libraft::Applied>(request, blocks, [&](auto how) {
+      return group.propose(request.bytes("data"), std::move(how));
+    });
   } else if (request.command == "propose_batch") {
     propose_batch(request, *found);
+  } else if (request.command == "wait_ready") {
+    make<void>(request, true, [&](auto how) { return group.wait_ready(std::move(how)); });
+  } else if (request.command == "wait_for_room") {
+    make<void>(request, true, [&](auto how) { return group.wait_for_room(std::move(how)); });
+  } else if (request.command == "stop") {
+    make<void>(request, true, [&](auto how) { return group.stop(std::move(how)); });
   } else if (request.command == "read_index") {
-    make(
-        request, [&] { return group.read_index(); },
-        [&](auto callback) { return group.read_index(callback); }, with_index);
+    make<std::uint64_t>(request, blocks,
+                        [&](auto how) { return group.read_index(std::move(how)); });
   } else if (request.command == "take_snapshot") {
-    make(
-        request, [&] { return group.take_snapshot(); },
-        [&](auto callback) { return group.take_snapshot(callback); }, with_index);
+    make<std::uint64_t>(request, blocks,
+                        [&](auto how) { return group.take_snapshot(std::move(how)); });
   } else if (request.command == "transfer_leadership") {
-    const std::uint64_t to = request.number("to");
-    make(
-        request, [&] { return group.transfer_leadership(to); },
-        [&](auto callback) { return group.transfer_leadership(to, callback); }, with_nothing);
+    make<void>(request, blocks, [&](auto how) {
+      return group.transfer_leadership(request.number("to"), std::move(how));
+    });
   } else if (request.command == "change_membership") {
     const libraft::Result<std::vector<libraft::Change>> changes = steps(request);
     if (!changes) {
       return answer(request.id, changes.error());
     }
-    make(
-        request, [&] { return group.change_membership(*changes); },
-        [&](auto callback) { return group.change_membership(*changes, callback); }, with_nothing);
+    make<std::uint64_t>(request, blocks, [&](auto how) {
+      return group.change_membership(*changes, std::move(how));
+    });
   } else {  // read
     const auto accepted = group.read_index([id = request.id, key = request.bytes("key"),
                                             machine = found->machine](libraft::Completion read) {
@@ -282,19 +252,11 @@ void Host::call(const Request &request) {
                      .add("index", read.index())
                      .add("found", is_found ? 1 : 0)
                      .add("value", hex(is_found ? item->second : std::string())));
-    });
+    }, libraft::Delivery{});
     if (!accepted) {
       answer(request.id, accepted);
     }
   }
-}
-
-void Host::propose(const Request &request, const Started &started) {
-  const std::string data = request.bytes("data");
-  make(
-      request, [&] { return started.group->propose(data); },
-      [&](auto callback) { return started.group->propose(data, callback); },
-      [](const libraft::Completion &completion) { return to_words(completion.applied()); });
 }
 
 void Host::propose_batch(const Request &request, const Started &started) {
@@ -312,7 +274,7 @@ void Host::propose_batch(const Request &request, const Started &started) {
                         : std::string(code_name(done.code())) + ":" + outcome_name(done.outcome()));
         }
         answer(id, words);
-      });
+      }, libraft::Delivery{});
   if (!accepted) {
     answer(request.id, accepted);
   }
@@ -323,16 +285,7 @@ void Host::close(const Request &request) {
   if (!found) {
     return answer(request.id, found.error());
   }
-  const std::string how = request.text("how");
-  if (how == "async") {
-    const libraft::Result<void> begun = (*found)->close_async(
-        [id = request.id](const libraft::Result<void> &closed) { answer(id, closed); });
-    if (begun.error().code() == libraft::Code::closed) {
-      answer(request.id, Words());  // it is already closed, so there is nothing to wait for
-    } else if (!begun) {
-      answer(request.id, begun);
-    }
-  } else if (how == "forget") {
+  if (request.text("how") == "forget") {
     const std::uint64_t node_id = request.number("node");
     (*found)->free();
     const std::lock_guard<std::mutex> lock(mutex_);
@@ -342,7 +295,8 @@ void Host::close(const Request &request) {
     }
     answer(request.id, Words());
   } else {
-    spawn(request, [node = *found] { return node->close(); });
+    make<void>(request, request.text("how") != "async",
+               [&](auto how) { return (*found)->close(std::move(how)); });
   }
 }
 
@@ -353,15 +307,15 @@ void Host::close_in_callback(const Request &request) {
     return answer(request.id, node ? started.error() : node.error());
   }
   started->machine->before_next_apply([id = request.id, node = *node] {
-    answer(id, Words().add("code", code_name(node->close().error().code())));
+    answer(id, Words().add("code", code_name(node->close().get().error().code())));
   });
 }
 
 libraft::Result<void> Host::set_events(const Request &request) {
   std::function<void(const libraft::Event &)> callback;
   if (request.is_on("on")) {
-    callback = [node_id = request.number("node")](const libraft::Event &event) {
-      const std::string line = describe(node_id, event);
+    callback = [request](const libraft::Event &event) {
+      const std::string line = describe(request.number("node"), request.number("group"), event);
       if (!line.empty()) {
         print_line(line);
       }
@@ -407,6 +361,11 @@ libraft::Result<Words> Host::misuse(const Request &request) {
     options.cluster = what == "not_utf8" ? "\xff" : "";
     const libraft::Result<libraft::Node> node = libraft::Node::open(options);
     return node ? libraft::Result<Words>(Words()) : node.error();
+  }
+  if (what == "unknown_option") {
+    options.cluster = "misuse";
+    options.tuning = {{"no_such_option", 1}};
+    return libraft::Node::open(options).error();
   }
   if (what == "no_machine") {
     libraft::GroupOptions group_options;

@@ -32,7 +32,6 @@ class Host {
   libraft::Result<Words> start_group(const Request &request);
   /// Asynchronous commands for a group.
   void call(const Request &request);
-  void propose(const Request &request, const Started &started);
   void propose_batch(const Request &request, const Started &started);
   void close(const Request &request);
   void close_in_callback(const Request &request);
@@ -54,7 +53,7 @@ libraft::Result<Words> describe(const libraft::Node &node);
 libraft::Result<Words> describe(const libraft::Group &group);
 libraft::Result<Words> describe_members(const libraft::Group &group);
 /// The line of an event; empty for one that the protocol does not know.
-std::string describe(std::uint64_t node_id, const libraft::Event &event);
+std::string describe(std::uint64_t node_id, std::uint64_t group_id, const libraft::Event &event);
 
 }  // namespace driver
 

@@ -86,10 +86,18 @@ std::uint64_t Request::number(const std::string &name) const {
   return std::strtoull(text(name).c_str(), nullptr, 10);
 }
 
-void Request::set(const std::string &name, std::uint64_t &value) const {
-  if (find(name) != nullptr) {
-    value = number(name);
+libraft::Tuning Request::tuning(std::initializer_list<const char *> names) const {
+  libraft::Tuning found;
+  for (const char *name : names) {
+    if (find(name) != nullptr) {
+      found[name] = number(name);
+    }
   }
+  return found;
+}
+
+std::optional<libraft::Timeout> Request::timeout() const {
+  return find("timeout_ms") ? std::optional(libraft::Timeout(number("timeout_ms"))) : std::nullopt;
 }
 
 void Request::set(const std::string &name, std::chrono::milliseconds &value) const {

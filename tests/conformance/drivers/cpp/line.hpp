@@ -33,8 +33,11 @@ struct Request {
   std::string bytes(const std::string &name) const { return unhex(text(name)); }
   std::uint64_t number(const std::string &name) const;
   /// Overrides a default, if the argument is present.
-  void set(const std::string &name, std::uint64_t &value) const;
   void set(const std::string &name, std::chrono::milliseconds &value) const;
+  /// Those of these arguments that are present.
+  libraft::Tuning tuning(std::initializer_list<const char *> names) const;
+  /// The argument `timeout_ms`, if it is present.
+  std::optional<libraft::Timeout> timeout() const;
   bool is_on(const std::string &name) const { return text(name) == "1"; }
   /// The parts of a list; `-` is the empty one.
   std::vector<std::string> list(const std::string &name) const;

@@ -233,6 +233,7 @@ class Common : public Base {
   ~Common() override { ++destroyed; }
 
   bool quick() const noexcept override { return shared_->form().is_quick; }
+  bool restores_asynchronously() const noexcept override { return shared_->form().is_async; }
   libraft::Result<void> open(libraft::OpenRequest &request) override {
     return shared_->open(request);
   }

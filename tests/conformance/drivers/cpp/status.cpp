@@ -1,3 +1,5 @@
+#include <algorithm>
+
 #include "host.hpp"
 
 namespace driver {
@@ -15,10 +17,20 @@ const char *role_name(libraft::MemberRole role) {
   return names[static_cast<std::size_t>(role)];
 }
 
-void add_error(Words &words, const std::string &name, libraft::Code code,
-               const libraft::Result<std::optional<libraft::Error>> &error) {
-  words.add(name + "_code", code_name(code));
-  words.add(name, hex(error && *error ? (*error)->message() : std::string()));
+void add_error(Words &words, const std::string &name, const std::optional<libraft::Error> &error) {
+  words.add(name + "_code", code_name(error ? error->code() : libraft::Code::ok));
+  words.add(name, hex(error ? error->message() : std::string()));
+}
+
+/// The first number of this name in diagnostics, from the position `from` on.
+std::uint64_t diagnostic(const std::string &json, const std::string &name, std::size_t from = 0) {
+  const std::size_t at = json.find('"' + name + "\":", from);
+  return at == json.npos ? 0 : std::strtoull(&json[at + name.size() + 3], nullptr, 10);
+}
+
+std::string without_hyphens(std::string text) {
+  text.erase(std::remove(text.begin(), text.end(), '-'), text.end());
+  return text;
 }
 
 }  // namespace
@@ -29,21 +41,22 @@ libraft::Result<Words> describe(const libraft::Node &node) {
     return asked.error();
   }
   const libraft::NodeStatus &status = *asked;
+  const std::string json = node.diagnostics().value();
   Words words;
   words.add("node_id", status.node_id)
-      .add("incarnation", hex(status.incarnation))
-      .add("boot_counter", status.boot_counter)
+      .add("incarnation", without_hyphens(status.incarnation))
+      .add("boot_counter", diagnostic(json, "boot_counter"))
       .add("groups", status.groups)
       .add("connected_peers", status.connected_peers)
-      .add("refused_frames", status.refused_frames)
-      .add("refused_connections", status.refused_connections)
-      .add("journal_bytes", status.journal_bytes)
-      .add("checkpoint_bytes", status.checkpoint_bytes)
-      .add("segments", status.segments)
+      .add("refused_frames", diagnostic(json, "refused_frames"))
+      .add("refused_connections", diagnostic(json, "refused_connections"))
+      .add("journal_bytes", diagnostic(json, "journal_bytes"))
+      .add("checkpoint_bytes", diagnostic(json, "checkpoint_bytes"))
+      .add("segments", diagnostic(json, "segments"))
       .add("full", status.full ? 1 : 0)
       .add("cluster", status.cluster)
       .add("address", hex(status.address));
-  add_error(words, "failure", status.failure_code, node.failure());
+  add_error(words, "failure", status.failure);
   return words;
 }
 
@@ -53,10 +66,11 @@ libraft::Result<Words> describe(const libraft::Group &group) {
     return asked.error();
   }
   const libraft::GroupStatus &status = *asked;
+  const std::string json = group.diagnostics().value();
   const libraft::Leader leader = status.leader.value_or(libraft::Leader{});
   Words words;
   words.add("group_id", status.group_id)
-      .add("raft_id", status.raft_id)
+      .add("raft_id", diagnostic(json, "raft_id"))
       .add("role", role_name(status.role))
       .add("term", status.term)
       .add("first_index", status.first_index)
@@ -64,13 +78,13 @@ libraft::Result<Words> describe(const libraft::Group &group) {
       .add("commit_index", status.commit_index)
       .add("applied_index", status.applied_index)
       .add("snapshot_index", status.snapshot_index)
-      .add("compared_index", status.compared_index)
+      .add("compared_index", diagnostic(json, "compared_index"))
       .add("pending_proposals", status.pending_proposals)
-      .add("pending_bytes", status.pending_bytes)
+      .add("pending_bytes", diagnostic(json, "pending_bytes"))
       .add("leader_node_id", leader.node_id)
       .add("leader_address", hex(leader.address));
-  add_error(words, "failure", status.failure_code, group.failure());
-  add_error(words, "warning", status.warning_code, group.warning());
+  add_error(words, "failure", status.failure);
+  add_error(words, "warning", status.warning);
   return words;
 }
 
@@ -80,8 +94,12 @@ libraft::Result<Words> describe_members(const libraft::Group &group) {
     return members.error();
   }
   Words words;
+  const std::string json = group.diagnostics().value();
+  std::size_t at = json.find("\"members\":");
   for (const libraft::Member &member : *members) {
-    words.add("m", std::to_string(member.node_id) + ":" + std::to_string(member.raft_id) + ":" +
+    at = json.find("{\"", at + 1);
+    const std::uint64_t raft_id = diagnostic(json, "raft_id", at);
+    words.add("m", std::to_string(member.node_id) + ":" + std::to_string(raft_id) + ":" +
                        role_name(member.role) + ":" + hex(member.address));
   }
   return words;
@@ -95,9 +113,9 @@ static void add_transfer(Words &words, const char *kind, const libraft::Event &e
       .add("total_bytes", event.total_bytes);
 }
 
-std::string describe(std::uint64_t node_id, const libraft::Event &event) {
+std::string describe(std::uint64_t node_id, std::uint64_t group_id, const libraft::Event &event) {
   Words words;
-  words.add("node", node_id).add("group", event.group_id);
+  words.add("node", node_id).add("group", group_id);
   switch (event.kind) {
     case libraft::EventKind::role:
       words.add("kind", "role").add("role", role_name(event.role)).add("term", event.term);

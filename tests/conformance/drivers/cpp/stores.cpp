@@ -61,7 +61,7 @@ std::string word(const libraft::OperationResult &result) {
       return "get:" + to_string(result.page.count) + ":" +
              (result.page.items.empty() ? "-" : hex(result.page.items[0].value));
     case libraft::OperationKind::deletion:
-      return "delete:" + to_string(result.deleted);
+      return "delete:" + to_string(result.count);
     case libraft::OperationKind::increment:
       return "increment:" + to_string(result.value);
     default:
@@ -122,22 +122,23 @@ std::vector<Part> parts(const Request &request, const std::string &name,
 Result<Words> on_keys(const Request &request, libraft::Store &store) {
   const std::string &command = request.command, key = request.bytes("key");
   const std::string value = request.bytes("value");
-  const std::optional<std::string> once = optional_bytes(request, "idempotency_key");
+  const libraft::WriteOptions once{optional_bytes(request, "idempotency_key")};
   if (command == "store_put") {
-    return answered(store.put(key, value, request.number("lease"), once).get(), as("revision"));
+    const libraft::PutOptions options{request.number("lease"), once.idempotency_key};
+    return answered(store.put(key, value, options, request.timeout()).get(), as("revision"));
   }
   if (command == "store_get") {
-    return answered(store.get(key).get(), [](const std::optional<libraft::Item> &item) {
+    return answered(store.get(key, request.timeout()).get(), [](const auto &item) {
       return item ? Words().add("found", 1).add("item", word(*item)) : Words().add("found", "0");
     });
   }
   if (command == "store_range") {
-    libraft::Query query = range(request);
+    libraft::RangeOptions query;
     query.revision = request.number("revision");
     query.limit = request.number("limit");
     query.keys_only = request.is_on("keys_only");
     query.local = request.is_on("local");
-    return answered(store.range(query).get(), [](const libraft::Page &page) {
+    return answered(store.range(range(request), query).get(), [](const libraft::Page &page) {
       return Words()
           .add("count", page.count)
           .add("more", page.more)
@@ -167,7 +168,7 @@ Words describe(const libraft::StoreStatus &status) {
       .add("keys", status.keys)
       .add("leases", status.leases)
       .add("watchers", status.watchers)
-      .add("quota_bytes", status.limits.quota_bytes.value_or(0));
+      .add("quota_bytes", status.limits.quota_bytes);
 }
 
 }  // namespace
@@ -205,19 +206,17 @@ Result<Words> Stores::open(const Request &request, libraft::Node *node) {
   options.cluster = request.text("cluster");
   options.node_id = request.number("node");
   options.directory = request.bytes("directory");
-  request.set("tick_ms", options.tick);
-  request.set("election_ticks", options.election_ticks);
-  request.set("heartbeat_ticks", options.heartbeat_ticks);
+  options.tuning = request.tuning({"tick_ms", "election_ticks", "heartbeat_ticks"});
   return answered(libraft::Store::open(options, group), add);
 }
 
 Result<Words> Stores::on_store(const Request &request, libraft::Store &store) {
   const std::string &command = request.command;
   if (command == "store_ready") {
-    return answered(store.wait_ready(milliseconds(request.number("timeout_ms"))));
+    return answered(store.wait_ready(request.timeout()).get());
   }
   if (command == "store_close") {
-    return answered(store.close());
+    return answered(store.close().get());
   }
   if (command == "store_compact") {
     return answered(store.compact(request.number("revision")).get());
@@ -226,14 +225,11 @@ Result<Words> Stores::on_store(const Request &request, libraft::Store &store) {
     return answered(store.status().get(), describe);
   }
   if (command == "store_set_quota") {
-    libraft::Limits limits;
-    limits.quota_bytes = request.number("quota_bytes");
-    return answered(store.set_limits(limits));
+    return answered(store.set_limits(request.tuning({"quota_bytes"})).get());
   }
   if (command == "store_watch") {
-    const auto after =
-        request.find("after") == nullptr ? std::nullopt : std::optional(request.number("after"));
-    return answered(store.watch(range(request), after), [&](libraft::Watch watch) {
+    auto started = store.watch(range(request), {request.number("after")});
+    return answered(started.get(), [&](libraft::Watch watch) {
       watches_.add(request.text("name"), std::move(watch));
       return Words();
     });
@@ -272,7 +268,7 @@ Result<Words> Stores::txn(const Request &request, libraft::Store &store) {
     }
     compares.push_back(held->guard());
   }
-  const std::optional<std::string> once = optional_bytes(request, "idempotency_key");
+  const libraft::WriteOptions once{optional_bytes(request, "idempotency_key")};
   auto executed = store.txn(compares, parts(request, "then", operation),
                             parts(request, "otherwise", operation), once);
   return answered(executed.get(), [](const libraft::TxnResult &done) {
@@ -287,14 +283,13 @@ Result<Words> Stores::lock(const Request &request, libraft::Store &store) {
   libraft::LockOptions options;
   options.value = request.bytes("value");
   request.set("ttl_ms", options.ttl);
-  request.set("timeout_ms", options.timeout);
   const auto add = [&](libraft::Lock held) {
     const Words words = Words().add("token", held.token()).add("lease", held.lease_id());
     locks_.add(request.text("name"), std::move(held));
     return words;
   };
   if (request.command == "store_lock") {
-    return answered(store.lock(request.bytes("lock"), options).get(), add);
+    return answered(store.lock(request.bytes("lock"), options, request.timeout()).get(), add);
   }
   return answered(store.try_lock(request.bytes("lock"), options).get(), [&](auto held) {
     return (held ? add(*std::move(held)) : Words()).add("acquired", held.has_value());
@@ -306,15 +301,12 @@ Result<Words> Stores::on_object(const Request &request) {
   const auto lease = leases_.find(name);
   const auto held = locks_.find(name);
   if (const auto watch = watches_.find(name); watch && command == "store_next") {
-    for (const Result<libraft::StoreEvent> &next : *watch) {
-      return answered(next, [](const libraft::StoreEvent &event) {
-        return Words()
-            .add("kind", event.kind == libraft::StoreEventKind::put ? "put" : "delete")
-            .add("item", word(event.item))
-            .add("previous", event.previous ? word(*event.previous) : "-");
-      });
-    }
-    return invalid_request("the watch has ended");
+    return answered(watch->next(), [](const libraft::StoreEvent &event) {
+      return Words()
+          .add("kind", event.kind == libraft::StoreEventKind::put ? "put" : "delete")
+          .add("item", word(event.item))
+          .add("previous", event.previous ? word(*event.previous) : "-");
+    });
   }
   if (lease && (command == "store_renew" || command == "store_revoke")) {
     return answered((command == "store_renew" ? lease->renew() : lease->revoke()).get());

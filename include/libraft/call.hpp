@@ -1,0 +1,186 @@
+// Calls that take time: their timeouts, their results, and how to cancel them.
+#ifndef LIBRAFT_CALL_HPP
+#define LIBRAFT_CALL_HPP
+
+#include <chrono>
+#include <memory>
+#include <optional>
+#include <type_traits>
+#include <utility>
+
+#include "callback.hpp"
+#include "completion.hpp"
+
+LIBRAFT_NAMESPACE_BEGIN
+
+/// A time to wait. Every std::chrono::duration converts to it without overflow.
+using Timeout = std::chrono::duration<double, std::milli>;
+
+/// A timeout without limit.
+inline constexpr Timeout wait_forever = Timeout::max();
+
+namespace detail {
+
+inline std::uint64_t wait_ms(Timeout time) noexcept {
+  using Whole = std::chrono::milliseconds;
+  if (time >= Whole::max()) {
+    return LIBRAFT_WAIT_FOREVER;
+  }
+  return time.count() > 0 ? milliseconds(std::chrono::ceil<Whole>(time)) : 0;
+}
+
+inline libraft_call_options call_options(const std::optional<Timeout> &timeout) noexcept {
+  auto raw = sized<libraft_call_options>();
+  if (timeout) {
+    raw.timeout_ms = timeout->count() <= 1 ? 1 : wait_ms(*timeout);  // in C, 0 is the default
+  }
+  return raw;
+}
+
+/// A call that has completed. A callback of a proposal or a read gets only its completions.
+struct Finished {
+  libraft_call *call;
+  const libraft_completion *const *completions;
+  std::size_t count;
+};
+
+template <typename T>
+using Reader = Result<T> (*)(const Finished &);
+
+/// A callback of any type, also one that cannot be copied.
+template <typename T>
+struct Continuation : Interface {
+  virtual void run(Result<T> result) = 0;
+
+  static void complete(void *user_data, const libraft_completion *const *completions,
+                       std::size_t count) noexcept {
+    const std::unique_ptr<Continuation> self(static_cast<Continuation *>(user_data));
+    call_back([&] { self->run(self->read({completions[0]->call, completions, count})); });
+  }
+
+  Reader<T> read = nullptr;
+};
+
+template <typename T, typename Callback>
+struct ContinuationOf final : Continuation<T> {
+  explicit ContinuationOf(Callback given) : callback(std::move(given)) {}
+  void run(Result<T> result) override { callback(std::move(result)); }
+
+  Callback callback;
+};
+
+}  // namespace detail
+
+/// The last argument of every call: nothing, a timeout, a callback, or `{timeout, callback}`.
+///
+/// The call ends at its timeout, retries included. Unless a comment names another default, that is
+/// the group's `proposal_timeout`. If the call is accepted, the callback gets its Result<T> exactly
+/// once: usually on the node's completion thread, and possibly before the call returns.
+template <typename T>
+class How {
+ public:
+  How(std::optional<Timeout> timeout = {}) noexcept : timeout_(timeout) {}
+  template <typename Rep, typename Period>
+  How(std::chrono::duration<Rep, Period> timeout) noexcept : timeout_(timeout) {}
+  template <typename Callback,
+            typename = std::enable_if_t<std::is_invocable_v<Callback &, Result<T>>>>
+  How(Callback callback) : How(std::nullopt, std::move(callback)) {}
+  template <typename Callback>
+  How(std::optional<Timeout> timeout, Callback callback)
+      : timeout_(timeout), then_(new detail::ContinuationOf<T, Callback>(std::move(callback))) {}
+
+ private:
+  template <typename>
+  friend class Call;
+
+  std::optional<Timeout> timeout_;
+  std::unique_ptr<detail::Continuation<T>> then_;
+};
+
+/// A call that has been made. Destroying this object neither waits for the call nor cancels it.
+///
+/// Threads: `cancel` and `wait_for` may overlap with any other method.
+template <typename T>
+class [[nodiscard]] Call : public detail::Handle<libraft_call, libraft_call_free> {
+ public:
+  /// Waits for the result, and takes it. That works once, and not if a callback gets the result. In
+  /// a callback it fails with Code::would_deadlock instead of waiting, and the call continues.
+  Result<T> get() {
+    if (!accepted_) {
+      return accepted_.error();
+    }
+    if (read_ == nullptr) {
+      // The outcome must not invite a retry of a call that may have succeeded.
+      return Error(Code::invalid_argument, "the result was taken before, or goes to a callback",
+                   Outcome::unknown);
+    }
+    if (const Result<bool> waited = poll(wait_forever); !waited) {
+      return waited.error();
+    }
+    return std::exchange(read_, nullptr)({handle(), nullptr, count_});
+  }
+
+  /// Short for `get().value()`.
+  T value() { return get().value(); }
+
+  /// Waits for up to `time`, but not in a callback. Returns whether the call has completed.
+  bool wait_for(Timeout time) const { return !accepted_ || poll(time).value_or(false); }
+
+  /// Completes the call with Code::cancelled, unless it has completed. Its callback may run inside
+  /// this function. A write may still take effect: see the outcome.
+  void cancel() const noexcept { libraft_call_cancel(handle(), nullptr); }
+
+  /// The error, if the call was refused at once. Its callback is then never called.
+  Result<void> accepted() const noexcept { return accepted_; }
+
+  /// Makes a call of the C API that has `count` completions.
+  template <typename Function, typename... Arguments>
+  Call(How<T> &how, detail::Reader<T> read, std::size_t count, Function function,
+       Arguments... arguments)
+      : read_(read), count_(count) {
+    libraft_call_options options = detail::call_options(how.timeout_);
+    if (how.then_) {
+      how.then_->read = std::exchange(read_, nullptr);
+      options.callback = detail::Continuation<T>::complete;
+      options.user_data = how.then_.get();
+    }
+    libraft_call *call = nullptr;
+    accepted_ = detail::checked(function, arguments..., &options, &call);
+    if (accepted_) {
+      handle_.reset(call);
+      (void)how.then_.release();  // the completion frees it, or has done so already
+    }
+  }
+
+ private:
+  Result<bool> poll(Timeout time) const {
+    return detail::fetched<bool>(libraft_call_poll, handle(), detail::wait_ms(time));
+  }
+
+  Result<void> accepted_;
+  detail::Reader<T> read_;
+  std::size_t count_;
+};
+
+namespace detail {
+
+template <typename T, auto getter>
+Result<T> read_with(const Finished &finished) {
+  if constexpr (std::is_void_v<T>) {
+    return checked(getter, finished.call);
+  } else {
+    return fetched<T>(getter, finished.call);
+  }
+}
+
+/// Makes the call `function(arguments..., how, call, error)`, whose result has this getter.
+template <auto getter = libraft_call_wait, typename T, typename Function, typename... Arguments>
+Call<T> call(How<T> &how, Function function, Arguments... arguments) {
+  return Call<T>(how, read_with<T, getter>, 1, function, arguments...);
+}
+
+}  // namespace detail
+
+LIBRAFT_NAMESPACE_END
+
+#endif
