@@ -202,6 +202,8 @@
           <sourceFileExcludes>
             <sourceFileExclude>module-info.java</sourceFileExclude>
           </sourceFileExcludes>
+          <!-- The module does not export this package, and its class is hidden. -->
+          <additionalOptions>-Xdoclint/package:-io.libraft.internal</additionalOptions>
           <notimestamp>true</notimestamp>
         </configuration>
       </plugin>

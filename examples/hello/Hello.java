@@ -1,7 +1,6 @@
 import io.libraft.*;
 import java.io.*;
 import java.nio.file.Path;
-import java.time.Duration;
 
 public class Hello implements StateMachine {
     private long counter; // the state: every entry adds one
@@ -26,7 +25,7 @@ public class Hello implements StateMachine {
         try (Node node = Node.open(new NodeOptions("hello", 1, Path.of("hello-data")))) {
             GroupOptions options = new GroupOptions(1).initialMember(1, "127.0.0.1:0");
             Group group = node.startGroup(options, new Hello());
-            group.waitReady(Duration.ofSeconds(10));
+            group.waitReady().join();
             Completion done = group.propose("+1".getBytes()).join();
             System.out.println("the counter is " + new String(done.result()));
         }

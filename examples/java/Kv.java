@@ -3,7 +3,7 @@ import io.libraft.Completion;
 import io.libraft.Entries;
 import io.libraft.Entry;
 import io.libraft.Group;
-import io.libraft.GroupListener;
+import io.libraft.GroupEvent;
 import io.libraft.GroupOptions;
 import io.libraft.GroupStatus;
 import io.libraft.Libraft;
@@ -81,7 +81,7 @@ import java.util.function.Consumer;
  * <p>Any request may fail with: {@code error CODE OUTCOME retriable|final MESSAGE}. After the
  * outcome {@code unknown} the change may still take effect.
  */
-public final class Kv implements StateMachine, GroupListener {
+public final class Kv implements StateMachine {
     private static final int KEY_BYTES_MAX = 4095;
     private static final int LINE_BYTES_MAX = KEY_BYTES_MAX + 64;
     private static final int VALUE_BYTES_MAX =
@@ -420,27 +420,18 @@ public final class Kv implements StateMachine, GroupListener {
         }
     }
 
-    // The library calls these methods for events: in order, one at a time.
-
-    @Override
-    public void onRole(Role role, long term) {
-        System.out.println("kv: " + name(role) + " in term " + term);
-    }
-
-    @Override
-    public synchronized void onSnapshotTaken(long index, long bytes) {
-        snapshotBytes = bytes;
-    }
-
-    @Override
-    public synchronized void onSnapshotInstalled(long index) {
-        installedIndex = index;
-        System.out.println("kv: installed a snapshot of index " + index);
-    }
-
-    @Override
-    public void onFailed() {
-        System.out.println("kv: the group is out of service on this node");
+    /** Gets the events of the group in order, one at a time. */
+    private synchronized void onEvent(GroupEvent event) {
+        if (event instanceof GroupEvent.Role now) {
+            System.out.println("kv: " + name(now.role()) + " in term " + now.term());
+        } else if (event instanceof GroupEvent.SnapshotTaken taken) {
+            snapshotBytes = taken.bytes();
+        } else if (event instanceof GroupEvent.SnapshotInstalled installed) {
+            installedIndex = installed.index();
+            System.out.println("kv: installed a snapshot of index " + installedIndex);
+        } else if (event instanceof GroupEvent.Failed) {
+            System.out.println("kv: the group is out of service on this node");
+        }
     }
 
     // ---------------------------------------------------------------- the program
@@ -512,7 +503,7 @@ public final class Kv implements StateMachine, GroupListener {
         try {
             node = Node.open(options);
             group = node.startGroup(groupOptions, this);
-            group.addListener(this);
+            group.events().forEachAsync(this::onEvent);
             listener = new ServerSocket(port, 64, InetAddress.getLoopbackAddress());
         } catch (LibraftException | IOException e) {
             throw fail("start", e);

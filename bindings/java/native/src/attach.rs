@@ -9,9 +9,8 @@ use std::ptr;
 use std::sync::OnceLock;
 
 use jni::errors::{Error, JniError, Result};
-use jni::objects::JClass;
 use jni::sys::{jint, JavaVM as RawVm, JavaVMAttachArgs, JNI_OK, JNI_VERSION_1_8};
-use jni::{Env, EnvUnowned, JavaVM};
+use jni::{Env, JavaVM};
 
 static VM: OnceLock<JavaVM> = OnceLock::new();
 
@@ -61,13 +60,9 @@ fn attach(vm: &JavaVM) -> Result<()> {
     Ok(())
 }
 
-/// 1 if the current thread is one of the library's, and 0 if Java has started it.
-#[no_mangle]
-pub extern "system" fn Java_io_libraft_CallbackThread_belongsToLibrary<'local>(
-    _env: EnvUnowned<'local>,
-    _class: JClass<'local>,
-) -> i32 {
-    ATTACHED.try_with(|attached| attached.0.get()).unwrap_or(false).into()
+/// Whether the current thread is one of the library's, and not one that Java has started.
+pub fn is_library_thread() -> bool {
+    ATTACHED.try_with(|attached| attached.0.get()).unwrap_or(false)
 }
 
 thread_local! {

@@ -1,30 +1,22 @@
 //! libraft for Java: the native half of `bindings/java`.
 //!
-//! The boundary is kept small. A native method takes numbers and one `byte[]`, and returns one (see
-//! [`boundary`] and [`flat`]). The library calls Java for four things only: state machines
-//! ([`machine`]), their factories ([`factory`]), storages ([`storage`]) and connectors
-//! ([`connector`]). Completions, events and log records wait in queues ([`deliveries`], [`log`]),
-//! from which Java's own threads take many at once. So no thread of the library ever runs a
-//! program's continuation, listener or log handler.
+//! Java enters through the five methods of [`boundary`]. They exchange values in one [`encoding`],
+//! and refer to objects by [`handles`]. The library calls Java through one method ([`callback`]),
+//! for state machines, factories and storages. Results wait in [`completions`] until a thread of
+//! Java takes them, so no thread of the library runs a continuation.
+//!
+//! On Linux all class loaders share this library. So nothing here may keep a strong reference to
+//! Java once its node is closed.
 
+mod array;
 mod attach;
-mod backups;
 mod boundary;
-mod catalog;
-mod changes;
-mod connector;
-mod deliveries;
-mod error;
-mod events;
+mod callback;
+mod calls;
+mod completions;
+mod encoding;
 mod factory;
-mod flat;
-mod group;
-mod java_object;
-mod log;
+mod handles;
 mod machine;
-mod node;
-mod owned;
-mod request;
 mod snapshot;
 mod storage;
-mod store;

@@ -1,137 +1,70 @@
-//! Calls the program's state machine through `MachineBridge.java`.
-//!
-//! Every request is one call: `byte[] call(int kind, byte[] input, long request, long stream)`. It
-//! returns a zero and the data of the answer, or a one and the text of an error. If it returns
-//! null, the answer comes later: the bridge calls the native method `answer` with the number of the
-//! request.
+//! Calls the program's state machine through `MachineBridge.java`. That answers a request by
+//! returning, or later by its number.
 
 use std::sync::{Arc, OnceLock};
 
-use bytes::Bytes;
-use jni::objects::JObject;
-use jni::sys::jvalue;
-use jni::{jni_sig, Env};
+use libraft::lock::Mutex;
 use libraft::machine::{
-    AppliedEntry, Argument, MachineError, MachineKind, MachineResult, Opened, Reply, Request,
-    RequestHandler, RequestKind, Saved, SnapshotSaver, SnapshotWriter, StateGuard,
+    AnyReply, AppliedEntry, Argument, MachineError, MachineKind, MachineResult, Opened, Reply,
+    Request, RequestHandler, RequestKind, Saved, SnapshotSaver, SnapshotWriter, StateGuard,
 };
-use libraft::{Code, Error};
+use libraft::{Bytes, GroupOptions, Machine, Result};
+use libraft_shared::{Requests, Value};
 
-use crate::attach;
-use crate::boundary::Failure;
-use crate::flat::{Reader, Writer};
-use crate::java_object::{new_array, JavaObject};
-use crate::request::{Unanswered, REQUESTS};
-use crate::snapshot::{write_info, Stream};
-use crate::storage::OptionStorages;
+use crate::callback::Callback;
+use crate::encoding::{read, Values, Writer};
+use crate::handles;
+use crate::snapshot::Stream;
 
-// The core numbers the kinds of requests. These two calls are not requests, and follow them.
+// The core numbers the kinds of requests. These two calls follow them.
 const RELEASE: i32 = 7;
 const DESTROY: i32 = 8;
 
-/// The bridge to the program's object. The state machine, its requests and its prepared snapshots
-/// share it. When the last of them is dropped, the program's `destroy` is called.
-pub struct Bridge {
-    object: JavaObject,
-    guard: OnceLock<StateGuard>,
-}
-
-/// The result of a call to the bridge.
-pub enum Called {
-    Answered(Vec<u8>),
-    /// The bridge will answer later, and owns the request.
-    Pending,
-    /// The call to Java itself failed.
-    Broken(String),
-}
-
-impl Bridge {
-    /// Passes a request to the program. `view` is the prepared view to save.
-    fn ask(self: &Arc<Bridge>, request: Request, view: Option<u64>) {
-        let (kind, argument, reply) = request.into_parts();
-        let mut input = view.map_or(Vec::new(), |view| view.to_le_bytes().to_vec());
-        let mut stream = None;
-        match argument {
-            Argument::None => (),
-            Argument::Entries(entries) => input = flatten(&entries),
-            Argument::Writer(writer) => stream = Some(Stream::Writer(writer)),
-            Argument::Reader(reader) => {
-                input = write_info(&reader.info());
-                stream = Some(Stream::reader(reader));
-            }
-        }
-        let stream = stream.map(|stream| stream.shared(reply.cancellation().clone()));
-        let pointer = stream.as_deref().map_or(0, |stream| (&raw const *stream) as u64);
-        let bridge = (kind == RequestKind::PrepareSnapshot).then(|| self.clone());
-        // If the table is full it drops the request, which reports a failure.
-        let Some(number) = REQUESTS.insert(Unanswered { reply, stream, bridge }) else {
-            return;
-        };
-        let answer = match self.call(kind as i32, &input, number, pointer) {
-            // The bridge answers by the number, and may have done so already.
-            Called::Pending => return,
-            Called::Answered(answer) => Ok(answer),
-            Called::Broken(why) => Err(why),
-        };
-        match (REQUESTS.take(number), answer) {
-            (Some(request), Ok(answer)) => request.answer(&answer),
-            (Some(request), Err(why)) => request.fail(why),
-            (None, _) => (),
-        }
-    }
-
-    fn call(&self, kind: i32, input: &[u8], request: u64, stream: u64) -> Called {
-        let answer = attach::with_env(|env| {
-            let input = new_array(env, input)?;
-            let arguments = [
-                jvalue { i: kind },
-                jvalue { l: input.as_raw() },
-                jvalue { j: request as i64 },
-                jvalue { j: stream as i64 },
-            ];
-            // SAFETY: `JavaMachine::new` names these types.
-            unsafe { self.object.call(env, &arguments) }
-        });
-        match answer {
-            Ok(Some(answer)) => Called::Answered(answer),
-            Ok(None) => Called::Pending,
-            Err(error) => Called::Broken(format!("the state machine could not be called: {error}")),
-        }
-    }
-}
-
-impl Drop for Bridge {
-    fn drop(&mut self) {
-        // The bridge catches and logs what the program throws.
-        self.call(DESTROY, &[], 0, 0);
-    }
-}
+static REQUESTS: Requests<Unanswered> = Requests::new();
 
 pub struct JavaMachine {
     bridge: Arc<Bridge>,
     kind: MachineKind,
-    quick: bool,
-    /// The storages in the options of the group, which ends with its state machine.
-    pub storages: OptionStorages,
+    is_quick: bool,
+    restores_asynchronously: bool,
+}
+
+/// Shared by the state machine and its prepared snapshots. Dropping it calls `destroy`.
+struct Bridge {
+    callback: Callback,
+    guard: OnceLock<StateGuard>,
+}
+
+struct Unanswered {
+    reply: AnyReply,
+    stream: Option<Arc<Mutex<Stream>>>,
+    /// For a request to prepare a snapshot, the bridge that will save it.
+    bridge: Option<Arc<Bridge>>,
+}
+
+/// A view of the state. Java keeps it under the number of the request that prepared it.
+struct Prepared {
+    bridge: Arc<Bridge>,
+    view: u64,
 }
 
 impl JavaMachine {
-    pub fn new(
-        env: &mut Env,
-        object: &JObject,
-        kind: i32,
-        quick: bool,
-    ) -> Result<JavaMachine, Failure> {
-        let kind = [MachineKind::InMemory, MachineKind::Concurrent, MachineKind::OnDisk]
-            .into_iter()
-            .find(|known| *known as i32 == kind)
-            .ok_or_else(|| {
-                Error::rejected(Code::Internal, "there is no such kind of state machine")
-            })?;
-        let object = JavaObject::new(env, object, &jni_sig!("(I[BJJ)[B"))?;
-        let (bridge, storages) =
-            (Arc::new(Bridge { object, guard: OnceLock::new() }), OptionStorages::default());
-        Ok(JavaMachine { bridge, kind, quick, storages })
+    /// Reads what `MachineBridge.start` returns.
+    pub fn read(start: Value) -> Result<(GroupOptions, Machine)> {
+        let mut given = Values::of_list(start)?;
+        let callback = handles::take(given.read("machine")?)?;
+        let machine = JavaMachine {
+            bridge: Arc::new(Bridge { callback, guard: OnceLock::new() }),
+            kind: match (given.read("is_concurrent")?, given.read("is_on_disk")?) {
+                (_, true) => MachineKind::OnDisk,
+                (true, _) => MachineKind::Concurrent,
+                _ => MachineKind::InMemory,
+            },
+            is_quick: given.read("is_quick")?,
+            restores_asynchronously: given.read("restores_asynchronously")?,
+        };
+        // The options come last, so that the state machine is destroyed even if they are wrong.
+        Ok((given.read("options")?, Machine::deferred(machine)))
     }
 }
 
@@ -141,11 +74,11 @@ impl RequestHandler for JavaMachine {
     }
 
     fn quick(&self) -> bool {
-        self.quick
+        self.is_quick
     }
 
-    fn on_stop(&mut self, guard: StateGuard) {
-        self.bridge.guard.get_or_init(|| guard);
+    fn restores_asynchronously(&self) -> bool {
+        self.restores_asynchronously
     }
 
     fn handle(&mut self, request: Request) {
@@ -157,38 +90,38 @@ impl RequestHandler for JavaMachine {
             request => self.bridge.ask(request, None),
         }
     }
-}
 
-/// The number of entries; the index, term, end and machine version of each; then the payloads,
-/// concatenated.
-fn flatten(entries: &[AppliedEntry]) -> Vec<u8> {
-    let payloads: usize = entries.iter().map(|entry| entry.data.len()).sum();
-    let table = entries.len() * 28;
-    let mut writer = Writer::append_to(Vec::with_capacity(4 + table + payloads));
-    writer.int(entries.len() as i32);
-    let mut end = 0;
-    for entry in entries {
-        end += entry.data.len();
-        writer.long(entry.index);
-        writer.long(entry.term);
-        writer.int(end as i32);
-        writer.long(entry.machine_version);
+    fn on_stop(&mut self, guard: StateGuard) {
+        self.bridge.guard.get_or_init(|| guard);
     }
-    for entry in entries {
-        writer.raw(&entry.data);
+}
+
+impl Bridge {
+    /// Passes a request to the program. `view` is the prepared view to save.
+    fn ask(self: &Arc<Bridge>, request: Request, view: Option<u64>) {
+        let (kind, argument, reply) = request.into_parts();
+        let (input, stream) = match argument {
+            Argument::None => (Vec::new(), None),
+            Argument::Entries(entries) => (flatten(&entries), None),
+            Argument::Writer(writer) => (numbers(view.as_slice()), Some(Stream::Writer(writer))),
+            Argument::Reader(reader) => {
+                let (info, stream) = (reader.info(), Stream::Reader(Default::default(), reader));
+                (numbers(&[info.index, info.term, info.bytes]), Some(stream))
+            }
+        };
+        let stream = stream.map(|stream| Arc::new(Mutex::new(stream)));
+        let bridge = (kind == RequestKind::PrepareSnapshot).then(|| self.clone());
+        // If the table is full it drops the request, which reports a failure.
+        let Some(number) = REQUESTS.insert(Unanswered { reply, stream, bridge }) else { return };
+        if let Some(value) = self.callback.request(kind as i32, number, &input) {
+            answer(number, value);
+        }
     }
-    writer.finish()
 }
 
-/// A prepared view of the state. The bridge keeps the view under this number.
-pub struct Prepared {
-    bridge: Arc<Bridge>,
-    view: u64,
-}
-
-impl Prepared {
-    pub fn new(bridge: Arc<Bridge>, view: u64) -> Prepared {
-        Prepared { bridge, view }
+impl Drop for Bridge {
+    fn drop(&mut self) {
+        self.callback.request(DESTROY, 0, &[]);
     }
 }
 
@@ -200,38 +133,59 @@ impl SnapshotSaver for Prepared {
 
 impl Drop for Prepared {
     fn drop(&mut self) {
-        self.bridge.call(RELEASE, &self.view.to_le_bytes(), 0, 0);
+        self.bridge.callback.request(RELEASE, self.view, &[]);
     }
 }
 
-/// The data of an answer, or its error.
-pub fn read_answer(answer: &[u8]) -> MachineResult<&[u8]> {
-    match answer.split_first() {
-        Some((0, data)) => Ok(data),
-        Some((_, text)) => Err(MachineError::new(String::from_utf8_lossy(text))),
-        None => Err(MachineError::new("the bridge to the state machine returned no answer")),
+/// Answers a request, unless that has happened.
+pub fn answer(number: u64, value: Value) {
+    let Some(Unanswered { reply, stream: _stream, bridge }) = REQUESTS.take(number) else { return };
+    match (reply, value) {
+        (reply, Value::Error(error)) => reply.fail(MachineError::new(error.message)),
+        (AnyReply::Opened(reply), index) => {
+            reply.send(read("applied_index", index).map(Opened::new).map_err(MachineError::from));
+        }
+        (AnyReply::Applied(reply), list) => reply.send(results(list)),
+        (AnyReply::Prepared(reply), _) => {
+            let bridge = bridge.expect("`ask` keeps it for this kind");
+            reply.send(Ok(Box::new(Prepared { bridge, view: number })));
+        }
+        (AnyReply::Done(reply), _) => reply.send(Ok(())),
     }
 }
 
-/// Reads the results of entries: their number, their lengths, and then the results, concatenated.
-pub fn read_results(data: &[u8]) -> libraft::Result<Vec<Bytes>> {
-    let mut reader = Reader::new(data);
-    let count = reader.count()?;
-    let mut ends = Vec::with_capacity(count);
-    let mut end = 0;
-    for _ in 0..count {
-        end += reader.count()?;
-        ends.push(end);
+pub fn is_cancelled(number: u64) -> bool {
+    REQUESTS.with(number, |request| request.reply.cancellation().is_cancelled()).unwrap_or(true)
+}
+
+pub fn stream(number: u64) -> Option<Arc<Mutex<Stream>>> {
+    REQUESTS.with(number, |request| request.stream.clone())?
+}
+
+fn results(list: Value) -> MachineResult<Vec<Bytes>> {
+    let bytes = |result| if let Value::Bytes(bytes) = result { bytes } else { Bytes::new() };
+    Ok(Values::of_list(list)?.rest().into_iter().map(bytes).collect())
+}
+
+fn numbers(numbers: &[u64]) -> Vec<u8> {
+    let mut out = Writer::default();
+    numbers.iter().for_each(|number| out.number(*number));
+    out.written().to_vec()
+}
+
+/// For `Entries.java`, which reads in place: the number of entries; the index, term, end and
+/// machine version of each; then the payloads.
+fn flatten(entries: &[AppliedEntry]) -> Vec<u8> {
+    let payloads: usize = entries.iter().map(|entry| entry.data.len()).sum();
+    let (mut flat, mut end) = (Vec::with_capacity(4 + entries.len() * 28 + payloads), 0);
+    flat.extend((entries.len() as u32).to_le_bytes());
+    for entry in entries {
+        end += entry.data.len() as u32;
+        flat.extend(entry.index.to_le_bytes());
+        flat.extend(entry.term.to_le_bytes());
+        flat.extend(end.to_le_bytes());
+        flat.extend(entry.machine_version.to_le_bytes());
     }
-    let flat = Bytes::copy_from_slice(reader.rest());
-    if flat.len() != end {
-        return Err(Error::rejected(Code::Internal, "the results have the wrong length"));
-    }
-    let mut start = 0;
-    let results = ends.into_iter().map(|end| {
-        let result = flat.slice(start..end);
-        start = end;
-        result
-    });
-    Ok(results.collect())
+    entries.iter().for_each(|entry| flat.extend_from_slice(&entry.data));
+    flat
 }

@@ -106,7 +106,7 @@ final class BenchMember {
             options.initialMember(Long.parseLong(member[0]), member[1]);
         }
         Group group = node.startGroup(options, machine);
-        group.waitReady(Duration.ofSeconds(60));
+        group.withTimeout(Duration.ofSeconds(60)).waitReady().join();
         return group;
     }
 

@@ -1,82 +1,53 @@
-import io.libraft.ErrorCode;
+import io.libraft.Events;
 import io.libraft.Group;
-import io.libraft.GroupListener;
+import io.libraft.GroupEvent;
 import io.libraft.Role;
+import java.lang.reflect.RecordComponent;
+import java.util.Locale;
+import java.util.Optional;
 
-import java.util.OptionalLong;
-
-/** Prints the events of a group. */
-final class EventPrinter implements GroupListener {
+/** Prints the events of a group. The protocol has the names of their records, in snake case. */
+final class EventPrinter {
     private final String place;
+    private final Group group;
+    private Events events;
 
     EventPrinter(String node, Group group) {
+        this.group = group;
         place = "! event node=" + node + " group=" + group.groupId() + " kind=";
     }
 
-    @Override
-    public void onRole(Role role, long term) {
-        Driver.print(place + "role role=" + StatusWords.of(role) + " term=" + term);
+    void turn(boolean on) {
+        if (events != null) {
+            events.close();
+        }
+        if (on) {
+            events = group.events();
+            events.forEachAsync(this::print);
+        }
     }
 
-    @Override
-    public void onLeader(OptionalLong nodeId, long term) {
-        Driver.print(place + "leader node_id=" + nodeId.orElse(0) + " term=" + term);
+    private void print(GroupEvent event) {
+        StringBuilder line = new StringBuilder(place + snake(event.getClass().getSimpleName()));
+        for (RecordComponent field : event.getClass().getRecordComponents()) {
+            try {
+                Object value = field.getAccessor().invoke(event);
+                line.append(" " + snake(field.getName()) + "=" + word(value));
+            } catch (ReflectiveOperationException e) {
+                throw new IllegalStateException(e);
+            }
+        }
+        Driver.print(line.toString());
     }
 
-    @Override
-    public void onMembership(long index) {
-        Driver.print(place + "membership index=" + index);
+    private static String word(Object value) {
+        if (value instanceof Optional<?> id) {
+            return id.map(Object::toString).orElse("0");
+        }
+        return value instanceof Role role ? StatusWords.of(role) : value.toString();
     }
 
-    @Override
-    public void onSnapshotTaken(long index, long bytes) {
-        Driver.print(place + "snapshot_taken index=" + index + " bytes=" + bytes);
-    }
-
-    @Override
-    public void onSnapshotInstalled(long index) {
-        Driver.print(place + "snapshot_installed index=" + index);
-    }
-
-    @Override
-    public void onSnapshotSending(long nodeId, long index, long bytes, long totalBytes) {
-        printTransfer("snapshot_sending", nodeId, index, bytes, totalBytes, "");
-    }
-
-    @Override
-    public void onSnapshotReceiving(long nodeId, long index, long bytes, long totalBytes) {
-        printTransfer("snapshot_receiving", nodeId, index, bytes, totalBytes, "");
-    }
-
-    @Override
-    public void onSnapshotStalled(long nodeId, long index, long bytes, long totalBytes) {
-        printTransfer("snapshot_stalled", nodeId, index, bytes, totalBytes, "");
-    }
-
-    @Override
-    public void onSnapshotInterrupted(
-            long nodeId, long index, long bytes, long totalBytes, ErrorCode code) {
-        printTransfer("snapshot_interrupted", nodeId, index, bytes, totalBytes, " code=" + code);
-    }
-
-    @Override
-    public void onStateDiffers(long nodeId, long index) {
-        Driver.print(place + "state_differs node_id=" + nodeId + " index=" + index);
-    }
-
-    private void printTransfer(
-            String kind, long nodeId, long index, long bytes, long totalBytes, String more) {
-        String moved = " index=" + index + " bytes=" + bytes + " total_bytes=" + totalBytes;
-        Driver.print(place + kind + " node_id=" + nodeId + moved + more);
-    }
-
-    @Override
-    public void onFailed() {
-        Driver.print(place + "failed");
-    }
-
-    @Override
-    public void onWarning() {
-        Driver.print(place + "warning");
+    private static String snake(String name) {
+        return name.replaceAll("(?<=.)(?=[A-Z])", "_").toLowerCase(Locale.ROOT);
     }
 }

@@ -38,7 +38,7 @@ final class ExitCase {
         LOGGER.setLevel(Level.WARNING);
         ExitCase exit = new ExitCase(directory);
         exit.open(name.equals("shutdown_pending"));
-        exit.group.waitReady(TIMEOUT);
+        exit.group.withTimeout(TIMEOUT).waitReady().join();
         for (int i = 0; i < FIRST; i++) {
             exit.proposeAndPrint();
         }
@@ -137,7 +137,7 @@ final class ExitCase {
         ending();
         failed(
                 () -> {
-                    group.waitReady(TIMEOUT);
+                    group.withTimeout(TIMEOUT).waitReady().join();
                     return null;
                 });
         closeAndPrint();

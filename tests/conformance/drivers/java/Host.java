@@ -52,22 +52,10 @@ final class Host {
             case "version" -> answer(words, " version=" + Libraft.version());
             case "open" -> block(words, () -> open(words));
             case "start_group" -> startGroup(words);
-            case "wait_ready" -> {
-                Group group = hosted(words).group;
-                Duration timeout = Duration.ofMillis(words.number("timeout_ms"));
-                block(
-                        words,
-                        () -> {
-                            group.waitReady(timeout);
-                            return "";
-                        });
-            }
-            case "wait_for_room" -> {
-                Duration timeout = Duration.ofMillis(words.number("timeout_ms"));
-                answer(words, hosted(words).group.waitForRoom(timeout), nothing -> "");
-            }
+            case "wait_ready" -> answer(words, timed(words).waitReady(), nothing -> "");
+            case "wait_for_room" -> answer(words, timed(words).waitForRoom(), nothing -> "");
             case "propose" ->
-                    answer(words, hosted(words).group.propose(words.bytes("data")), Host::completed);
+                    answer(words, timed(words).propose(words.bytes("data")), Host::completed);
             case "propose_batch" -> proposeBatch(words);
             case "read_index" ->
                     answer(words, hosted(words).group.readIndex(), index -> " index=" + index);
@@ -94,18 +82,10 @@ final class Host {
                             hosted(words).group.transferLeadership(words.number("to")),
                             nothing -> "");
             case "take_snapshot" ->
-                    answer(words, hosted(words).group.takeSnapshot(), index -> " index=" + index);
+                    answer(words, timed(words).takeSnapshot(), index -> " index=" + index);
             case "events" -> events(words);
             case "machine" -> machine(words);
-            case "stop" -> {
-                Group group = hosted(words).group;
-                block(
-                        words,
-                        () -> {
-                            group.stop();
-                            return "";
-                        });
-            }
+            case "stop" -> answer(words, hosted(words).group.stop(), nothing -> "");
             case "close" -> close(words);
             case "close_in_callback" ->
                     hosted(words)
@@ -296,12 +276,7 @@ final class Host {
     }
 
     private void events(Words words) {
-        HostedGroup hosted = hosted(words);
-        if (words.isSet("on")) {
-            hosted.group.addListener(hosted.events);
-        } else {
-            hosted.group.removeListener(hosted.events);
-        }
+        hosted(words).events.turn(words.isSet("on"));
         answer(words, "");
     }
 
@@ -355,6 +330,13 @@ final class Host {
             throw new IllegalArgumentException("there is no node " + words.text("node"));
         }
         return node;
+    }
+
+    private Group timed(Words words) {
+        Group group = hosted(words).group;
+        return words.has("timeout_ms")
+                ? group.withTimeout(Duration.ofMillis(words.number("timeout_ms")))
+                : group;
     }
 
     private HostedGroup hosted(Words words) {

@@ -24,7 +24,7 @@ final class Misuse {
                         done(
                                 node.startGroup(
                                         new GroupOptions(99).proposalBytesMax(-1),
-                                        new MemoryLedger(new Behaviour(), false, false)));
+                                        uncounted()));
                 case "no_machine" -> done(node.startGroup(new GroupOptions(99), null));
                 case "wrong_step" -> group.changeMembership((Change) null);
                 default ->
@@ -34,6 +34,14 @@ final class Misuse {
         } catch (io.libraft.LibraftException e) {
             return CompletableFuture.failedFuture(e);
         }
+    }
+
+    /** A refused state machine is destroyed too, but only those of `start_group` count. */
+    private static MemoryLedger uncounted() {
+        return new MemoryLedger(new Behaviour(), false, false) {
+            @Override
+            public void destroy() {}
+        };
     }
 
     private static CompletableFuture<Object> done(Object result) {

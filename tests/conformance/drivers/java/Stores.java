@@ -4,12 +4,15 @@ import io.libraft.GroupOptions;
 import io.libraft.Item;
 import io.libraft.KeyRange;
 import io.libraft.Lease;
+import io.libraft.LeaseOptions;
+import io.libraft.LimitChanges;
 import io.libraft.Lock;
 import io.libraft.LockOptions;
 import io.libraft.Node;
 import io.libraft.Operation;
 import io.libraft.OperationResult;
 import io.libraft.Page;
+import io.libraft.PutOptions;
 import io.libraft.RangeOptions;
 import io.libraft.Relation;
 import io.libraft.Store;
@@ -17,8 +20,8 @@ import io.libraft.StoreStatus;
 import io.libraft.Txn;
 import io.libraft.TxnResult;
 import io.libraft.Watch;
+import io.libraft.WatchOptions;
 import io.libraft.WriteOptions;
-
 import java.time.Duration;
 import java.util.List;
 import java.util.Locale;
@@ -85,9 +88,9 @@ final class Stores {
 
     private CompletableFuture<String> call(Store store, Words words) {
         return switch (words.command) {
-            case "store_ready" -> silent(store.waitReady(millis(words, "timeout_ms")));
+            case "store_ready" -> silent(store.waitReady());
             case "store_put" ->
-                    store.put(words.bytes("key"), words.bytes("value"), writeOptions(words))
+                    store.put(words.bytes("key"), words.bytes("value"), putOptions(words))
                             .thenApply(revision -> " revision=" + revision);
             case "store_get" ->
                     store.get(words.bytes("key"))
@@ -110,14 +113,12 @@ final class Stores {
             case "store_compact" -> silent(store.compact(words.number("revision")));
             case "store_status" -> store.status().thenApply(Stores::status);
             case "store_set_quota" ->
-                    silent(store.setLimits(it -> it.withQuotaBytes(words.number("quota_bytes"))));
+                    silent(store.setLimits(new LimitChanges().quotaBytes(words.number("quota_bytes"))));
             case "store_watch" ->
-                    (words.has("after")
-                                    ? store.watch(range(words), words.number("after"))
-                                    : store.watch(range(words)))
+                    store.watch(range(words), watchOptions(words))
                             .thenApply(watch -> keep(words, watch, ""));
             case "store_lease" ->
-                    store.lease(millis(words, "ttl_ms"), words.isSet("auto_renew"))
+                    store.lease(millis(words, "ttl_ms"), leaseOptions(words))
                             .thenApply(lease -> keep(words, lease, " id=" + lease.id()));
             case "store_lock" ->
                     store.lock(words.bytes("lock"), lockOptions(words))
@@ -134,9 +135,9 @@ final class Stores {
 
     private Txn txn(Words words) {
         Txn txn = new Txn();
-        parts(words, "compares").forEach(parts -> txn.when(compare(parts)));
+        parts(words, "compares").forEach(parts -> txn.compares(compare(parts)));
         if (words.has("guard")) {
-            txn.when(named(words.text("guard"), Lock.class).guard());
+            txn.compares(named(words.text("guard"), Lock.class).guard());
         }
         parts(words, "then").forEach(parts -> txn.then(operation(parts)));
         parts(words, "otherwise").forEach(parts -> txn.otherwise(operation(parts)));
@@ -172,11 +173,11 @@ final class Stores {
     private static Operation operation(String[] parts) {
         byte[] key = Words.unhex(parts[1]);
         return switch (parts[0]) {
-            case "get" -> Operation.get(key);
-            case "get_prefix" -> Operation.range(KeyRange.prefix(key));
+            case "get" -> Operation.get(KeyRange.key(key));
+            case "get_prefix" -> Operation.get(KeyRange.prefix(key));
             case "put" -> Operation.put(key, Words.unhex(parts[2]), Long.parseLong(parts[3]));
-            case "delete" -> Operation.delete(key);
-            case "delete_prefix" -> Operation.deleteRange(KeyRange.prefix(key));
+            case "delete" -> Operation.delete(KeyRange.key(key));
+            case "delete_prefix" -> Operation.delete(KeyRange.prefix(key));
             case "increment" -> Operation.increment(key, Long.parseLong(parts[2]));
             default -> throw new IllegalArgumentException("there is no operation " + parts[0]);
         };
@@ -209,20 +210,33 @@ final class Stores {
                 .local(words.isSet("local"));
     }
 
-    private static WriteOptions writeOptions(Words words) {
-        WriteOptions options = new WriteOptions().lease(Long.parseLong(words.textOr("lease", "0")));
+    private static PutOptions putOptions(Words words) {
+        PutOptions options = new PutOptions().lease(Long.parseLong(words.textOr("lease", "0")));
         return words.has("idempotency_key")
                 ? options.idempotencyKey(words.bytes("idempotency_key"))
                 : options;
+    }
+
+    private static WriteOptions writeOptions(Words words) {
+        WriteOptions options = new WriteOptions();
+        return words.has("idempotency_key")
+                ? options.idempotencyKey(words.bytes("idempotency_key"))
+                : options;
+    }
+
+    private static WatchOptions watchOptions(Words words) {
+        WatchOptions options = new WatchOptions();
+        return words.has("after") ? options.after(words.number("after")) : options;
+    }
+
+    private static LeaseOptions leaseOptions(Words words) {
+        return new LeaseOptions().autoRenew(words.isSet("auto_renew"));
     }
 
     private static LockOptions lockOptions(Words words) {
         LockOptions options = new LockOptions().value(Words.unhex(words.textOr("value", "-")));
         if (words.has("ttl_ms")) {
             options.ttl(millis(words, "ttl_ms"));
-        }
-        if (words.has("timeout_ms")) {
-            options.timeout(millis(words, "timeout_ms"));
         }
         return options;
     }
@@ -318,6 +332,6 @@ final class Stores {
         if (store == null) {
             throw new IllegalArgumentException("there is no store " + words.text("node"));
         }
-        return store;
+        return words.has("timeout_ms") ? store.withTimeout(millis(words, "timeout_ms")) : store;
     }
 }

@@ -3,7 +3,6 @@ package application;
 import io.libraft.Completion;
 import io.libraft.Entries;
 import io.libraft.Group;
-import io.libraft.GroupListener;
 import io.libraft.GroupOptions;
 import io.libraft.Node;
 import io.libraft.NodeOptions;
@@ -58,7 +57,7 @@ public final class Application {
             options.initialMember(i + 1, addresses[i]);
         }
         group = node.startGroup(options, new Echo());
-        group.addListener(new GroupListener() {});
+        group.events().forEachAsync(event -> {});
     }
 
     /**
@@ -68,7 +67,7 @@ public final class Application {
      * @return what the state machine answers: the same
      */
     public static String propose(String entry) {
-        group.waitReady(TIMEOUT);
+        group.withTimeout(TIMEOUT).waitReady().join();
         group.takeSnapshot().join();
         done = group.propose(entry.getBytes());
         return new String(done.join().result());

@@ -1,3 +1,5 @@
+// Generated from Rust by `make generate`. Do not edit: see docs/interface.md.
+
 package io.libraft;
 
 import java.util.UUID;
@@ -5,14 +7,15 @@ import java.util.UUID;
 /**
  * A backup and its origin.
  *
- * @param cluster the name of the cluster
- * @param formation identifies the formation of the group
- * @param madeAtSeconds when it was created, in seconds since the Unix epoch; 0 if unknown
- * @param backup its group, index and size
+ * @param cluster The name of the cluster.
+ * @param formation The formation of the group: see {@code GroupStatus}.
+ * @param madeAtSeconds When it was created, in seconds since the Unix epoch; 0 if unknown.
+ * @param backup Its group, index and size.
  */
-public record ArchivedBackup(String cluster, UUID formation, long madeAtSeconds, Backup backup) {
-    static ArchivedBackup read(FlatReader reader) {
-        return new ArchivedBackup(
-                reader.readText(), reader.readUuid(), reader.readLong(), Backup.read(reader));
+public record ArchivedBackup(
+        String cluster, UUID formation, long madeAtSeconds, Backup backup) {
+    static ArchivedBackup read(ValueReader in) {
+        in.readRecord();
+        return new ArchivedBackup(in.readString(), in.readUUID(), in.readLong(), Backup.read(in));
     }
 }

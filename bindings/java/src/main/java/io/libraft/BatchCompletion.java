@@ -12,13 +12,11 @@ public final class BatchCompletion {
         this.results = results;
     }
 
-    static BatchCompletion read(FlatReader reader, int count, MachineBridge machine) {
-        Object[] results = new Object[count];
-        for (int i = 0; i < count; i++) {
-            results[i] =
-                    reader.readBoolean()
-                            ? Completion.read(reader)
-                            : LibraftException.readOfCall(reader, machine);
+    static BatchCompletion read(ValueReader in) {
+        Object[] results = new Object[in.readCount()];
+        for (int i = 0; i < results.length; i++) {
+            LibraftException failure = in.readFailure();
+            results[i] = failure == null ? Completion.read(in) : failure;
         }
         return new BatchCompletion(results);
     }

@@ -1,21 +1,25 @@
+// Generated from Rust by `make generate`. Do not edit: see docs/interface.md.
+
 package io.libraft;
 
+import java.nio.charset.StandardCharsets;
 import java.util.Arrays;
 import java.util.List;
-import java.util.Objects;
 
 /**
- * What the {@link Catalog} records of a group.
+ * What the catalog records of a group. Experimental: this may change in any release.
  *
- * @param groupId the group's id
- * @param generation higher than that of any earlier group of the catalog
- * @param members the nodes that have its voters, or are to get them, in ascending order. Empty in
- *     {@link GroupFactory#delete}.
- * @param leaving the nodes that keep their replicas until a move is complete
- * @param settled whether exactly {@code members} vote. False while the group forms, moves, or takes
- *     an emptied node back.
- * @param problem why the last attempt to settle has failed; empty if none has. It is repeated.
- * @param data the {@linkplain GroupSpec#data data} with which it was created
+ * @param groupId The group's id.
+ * @param generation Higher than that of any earlier group of the catalog, and less than
+ *     2^48.
+ * @param members The nodes that have its voters, or are to get them, in ascending order.
+ *     Empty in {@code delete}.
+ * @param leaving The nodes that keep their replicas until a move is complete.
+ * @param settled Whether exactly {@code members} vote. False while the group forms, moves,
+ *     or takes an emptied node back.
+ * @param problem Why the last attempt to settle has failed; empty if none has. It is
+ *     repeated.
+ * @param data The {@code data} with which it was created.
  */
 public record CatalogGroup(
         long groupId,
@@ -25,41 +29,43 @@ public record CatalogGroup(
         boolean settled,
         String problem,
         byte[] data) {
-
-    static CatalogGroup read(FlatReader reader) {
+    static CatalogGroup read(ValueReader in) {
+        in.readRecord();
         return new CatalogGroup(
-                reader.readLong(),
-                reader.readLong(),
-                reader.readList(FlatReader::readLong),
-                reader.readList(FlatReader::readLong),
-                reader.readBoolean(),
-                reader.readText(),
-                reader.readBytes());
+                in.readLong(),
+                in.readLong(),
+                in.readList(ValueReader::readLong),
+                in.readList(ValueReader::readLong),
+                in.readBoolean(),
+                in.readString(),
+                in.readBytes());
     }
 
-    /** Compares {@code data} by its content. */
+    /**
+     * The data as text.
+     *
+     * @return decoded as UTF-8
+     */
+    public String dataText() {
+        return new String(data, StandardCharsets.UTF_8);
+    }
+
     @Override
     public boolean equals(Object other) {
-        return other instanceof CatalogGroup group
-                && groupId == group.groupId
-                && generation == group.generation
-                && members.equals(group.members)
-                && leaving.equals(group.leaving)
-                && settled == group.settled
-                && problem.equals(group.problem)
-                && Arrays.equals(data, group.data);
+        return other instanceof CatalogGroup it && Arrays.deepEquals(fields(), it.fields());
     }
 
     @Override
     public int hashCode() {
-        return Objects.hash(groupId, generation, members);
+        return Arrays.deepHashCode(fields());
     }
 
     @Override
     public String toString() {
-        return ("CatalogGroup[groupId=%d, generation=%d, members=%s, leaving=%s, settled=%b,"
-                        + " problem=%s, data=%s]")
-                .formatted(
-                        groupId, generation, members, leaving, settled, problem, Bytes.shown(data));
+        return Bytes.describe(this, fields());
+    }
+
+    private Object[] fields() {
+        return new Object[] {groupId, generation, members, leaving, settled, problem, data};
     }
 }

@@ -1,3 +1,5 @@
+// Generated from Rust by `make generate`. Do not edit: see docs/interface.md.
+
 package io.libraft;
 
 import java.util.List;
@@ -5,13 +7,13 @@ import java.util.List;
 /**
  * A part of the history of a range.
  *
- * @param events in the order in which they were applied. A revision is never split between two
- *     results.
- * @param revision the revision through which the events are complete. Continue after it.
+ * @param events In the order in which they were applied. A revision is never split between
+ *     two results.
+ * @param revision The revision through which the events are complete. Continue after it.
  */
 public record Changes(List<Event> events, long revision) {
-
-    static Changes read(FlatReader reader) {
-        return new Changes(reader.readList(Event::read), reader.readLong());
+    static Changes read(ValueReader in) {
+        in.readRecord();
+        return new Changes(in.readList(Event::read), in.readLong());
     }
 }

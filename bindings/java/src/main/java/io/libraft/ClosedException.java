@@ -1,11 +1,11 @@
-// Generated from core/src/types/error.rs by `make generate`: edit that file.
+// Generated from Rust by `make generate`. Do not edit: see docs/interface.md.
 
 package io.libraft;
 
 /**
- * The node is closed, or the group was stopped or removed on this node. The call had no effect. Use
- * another member. Codes: {@link ErrorCode#REMOVED}, {@link ErrorCode#CLOSED}, {@link
- * ErrorCode#STOPPED}.
+ * The node is closed, the group was stopped or removed on this node, or the call was
+ * cancelled. The call had no effect. Use another member. Codes: {@link ErrorCode#REMOVED},
+ * {@link ErrorCode#CLOSED}, {@link ErrorCode#STOPPED}, {@link ErrorCode#CANCELLED}.
  */
 public final class ClosedException extends LibraftException {
     private static final long serialVersionUID = 1L;

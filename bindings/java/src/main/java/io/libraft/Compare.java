@@ -1,204 +1,189 @@
+// Generated from Rust by `make generate`. Do not edit: see docs/interface.md.
+
 package io.libraft;
 
 /**
- * A condition of a {@link Txn} on one key. The numbers of a key that does not exist are 0, and
- * every comparison of its value is false. Text is encoded as UTF-8. A comparison is immutable.
+ * A condition on one key, for a transaction. The numbers of a key that does not exist are
+ * 0, and every comparison of its value is false.
  */
-public final class Compare {
-    // The fields, as in `store/values.rs`.
-    private static final int VALUE = 0;
-    private static final int VERSION = 1;
-    private static final int CREATE_REVISION = 2;
-    private static final int MOD_REVISION = 3;
-    private static final int LEASE = 4;
+public final class Compare extends Encoded {
+    Compare(byte[] bytes) {
+        super(bytes);
+    }
 
-    final byte[] encoded;
-
-    private Compare(FlatWriter writer) {
-        encoded = writer.finish();
+    static Compare read(ValueReader in) {
+        return new Compare(in.readBytes());
     }
 
     /**
      * Holds if the key exists.
      *
-     * @param key the key
-     * @return the comparison
+     * @param key text, stored as UTF-8
+     * @return the result
      */
     public static Compare exists(String key) {
-        return version(key, Relation.GREATER, 0);
+        return Handle.NONE.call("Compare.exists", Compare::read, key);
     }
 
     /**
      * Holds if the key exists.
      *
-     * @param key the key
-     * @return the comparison
+     * @param key bytes, which are copied
+     * @return the result
      */
     public static Compare exists(byte[] key) {
-        return version(key, Relation.GREATER, 0);
+        return Handle.NONE.call("Compare.exists", Compare::read, key);
     }
 
     /**
      * Holds if the key does not exist.
      *
-     * @param key the key
-     * @return the comparison
+     * @param key text, stored as UTF-8
+     * @return the result
      */
     public static Compare absent(String key) {
-        return version(key, Relation.EQUAL, 0);
+        return Handle.NONE.call("Compare.absent", Compare::read, key);
     }
 
     /**
      * Holds if the key does not exist.
      *
-     * @param key the key
-     * @return the comparison
+     * @param key bytes, which are copied
+     * @return the result
      */
     public static Compare absent(byte[] key) {
-        return version(key, Relation.EQUAL, 0);
+        return Handle.NONE.call("Compare.absent", Compare::read, key);
     }
 
     /**
-     * Compares the key's value, as bytes and not as a number: "9" is greater than "10".
+     * Compares the key's value, as bytes.
      *
-     * @param key the key
-     * @param relation how the key's field must relate to the operand
-     * @param value the operand
-     * @return the comparison
+     * @param key text, stored as UTF-8
+     * @param relation the relation
+     * @param value text, stored as UTF-8
+     * @return the result
      */
     public static Compare value(String key, Relation relation, String value) {
-        return value(Bytes.of(key, "key"), relation, Bytes.of(value, "value"));
+        return Handle.NONE.call("Compare.value", Compare::read, key, relation, value);
     }
 
     /**
-     * Compares the key's value, as bytes and not as a number: "9" is greater than "10".
+     * Compares the key's value, as bytes.
      *
-     * @param key the key
-     * @param relation how the key's field must relate to the operand
-     * @param value the operand
-     * @return the comparison
+     * @param key text, stored as UTF-8
+     * @param relation the relation
+     * @param value bytes, which are copied
+     * @return the result
      */
     public static Compare value(String key, Relation relation, byte[] value) {
-        return value(Bytes.of(key, "key"), relation, value);
+        return Handle.NONE.call("Compare.value", Compare::read, key, relation, value);
     }
 
     /**
-     * Compares the key's value, as bytes and not as a number: "9" is greater than "10".
+     * Compares the key's value, as bytes.
      *
-     * @param key the key
-     * @param relation how the key's field must relate to the operand
-     * @param value the operand
-     * @return the comparison
+     * @param key bytes, which are copied
+     * @param relation the relation
+     * @param value bytes, which are copied
+     * @return the result
      */
     public static Compare value(byte[] key, Relation relation, byte[] value) {
-        LibraftException.required(value, "value");
-        return new Compare(begin(key, relation, VALUE).writeBytes(value));
+        return Handle.NONE.call("Compare.value", Compare::read, key, relation, value);
     }
 
     /**
-     * Compares the key's {@link Item#version}.
+     * Compares how many times the key was put since it was created.
      *
-     * @param key the key
-     * @param relation how the key's field must relate to the operand
-     * @param version the operand
-     * @return the comparison
+     * @param key text, stored as UTF-8
+     * @param relation the relation
+     * @param version the version
+     * @return the result
      */
     public static Compare version(String key, Relation relation, long version) {
-        return version(Bytes.of(key, "key"), relation, version);
+        return Handle.NONE.call("Compare.version", Compare::read, key, relation, version);
     }
 
     /**
-     * Compares the key's {@link Item#version}.
+     * Compares how many times the key was put since it was created.
      *
-     * @param key the key
-     * @param relation how the key's field must relate to the operand
-     * @param version the operand
-     * @return the comparison
+     * @param key bytes, which are copied
+     * @param relation the relation
+     * @param version the version
+     * @return the result
      */
     public static Compare version(byte[] key, Relation relation, long version) {
-        return number(begin(key, relation, VERSION), version, "version");
+        return Handle.NONE.call("Compare.version", Compare::read, key, relation, version);
     }
 
     /**
-     * Compares the key's {@link Item#createRevision}.
+     * Compares the revision that created the key.
      *
-     * @param key the key
-     * @param relation how the key's field must relate to the operand
-     * @param revision the operand
-     * @return the comparison
+     * @param key text, stored as UTF-8
+     * @param relation the relation
+     * @param revision the revision
+     * @return the result
      */
     public static Compare createRevision(String key, Relation relation, long revision) {
-        return createRevision(Bytes.of(key, "key"), relation, revision);
+        return Handle.NONE.call("Compare.create_revision", Compare::read, key, relation, revision);
     }
 
     /**
-     * Compares the key's {@link Item#createRevision}.
+     * Compares the revision that created the key.
      *
-     * @param key the key
-     * @param relation how the key's field must relate to the operand
-     * @param revision the operand
-     * @return the comparison
+     * @param key bytes, which are copied
+     * @param relation the relation
+     * @param revision the revision
+     * @return the result
      */
     public static Compare createRevision(byte[] key, Relation relation, long revision) {
-        return number(begin(key, relation, CREATE_REVISION), revision, "revision");
+        return Handle.NONE.call("Compare.create_revision", Compare::read, key, relation, revision);
     }
 
     /**
-     * Compares the key's {@link Item#modRevision}.
+     * Compares the revision that last modified the key.
      *
-     * @param key the key
-     * @param relation how the key's field must relate to the operand
-     * @param revision the operand
-     * @return the comparison
+     * @param key text, stored as UTF-8
+     * @param relation the relation
+     * @param revision the revision
+     * @return the result
      */
     public static Compare modRevision(String key, Relation relation, long revision) {
-        return modRevision(Bytes.of(key, "key"), relation, revision);
+        return Handle.NONE.call("Compare.mod_revision", Compare::read, key, relation, revision);
     }
 
     /**
-     * Compares the key's {@link Item#modRevision}.
+     * Compares the revision that last modified the key.
      *
-     * @param key the key
-     * @param relation how the key's field must relate to the operand
-     * @param revision the operand
-     * @return the comparison
+     * @param key bytes, which are copied
+     * @param relation the relation
+     * @param revision the revision
+     * @return the result
      */
     public static Compare modRevision(byte[] key, Relation relation, long revision) {
-        return number(begin(key, relation, MOD_REVISION), revision, "revision");
+        return Handle.NONE.call("Compare.mod_revision", Compare::read, key, relation, revision);
     }
 
     /**
-     * Compares the key's {@link Item#lease}.
+     * Compares the id of the key's lease, which is 0 if it has none.
      *
-     * @param key the key
-     * @param relation how the key's field must relate to the operand
-     * @param id the operand
-     * @return the comparison
+     * @param key text, stored as UTF-8
+     * @param relation the relation
+     * @param lease the id of a lease
+     * @return the result
      */
-    public static Compare lease(String key, Relation relation, long id) {
-        return lease(Bytes.of(key, "key"), relation, id);
+    public static Compare lease(String key, Relation relation, long lease) {
+        return Handle.NONE.call("Compare.lease", Compare::read, key, relation, lease);
     }
 
     /**
-     * Compares the key's {@link Item#lease}.
+     * Compares the id of the key's lease, which is 0 if it has none.
      *
-     * @param key the key
-     * @param relation how the key's field must relate to the operand
-     * @param id the operand
-     * @return the comparison
+     * @param key bytes, which are copied
+     * @param relation the relation
+     * @param lease the id of a lease
+     * @return the result
      */
-    public static Compare lease(byte[] key, Relation relation, long id) {
-        return number(begin(key, relation, LEASE), id, "id");
-    }
-
-    private static FlatWriter begin(byte[] key, Relation relation, int field) {
-        return new FlatWriter(64)
-                .writeBytes(LibraftException.required(key, "key"))
-                .writeInt(LibraftException.required(relation, "relation").ordinal())
-                .writeByte(field);
-    }
-
-    private static Compare number(FlatWriter writer, long operand, String name) {
-        return new Compare(writer.writeUnsigned(operand, name));
+    public static Compare lease(byte[] key, Relation relation, long lease) {
+        return Handle.NONE.call("Compare.lease", Compare::read, key, relation, lease);
     }
 }

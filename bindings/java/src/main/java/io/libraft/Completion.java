@@ -11,8 +11,8 @@ import java.util.Arrays;
  */
 public record Completion(long index, long term, byte[] result) {
 
-    static Completion read(FlatReader reader) {
-        return new Completion(reader.readLong(), reader.readLong(), reader.readBytes());
+    static Completion read(ValueReader in) {
+        return new Completion(in.readLong(), in.readLong(), in.readBytes());
     }
 
     @Override
@@ -30,12 +30,6 @@ public record Completion(long index, long term, byte[] result) {
 
     @Override
     public String toString() {
-        return "Completion[index="
-                + index
-                + ", term="
-                + term
-                + ", result="
-                + result.length
-                + " bytes]";
+        return Bytes.describe(this, index, term, result);
     }
 }

@@ -1,51 +1,67 @@
+// Generated from Rust by `make generate`. Do not edit: see docs/interface.md.
+
 package io.libraft;
 
-/** The credentials with which a node authenticates to the other nodes of its cluster. */
-public final class Credentials {
-    private final String clusterKey;
-    private final String certificate;
-    private final String privateKey;
-    private final String authorities;
+import java.util.List;
 
-    private Credentials(
-            String clusterKey, String certificate, String privateKey, String authorities) {
-        this.clusterKey = LibraftException.required(clusterKey, "clusterKey");
-        this.certificate = LibraftException.required(certificate, "certificate");
-        this.privateKey = LibraftException.required(privateKey, "privateKey");
-        this.authorities = LibraftException.required(authorities, "authorities");
+/** How a node authenticates itself: with cluster keys, or with a certificate. */
+public final class Credentials extends Options {
+    /** Begins with the defaults. */
+    public Credentials() {}
+
+    /**
+     * The secret that all nodes of the cluster share.
+     *
+     * @param clusterKey the value
+     * @return this
+     */
+    public Credentials clusterKey(String clusterKey) {
+        set("clusterKey", clusterKey);
+        return this;
     }
 
     /**
-     * One or more cluster keys. The node authenticates with the first, and accepts nodes that have
-     * any of them.
+     * Replaces {@code clusterKey} during key rotation. The node authenticates with the first,
+     * and accepts nodes that have any of them.
      *
-     * @param keys the keys, separated by spaces
-     * @return the credentials
+     * @param clusterKeys the value
+     * @return this
      */
-    public static Credentials clusterKey(String keys) {
-        return new Credentials(keys, "", "", "");
+    public Credentials clusterKeys(List<String> clusterKeys) {
+        set("clusterKeys", clusterKeys);
+        return this;
     }
 
     /**
-     * A certificate issued by your own certificate authority. Each argument is the path of a PEM
-     * file, or its content.
+     * This node's certificate: the path of a PEM file, or its content.
      *
-     * @param certificate the node's certificate, followed by any intermediate certificates
-     * @param privateKey the private key of the certificate
-     * @param authorities the authorities whose certificates are accepted
-     * @return the credentials
+     * @param certificate the value
+     * @return this
      */
-    public static Credentials certificate(
-            String certificate, String privateKey, String authorities) {
-        return new Credentials("", certificate, privateKey, authorities);
+    public Credentials certificate(String certificate) {
+        set("certificate", certificate);
+        return this;
     }
 
-    byte[] parts() {
-        return new FlatWriter(64)
-                .writeText(clusterKey, "clusterKey")
-                .writeText(certificate, "certificate")
-                .writeText(privateKey, "privateKey")
-                .writeText(authorities, "authorities")
-                .finish();
+    /**
+     * The private key of {@code certificate}: the path of a PEM file, or its content.
+     *
+     * @param privateKey the value
+     * @return this
+     */
+    public Credentials privateKey(String privateKey) {
+        set("privateKey", privateKey);
+        return this;
+    }
+
+    /**
+     * The authorities whose certificates are accepted: the path of a PEM file, or its content.
+     *
+     * @param authorities the value
+     * @return this
+     */
+    public Credentials authorities(String authorities) {
+        set("authorities", authorities);
+        return this;
     }
 }

@@ -1,6 +1,7 @@
 package io.libraft;
 
 import java.nio.ByteBuffer;
+import java.nio.ByteOrder;
 import java.util.AbstractList;
 import java.util.Objects;
 import java.util.RandomAccess;
@@ -24,11 +25,9 @@ public final class Entries extends AbstractList<Entry> implements RandomAccess {
 
     Entries(byte[] flat) {
         this.flat = flat;
-        view = ByteBuffer.wrap(flat).asReadOnlyBuffer();
-        FlatReader reader = new FlatReader(flat);
-        count = reader.readInt();
-        reader.advance(count * LINE_BYTES);
-        payloadStart = reader.position();
+        view = ByteBuffer.wrap(flat).asReadOnlyBuffer().order(ByteOrder.LITTLE_ENDIAN);
+        count = view.getInt(0);
+        payloadStart = TABLE_START + count * LINE_BYTES;
     }
 
     @Override
@@ -40,15 +39,15 @@ public final class Entries extends AbstractList<Entry> implements RandomAccess {
     public Entry get(int position) {
         Objects.checkIndex(position, count);
         int line = TABLE_START + position * LINE_BYTES;
-        int start = position == 0 ? 0 : FlatReader.intAt(flat, line - LINE_BYTES + 16);
-        int end = FlatReader.intAt(flat, line + 16);
+        int start = position == 0 ? 0 : view.getInt(line - LINE_BYTES + 16);
+        int end = view.getInt(line + 16);
         return new Entry(
                 this,
-                FlatReader.longAt(flat, line),
-                FlatReader.longAt(flat, line + 8),
+                view.getLong(line),
+                view.getLong(line + 8),
                 payloadStart + start,
                 end - start,
-                FlatReader.longAt(flat, line + 20));
+                view.getLong(line + 20));
     }
 
     byte[] flat() {

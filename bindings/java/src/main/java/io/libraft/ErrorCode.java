@@ -1,16 +1,16 @@
-// Generated from core/src/types/error.rs by `make generate`: edit that file.
+// Generated from Rust by `make generate`. Do not edit: see docs/interface.md.
 
 package io.libraft;
 
-/** The cause of an error. The numbers are the same in every language, and never change. */
+/** The cause of an error. */
 public enum ErrorCode {
     /** An argument is missing, out of range, or contradicts another. */
     INVALID_ARGUMENT(101),
     /** A handle was freed, was never valid, or is of another kind. Only C has handles. */
     INVALID_HANDLE(102),
     /**
-     * The size in a struct is invalid, or the struct uses fields that this version of the library
-     * does not know. Only C has such structs.
+     * The size in a struct is invalid, or the struct uses fields that this version of the
+     * library does not know. Only C has such structs.
      */
     INVALID_SIZE(103),
     /** A string is not valid UTF-8. */
@@ -18,17 +18,18 @@ public enum ErrorCode {
     /** A proposal is empty. It needs at least one byte. */
     EMPTY_PROPOSAL(105),
     /**
-     * A proposal, a batch, or the result that the state machine returned, is larger than allowed.
+     * A proposal, a batch, or the result that the state machine returned, is larger than
+     * allowed.
      */
     TOO_LARGE(106),
     /**
-     * A blocking call was made in a callback, or on another thread of the library, where it would
-     * deadlock.
+     * A blocking call was made in a callback, or on another thread of the library, where it
+     * would deadlock.
      */
     WOULD_DEADLOCK(107),
     /**
-     * This process was forked from one that had opened a node. It cannot use that node, nor open
-     * another one. Fork before you open a node, or call exec in the child.
+     * This process was forked from one that had opened a node. It cannot use that node, nor
+     * open another one. Fork before you open a node, or call exec in the child.
      */
     FORKED(108),
     /**
@@ -36,21 +37,23 @@ public enum ErrorCode {
      * authenticated. Set {@code insecureTransport} to allow this.
      */
     INSECURE_ADDRESS(109),
-    /** This kind of state machine, or this build of the library, does not support the operation. */
+    /**
+     * This kind of state machine, or this build of the library, does not support the operation.
+     */
     UNSUPPORTED(110),
     /**
-     * Only the leader can do this, and this replica is not the leader. The error names the leader
-     * if it is known.
+     * Only the leader can do this, and this replica is not the leader. The error names the
+     * leader if it is known.
      */
     NOT_LEADER(201),
     /**
-     * The group has no leader at present. A majority of its voters must run and reach each other to
-     * elect one.
+     * The group has no leader at present. A majority of its voters must run and reach each
+     * other to elect one.
      */
     NO_LEADER(202),
     /**
-     * Too many calls or entries are pending, uncommitted or unapplied. Wait for completions, then
-     * try again.
+     * Too many calls or entries are pending, uncommitted or unapplied. Wait for completions,
+     * then try again.
      */
     BUSY(203),
     /**
@@ -69,7 +72,8 @@ public enum ErrorCode {
      */
     OUTCOME_LOST(206),
     /**
-     * The group is still forming: some of its initial members have not connected to each other yet.
+     * The group is still forming: some of its initial members have not connected to each other
+     * yet.
      */
     FORMING(207),
     /** There is no such group on this node. */
@@ -77,8 +81,8 @@ public enum ErrorCode {
     /** The group already runs on this node. */
     GROUP_EXISTS(302),
     /**
-     * The membership change is impossible. For example, it would leave no voter, or add a member
-     * twice.
+     * The membership change is impossible. For example, it would leave no voter, or add a
+     * member twice.
      */
     MEMBERSHIP_INVALID(303),
     /** Another membership change is still in progress. */
@@ -87,8 +91,8 @@ public enum ErrorCode {
     UNKNOWN_MEMBER(305),
     /**
      * The only initial member is another node, or the initial members contradict the data
-     * directory. Or they name only this node, and the group has other members, or is asked to add
-     * one.
+     * directory. Or they name only this node, and the group has other members, or is asked to
+     * add one.
      */
     INITIAL_MEMBERS_CONFLICT(306),
     /**
@@ -114,8 +118,8 @@ public enum ErrorCode {
     /** This user may not read or write the data directory. */
     PERMISSION_DENIED(407),
     /**
-     * Data could not be written durably. The node no longer votes or acknowledges entries: close
-     * it, and check the disk.
+     * Data could not be written durably. The node no longer votes or acknowledges entries:
+     * close it, and check the disk.
      */
     STORAGE_FAILED(408),
     /** The storage has no object with this name, or the archive has no such backup. */
@@ -151,14 +155,16 @@ public enum ErrorCode {
     /** Another node could not be reached. The call had no effect. */
     UNREACHABLE(603),
     /**
-     * A connection was refused during the handshake, because the nodes do not belong together. The
-     * message says why.
+     * A connection was refused during the handshake, because the nodes do not belong together.
+     * The message says why.
      */
     HANDSHAKE_REFUSED(604),
     /** The node is closed, or was closed while the call was pending. */
     CLOSED(701),
     /** The group is stopped, or was stopped while the call was pending. */
     STOPPED(702),
+    /** The program cancelled the call. The outcome says whether it may still take effect. */
+    CANCELLED(703),
     /** The revision was compacted. Read the current state, and continue from its revision. */
     COMPACTED(801),
     /** The store has not reached the revision yet. */
@@ -178,7 +184,8 @@ public enum ErrorCode {
      */
     PANICKED(901),
     /**
-     * The library detected a state that should be impossible, which is a defect. Please report it.
+     * The library detected a state that should be impossible, which is a defect. Please report
+     * it.
      */
     INTERNAL(902);
 
@@ -189,47 +196,37 @@ public enum ErrorCode {
     }
 
     /**
-     * The number of this code in every language.
+     * The same in every language.
      *
-     * @return Such as 201 for {@link #NOT_LEADER}.
+     * @return its number
      */
     public int number() {
         return number;
     }
 
-    static ErrorCode of(int number) {
-        for (ErrorCode code : values()) {
-            if (code.number == number) {
-                return code;
-            }
-        }
-        throw new AssertionError("there is no error code " + number);
-    }
-
     LibraftException exception(ErrorDetails details) {
-        boolean unknown = details.outcome() == Outcome.UNKNOWN;
         return switch (this) {
             case INVALID_ARGUMENT, INVALID_HANDLE, INVALID_SIZE, INVALID_UTF8, EMPTY_PROPOSAL,
                     TOO_LARGE, WOULD_DEADLOCK, FORKED, INSECURE_ADDRESS, UNSUPPORTED,
                     GROUP_NOT_FOUND, GROUP_EXISTS, MEMBERSHIP_INVALID, UNKNOWN_MEMBER,
                     INITIAL_MEMBERS_CONFLICT, NOT_FOUND, ADDRESS_INVALID, COMPACTED,
                     FUTURE_REVISION, LEASE_LOST, IDEMPOTENCY_CONFLICT ->
-                    unknown
+                    details.outcome() == Outcome.UNKNOWN
                             ? new OutcomeUnknownException(details)
                             : new UsageException(details);
             case NO_LEADER, BUSY, TIMEOUT, FORMING, MEMBERSHIP_BUSY, NO_SPACE, RESOURCE_EXHAUSTED,
                     UNREACHABLE, QUOTA_EXCEEDED ->
-                    unknown
+                    details.outcome() == Outcome.UNKNOWN
                             ? new OutcomeUnknownException(details)
                             : new UnavailableException(details);
             case NOT_LEADER, OVERWRITTEN ->
-                    unknown
+                    details.outcome() == Outcome.UNKNOWN
                             ? new OutcomeUnknownException(details)
                             : new NotLeaderException(details);
             case OUTCOME_LOST ->
                     new OutcomeUnknownException(details);
-            case REMOVED, CLOSED, STOPPED ->
-                    unknown
+            case REMOVED, CLOSED, STOPPED, CANCELLED ->
+                    details.outcome() == Outcome.UNKNOWN
                             ? new OutcomeUnknownException(details)
                             : new ClosedException(details);
             case APPLY_FAILED, OPEN_FAILED, MACHINE_AHEAD, SAVE_FAILED, RESTORE_FAILED, SYNC_FAILED

@@ -2,7 +2,7 @@ package io.libraft;
 
 /**
  * Supplies the state machines of the groups that the {@link Catalog} gives a node, and deletes
- * their states.
+ * their states. Experimental: this may change in any release.
  *
  * <p><b>Threads.</b> Each call has a thread of the library, and may block, but must not wait for a
  * call of the library. Up to 32 run at once, never two for one group id. Closing the node waits for

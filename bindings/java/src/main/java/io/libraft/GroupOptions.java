@@ -1,43 +1,39 @@
-// Generated from core/src/options/mod.rs by `make generate`: edit that file.
+// Generated from Rust by `make generate`. Do not edit: see docs/interface.md.
 
 package io.libraft;
 
 import java.time.Duration;
 
 /**
- * The options of a group on one node. Set {@code groupId}, and set {@code initialMembers} to form a
- * new group; all others have defaults.
+ * The options of a group on one node. Set {@code groupId}, and set {@code initialMembers}
+ * to form a new group; all others have defaults.
  */
-public final class GroupOptions {
-    private final OptionWriter options = new OptionWriter();
-    private final long groupId;
-
+public final class GroupOptions extends Options {
     /**
-     * Takes the options that have no default.
+     * Begins with the defaults.
      *
-     * @param groupId The group's id within the cluster. From 1 to 2^62 - 1.
+     * @param groupId The group's id within the cluster.
      */
     public GroupOptions(long groupId) {
-        options.number(1, "groupId", groupId);
-        this.groupId = groupId;
+        set("groupId", groupId);
     }
 
     /**
-     * Adds one of the initial members: the members that form the group. Give each of them the same
-     * full list, in any order, at every start. The group serves no calls until all of them have
-     * started. A single-member list is for a group that stays on one node: it refuses further
-     * members, and a group that has other members does not start with it. To grow such a group,
-     * start it without a list. With an empty list, the group resumes from the data directory, or
-     * waits until another member adds this node. Once the group has formed, its membership comes
-     * from the data directory, and this list only helps to locate the members. This way, all nodes
-     * can move to new addresses at the same time.
+     * The members that form the group. Give each of them the same full list, in any order, at
+     * every start. The group serves no calls until all of them have started. A single-member
+     * list is for a group that stays on one node: it refuses further members, and a group that
+     * has other members does not start with it. To grow such a group, start it without a list.
+     * With an empty list, the group resumes from the data directory, or waits until another
+     * member adds this node. Once the group has formed, its membership comes from the data
+     * directory, and this list only helps to locate the members. This way, all nodes can move
+     * to new addresses at the same time.
      *
-     * @param nodeId The node's id.
-     * @param address The address that the node advertises.
+     * @param nodeId the id of one more member
+     * @param address its address
      * @return this
      */
     public GroupOptions initialMember(long nodeId, String address) {
-        options.initialMember(2, nodeId, address);
+        addMember("initialMembers", nodeId, address);
         return this;
     }
 
@@ -48,31 +44,31 @@ public final class GroupOptions {
      * @return this
      */
     public GroupOptions proposalBytesMax(long proposalBytesMax) {
-        options.number(3, "proposalBytesMax", proposalBytesMax);
+        set("proposalBytesMax", proposalBytesMax);
         return this;
     }
 
     /**
-     * How many bytes of this node's proposals may be pending. Above that, calls fail with {@link
-     * ErrorCode#BUSY}. Below it, they wait in a queue while the group is overloaded.
+     * How many bytes of this node's proposals may be pending. Above that, calls fail with
+     * {@link ErrorCode#BUSY}. Below it, they wait in a queue while the group is overloaded.
      *
      * @param pendingBytesMax By default 256 MiB; from 1 byte to 1 TiB.
      * @return this
      */
     public GroupOptions pendingBytesMax(long pendingBytesMax) {
-        options.number(4, "pendingBytesMax", pendingBytesMax);
+        set("pendingBytesMax", pendingBytesMax);
         return this;
     }
 
     /**
-     * How many calls of this node may be pending: proposals, reads and others. Above that, calls
-     * fail with {@link ErrorCode#BUSY}.
+     * How many calls of this node may be pending: proposals, reads and others. Above that,
+     * calls fail with {@link ErrorCode#BUSY}.
      *
      * @param pendingCountMax By default 1,048,576; from 1 to 4,294,967,296.
      * @return this
      */
     public GroupOptions pendingCountMax(long pendingCountMax) {
-        options.number(5, "pendingCountMax", pendingCountMax);
+        set("pendingCountMax", pendingCountMax);
         return this;
     }
 
@@ -84,7 +80,7 @@ public final class GroupOptions {
      * @return this
      */
     public GroupOptions unappliedBytesMax(long unappliedBytesMax) {
-        options.number(6, "unappliedBytesMax", unappliedBytesMax);
+        set("unappliedBytesMax", unappliedBytesMax);
         return this;
     }
 
@@ -96,7 +92,7 @@ public final class GroupOptions {
      * @return this
      */
     public GroupOptions inflightBytesMax(long inflightBytesMax) {
-        options.number(7, "inflightBytesMax", inflightBytesMax);
+        set("inflightBytesMax", inflightBytesMax);
         return this;
     }
 
@@ -107,32 +103,32 @@ public final class GroupOptions {
      * @return this
      */
     public GroupOptions entryCacheBytes(long entryCacheBytes) {
-        options.number(8, "entryCacheBytes", entryCacheBytes);
+        set("entryCacheBytes", entryCacheBytes);
         return this;
     }
 
     /**
-     * An automatic snapshot is taken after this many entries. 0 means that the entry count never
-     * triggers one.
+     * An automatic snapshot is taken after this many entries. 0 means that the entry count
+     * never triggers one.
      *
      * @param snapshotEntries By default 100,000.
      * @return this
      */
     public GroupOptions snapshotEntries(long snapshotEntries) {
-        options.number(9, "snapshotEntries", snapshotEntries);
+        set("snapshotEntries", snapshotEntries);
         return this;
     }
 
     /**
-     * An automatic snapshot is taken after this many bytes of log. The limit is at most a quarter
-     * of the journal ({@code segmentBytes} times {@code segmentsMax}), and less on a small disk. 0
-     * means that the size of the log never triggers one.
+     * An automatic snapshot is taken after this many bytes of log. The limit is at most a
+     * quarter of the journal ({@code segmentBytes} times {@code segmentsMax}), and less on a
+     * small disk. 0 means that the size of the log never triggers one.
      *
      * @param snapshotLogBytes By default 128 MiB.
      * @return this
      */
     public GroupOptions snapshotLogBytes(long snapshotLogBytes) {
-        options.number(10, "snapshotLogBytes", snapshotLogBytes);
+        set("snapshotLogBytes", snapshotLogBytes);
         return this;
     }
 
@@ -144,73 +140,74 @@ public final class GroupOptions {
      * @return this
      */
     public GroupOptions retainedEntries(long retainedEntries) {
-        options.number(11, "retainedEntries", retainedEntries);
+        set("retainedEntries", retainedEntries);
         return this;
     }
 
     /**
-     * How long a proposal or a read may be pending before it fails with {@link ErrorCode#TIMEOUT}.
-     * A membership change has the same timeout, which is paused while new voters catch up.
+     * The default timeout of proposals, reads and the calls of a store. A membership change
+     * fails if it makes no progress for this long.
      *
      * @param proposalTimeout By default 10 s; from 1 ms to 1 day.
      * @return this
      */
     public GroupOptions proposalTimeout(Duration proposalTimeout) {
-        options.duration(12, "proposalTimeout", proposalTimeout);
+        set("proposalTimeout", proposalTimeout);
         return this;
     }
 
     /**
-     * How long a snapshot transfer to another member may make no progress. After that, the transfer
-     * is retried, and resumes where it stopped. A transfer that makes progress has no time limit. A
-     * snapshot into the node's own storage counts as failed while its save or {@code sync} has made
-     * no progress for this long.
+     * How long a snapshot transfer to another member may make no progress. After that, the
+     * transfer is retried, and resumes where it stopped. A transfer that makes progress has no
+     * time limit. A snapshot into the node's own storage counts as failed while its save or
+     * {@code sync} has made no progress for this long.
      *
      * @param snapshotTransferTimeout By default 10 min; from 1 ms to 365 days.
      * @return this
      */
     public GroupOptions snapshotTransferTimeout(Duration snapshotTransferTimeout) {
-        options.duration(13, "snapshotTransferTimeout", snapshotTransferTimeout);
+        set("snapshotTransferTimeout", snapshotTransferTimeout);
         return this;
     }
 
     /**
-     * How long {@code restoreSnapshot} may run without reading from the snapshot. After that, the
-     * group stops on this node with {@link ErrorCode#RESTORE_FAILED}. A restore that keeps reading
-     * has no time limit.
+     * How long {@code restoreSnapshot} may run without reading from the snapshot. After that,
+     * the group stops on this node with {@link ErrorCode#RESTORE_FAILED}. A restore that keeps
+     * reading has no time limit.
      *
      * @param snapshotRestoreTimeout By default 10 min; from 1 ms to 365 days.
      * @return this
      */
     public GroupOptions snapshotRestoreTimeout(Duration snapshotRestoreTimeout) {
-        options.duration(14, "snapshotRestoreTimeout", snapshotRestoreTimeout);
+        set("snapshotRestoreTimeout", snapshotRestoreTimeout);
         return this;
     }
 
     /**
      * The leader transfers leadership to the member with the highest priority, as soon as that
      * member is healthy and has caught up, and no snapshot is being sent. If it has repeatedly
-     * failed to supply other members, the leader first waits for up to 64 election timeouts. The
-     * target of a requested transfer keeps the leadership, whatever its priority.
+     * failed to supply other members, the leader first waits for up to 64 election timeouts.
+     * The target of a requested transfer keeps the leadership, whatever its priority.
      *
      * @param priority By default 0.
      * @return this
      */
     public GroupOptions priority(long priority) {
-        options.signedNumber(15, "priority", priority);
+        set("priority", priority);
         return this;
     }
 
     /**
-     * A new group starts from a backup in this archive. Give all initial members the same backup: a
-     * member with a different backup, or none, is refused. Members that are added later receive the
-     * state from the group. Ignored if the data directory already holds the group.
+     * A new group starts from a backup in this archive. Give all initial members the same
+     * backup: a member with a different backup, or none, is refused. Members that are added
+     * later receive the state from the group. Ignored if the data directory already holds the
+     * group.
      *
-     * @param restoreFrom The storage.
+     * @param restoreFrom the value
      * @return this
      */
     public GroupOptions restoreFrom(Storage restoreFrom) {
-        options.storage(16, "restoreFrom", restoreFrom);
+        set("restoreFrom", restoreFrom);
         return this;
     }
 
@@ -221,87 +218,88 @@ public final class GroupOptions {
      * @return this
      */
     public GroupOptions restoreIndex(long restoreIndex) {
-        options.number(17, "restoreIndex", restoreIndex);
+        set("restoreIndex", restoreIndex);
         return this;
     }
 
     /**
-     * An automatic snapshot is taken when the last one is this old and entries have been applied
-     * since. 0 means that age never triggers one. Whatever the trigger, automatic snapshots that
-     * block {@code apply} take at most a tenth of the time, as long as the log has room.
+     * An automatic snapshot is taken when the last one is this old and entries have been
+     * applied since. 0 means that age never triggers one. Whatever the trigger, automatic
+     * snapshots that block {@code apply} take at most a tenth of the time, as long as the log
+     * has room.
      *
      * @param snapshotInterval By default 0.
      * @return this
      */
     public GroupOptions snapshotInterval(Duration snapshotInterval) {
-        options.duration(18, "snapshotInterval", snapshotInterval);
+        set("snapshotInterval", snapshotInterval);
         return this;
     }
 
     /**
      * How often the members compare their states, if entries have been applied since the last
-     * comparison. 0 means never. Use it only if equal states produce identical snapshots, which is
-     * not true of an unordered map. Each member writes its state as for a snapshot, and only the
-     * hash is kept. If saving blocks {@code apply}, comparisons take at most a tenth of the time.
-     * Set the same value on all members.
+     * comparison. 0 means never. Use it only if equal states produce identical snapshots, which
+     * is not true of an unordered map. Each member writes its state as for a snapshot, and only
+     * the hash is kept. If saving blocks {@code apply}, comparisons take at most a tenth of the
+     * time. Set the same value on all members.
      *
      * @param stateComparisonInterval By default 0.
      * @return this
      */
     public GroupOptions stateComparisonInterval(Duration stateComparisonInterval) {
-        options.duration(19, "stateComparisonInterval", stateComparisonInterval);
+        set("stateComparisonInterval", stateComparisonInterval);
         return this;
     }
 
     /**
-     * For on-disk state machines only: before this member receives a snapshot, it saves its current
-     * state, so that only the differences are transferred. This pays off if the network is slower
-     * than the disk, and needs space for the old state in the snapshot directory.
+     * For on-disk state machines only: before this member receives a snapshot, it saves its
+     * current state, so that only the differences are transferred. This pays off if the network
+     * is slower than the disk, and needs space for the old state in the snapshot directory.
      *
      * @param snapshotReuseState By default false.
      * @return this
      */
     public GroupOptions snapshotReuseState(boolean snapshotReuseState) {
-        options.flag(20, "snapshotReuseState", snapshotReuseState);
+        set("snapshotReuseState", snapshotReuseState);
         return this;
     }
 
     /**
      * Requires an operator to replace a member whose data directory was emptied. Otherwise, if
-     * connections are authenticated ({@code clusterKey} or {@code certificate}), the group readmits
-     * the node as a new member, which receives the state and then replaces the old member as a
-     * voter.
+     * connections are authenticated ({@code clusterKey} or {@code certificate}), the group
+     * readmits the node as a new member, which receives the state and then replaces the old
+     * member as a voter.
      *
      * @param refuseEmptiedNodes By default false.
      * @return this
      */
     public GroupOptions refuseEmptiedNodes(boolean refuseEmptiedNodes) {
-        options.flag(21, "refuseEmptiedNodes", refuseEmptiedNodes);
+        set("refuseEmptiedNodes", refuseEmptiedNodes);
         return this;
     }
 
     /**
-     * If the leader has not heard from a voter for this long, a learner that has caught up replaces
-     * it. The voter is demoted to a learner, and serves as a standby when it returns. 0 means
-     * never.
+     * If the leader has not heard from a voter for this long, a learner that has caught up
+     * replaces it. The voter is demoted to a learner, and serves as a standby when it returns.
+     * 0 means never.
      *
      * @param standbyAfter By default 0.
      * @return this
      */
     public GroupOptions standbyAfter(Duration standbyAfter) {
-        options.duration(22, "standbyAfter", standbyAfter);
+        set("standbyAfter", standbyAfter);
         return this;
     }
 
     /**
-     * Application-defined text that all members of the group can read, such as the address of an
-     * HTTP server, so that a follower can redirect clients to the leader. At most 256 bytes.
+     * Application-defined text that all members of the group can read, such as the address of
+     * an HTTP server, so that a follower can redirect clients to the leader. At most 256 bytes.
      *
-     * @param memberText The text.
+     * @param memberText the value
      * @return this
      */
     public GroupOptions memberText(String memberText) {
-        options.text(23, "memberText", memberText);
+        set("memberText", memberText);
         return this;
     }
 
@@ -315,69 +313,57 @@ public final class GroupOptions {
      * @return this
      */
     public GroupOptions machineVersion(long machineVersion) {
-        options.number(24, "machineVersion", machineVersion);
+        set("machineVersion", machineVersion);
         return this;
     }
 
     /**
-     * The leader backs up the group to this archive every {@code backupInterval}, and verifies each
-     * backup. Give all members the same archive, and the same options for it. Several groups of a
-     * cluster may share an archive.
+     * The leader backs up the group to this archive every {@code backupInterval}, and verifies
+     * each backup. Give all members the same archive, and the same options for it. Several
+     * groups of a cluster may share an archive.
      *
-     * @param backupTo The storage.
+     * @param backupTo the value
      * @return this
      */
     public GroupOptions backupTo(Storage backupTo) {
-        options.storage(25, "backupTo", backupTo);
+        set("backupTo", backupTo);
         return this;
     }
 
     /**
-     * How often the group is backed up to {@code backupTo}. Nothing is added while the state does
-     * not change.
+     * How often the group is backed up to {@code backupTo}. Nothing is added while the state
+     * does not change.
      *
      * @param backupInterval By default 60 min; from 1 ms to 365 days.
      * @return this
      */
     public GroupOptions backupInterval(Duration backupInterval) {
-        options.duration(26, "backupInterval", backupInterval);
+        set("backupInterval", backupInterval);
         return this;
     }
 
     /**
-     * How many of the newest backups stay in {@code backupTo}. Older ones are removed once a newer
-     * one has been verified, unless {@code retainedBackupDays} keeps them. Backups of other
-     * formations of the group are never removed. If both options are 0, all backups stay.
+     * How many of the newest backups stay in {@code backupTo}. Older ones are removed once a
+     * newer one has been verified, unless {@code retainedBackupDays} keeps them. Backups of
+     * other formations of the group are never removed. If both options are 0, all backups stay.
      *
      * @param retainedBackups By default 0; from 0 to 100,000.
      * @return this
      */
     public GroupOptions retainedBackups(long retainedBackups) {
-        options.number(27, "retainedBackups", retainedBackups);
+        set("retainedBackups", retainedBackups);
         return this;
     }
 
     /**
-     * The last backup of each day (UTC) stays in {@code backupTo}, for this many of the most recent
-     * days that have one.
+     * The last backup of each day (UTC) stays in {@code backupTo}, for this many of the most
+     * recent days that have one.
      *
      * @param retainedBackupDays By default 0; from 0 to 100,000.
      * @return this
      */
     public GroupOptions retainedBackupDays(long retainedBackupDays) {
-        options.number(28, "retainedBackupDays", retainedBackupDays);
+        set("retainedBackupDays", retainedBackupDays);
         return this;
-    }
-
-    long groupId() {
-        return groupId;
-    }
-
-    byte[] write() {
-        return options.finish();
-    }
-
-    StorageBridge[] storages() {
-        return options.storages();
     }
 }

@@ -1,52 +1,57 @@
+// Generated from Rust by `make generate`. Do not edit: see docs/interface.md.
+
 package io.libraft;
 
 import java.util.List;
 
-/** A group that is to be created: see {@link Catalog#createGroup}. */
-public final class GroupSpec {
-    private final long groupId;
-    private final List<Long> members;
-    private byte[] data = new byte[0];
-    private long machineVersion;
-
+/** A group that is to be created. Experimental: this may change in any release. */
+public final class GroupSpec extends Options {
     /**
-     * Takes what has no default.
+     * Begins with the defaults.
      *
-     * @param groupId an id that no other group of the cluster has, in the catalog or outside
-     * @param members the nodes of its voters, at most 15. Each is a member of the catalog, and a
-     *     majority must run.
+     * @param groupId Its id, which no other group of the cluster has, in the catalog or
+     *     outside.
+     * @param members The nodes of its voters. Each is a member of the catalog, and a majority
+     *     must run.
      */
     public GroupSpec(long groupId, List<Long> members) {
-        this.groupId = LibraftException.notNegative(groupId, "groupId");
-        this.members = LibraftException.required(members, "members").stream().toList();
+        set("groupId", groupId);
+        set("members", members);
     }
 
     /**
-     * Bytes that every node can read, such as the kind of the group or its range of keys. They
-     * never change.
+     * Application-defined bytes that every node can read, such as the kind of the group or its
+     * range of keys. At most 4 KiB. They never change.
      *
-     * @param data at most 4 KiB; it is copied. By default empty.
+     * @param data the value
+     * @return this
+     */
+    public GroupSpec data(String data) {
+        set("data", data);
+        return this;
+    }
+
+    /**
+     * Application-defined bytes that every node can read, such as the kind of the group or its
+     * range of keys. At most 4 KiB. They never change.
+     *
+     * @param data the value
      * @return this
      */
     public GroupSpec data(byte[] data) {
-        this.data = LibraftException.required(data, "data").clone();
+        set("data", data);
         return this;
     }
 
     /**
-     * The version of the state machine from the first entry on. It rises later, as that of any
-     * group: see {@link GroupOptions#machineVersion}.
+     * The version of its state machine from the first entry on. It rises later, as that of any
+     * group: see {@code machineVersion} in {@code GroupOptions}.
      *
-     * @param machineVersion by default 0
+     * @param machineVersion the value
      * @return this
      */
     public GroupSpec machineVersion(long machineVersion) {
-        this.machineVersion = LibraftException.notNegative(machineVersion, "machineVersion");
+        set("machineVersion", machineVersion);
         return this;
-    }
-
-    void write(FlatWriter writer) {
-        writer.writeLong(groupId).writeIds(members, "members");
-        writer.writeBytes(data).writeLong(machineVersion);
     }
 }

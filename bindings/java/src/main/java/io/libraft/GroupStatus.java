@@ -1,63 +1,65 @@
-// Generated from core/src/types/status.rs by `make generate`: edit that file.
+// Generated from Rust by `make generate`. Do not edit: see docs/interface.md.
 
 package io.libraft;
 
+import java.time.Duration;
 import java.util.Optional;
 import java.util.UUID;
 
 /**
- * The status of a group's replica on this node. The term and the indexes are 0 until the group has
- * read its log, shortly after its start.
+ * The status of a group's replica on this node. The term and the indexes are 0 until the
+ * group has read its log, shortly after its start.
  *
  * @param groupId The group's id.
- * @param raftId This replica's number within the group, which is never reused. 0 while the node
- *     waits to be added.
- * @param formation Identifies this formation of the group. A group that is formed again gets a new
- *     one. Zero while the group forms.
+ * @param raftId This replica's number within the group, which is never reused. 0 while the
+ *     node waits to be added.
+ * @param formation Identifies this formation of the group. A group that is formed again
+ *     gets a new one. Zero while the group forms.
  * @param term The current term.
  * @param firstIndex The index of the first entry in the log.
  * @param lastIndex The index of the last entry in the log.
  * @param commitIndex The index of the last committed entry, as far as this replica knows.
  * @param appliedIndex The index up to which the state machine has applied the log.
  * @param snapshotIndex The index of the newest snapshot; 0 if there is none.
- * @param pendingProposals How many calls of this node to the group are pending: proposals, reads
- *     and others.
+ * @param pendingProposals How many calls of this node to the group are pending: proposals,
+ *     reads and others.
  * @param pendingBytes Bytes of the pending proposals.
  * @param leader The leader, if it is known.
  * @param role The role of this replica in the group.
  * @param failure The error that stopped the group on this node, if there is one.
- * @param warning A problem that keeps this replica from working normally, if there is one. The
- *     replica keeps running, and the warning clears when the problem is resolved.
- * @param receivedSnapshotBytes How many bytes of a snapshot this node has received from another
- *     member so far. 0 if no transfer is in progress.
- * @param receivedSnapshotTotalBytes The size of that snapshot in bytes. 0 if it is unknown, because
- *     an on-disk state machine writes it while it is sent.
- * @param comparedIndex The last index at which the states of all members were compared and found
- *     equal. 0 if there is none.
- * @param machineVersion The active version of the state machine: see {@code machineVersion}.
- * @param featureLevel The feature level of the group: which extensions of the log and message
- *     formats it uses. It rises when the group first needs a newer one, and every member's libraft
- *     supports it.
- * @param failuresTolerated How many more voters may fail before the group becomes unavailable, as
- *     last reported by the leader. 0 if there is no leader.
- * @param healthy Whether this replica is in service: it is a member, has a working leader, has
- *     caught up, and has no warning. If not, the node's health gives the reason.
- * @param canStop Whether the group remains available if this replica stops now. False for a voter
- *     that knows no leader.
- * @param pendingChange A human-readable description of the membership changes that were requested
- *     on this node or initiated by it, and of what they are waiting for. Empty if there are none.
- *     Only a leader has any.
- * @param backupIndex The index of the newest backup in {@code backupTo} that was verified. Only the
- *     leader knows it; on other members it is 0.
- * @param backupAge How long ago a verified backup in {@code backupTo} was last known to hold the
- *     current state, in milliseconds. It stays low while the group is idle. If no backup is known,
- *     this is the time since the member became the leader. Only the leader knows it; on other
- *     members it is 0.
- * @param backupFailure Why the last scheduled backup or prune failed, if it did. It is retried.
- *     Only the leader knows it.
- * @param hasPredecessor Whether this formation began with a restore or a recovery. An earlier
- *     formation may then have acknowledged entries that this one lacks. False until the replica
- *     knows its members.
+ * @param warning A problem that keeps this replica from working normally, if there is one.
+ *     The replica keeps running, and the warning clears when the problem is resolved.
+ * @param receivedSnapshotBytes How many bytes of a snapshot this node has received from
+ *     another member so far. 0 if no transfer is in progress.
+ * @param receivedSnapshotTotalBytes The size of that snapshot in bytes. 0 if it is unknown,
+ *     because an on-disk state machine writes it while it is sent.
+ * @param comparedIndex The last index at which the states of all members were compared and
+ *     found equal. 0 if there is none.
+ * @param machineVersion The active version of the state machine: see {@code
+ *     machineVersion}.
+ * @param featureLevel The feature level of the group: which extensions of the log and
+ *     message formats it uses. It rises when the group first needs a newer one, and every
+ *     member's libraft supports it.
+ * @param failuresTolerated How many more voters may fail before the group becomes
+ *     unavailable, as last reported by the leader. 0 if there is no leader.
+ * @param healthy Whether this replica is in service: it is a member, has a working leader,
+ *     has caught up, and has no warning. If not, the node's health gives the reason.
+ * @param canStop Whether the group remains available if this replica stops now. False for a
+ *     voter that knows no leader.
+ * @param pendingChange A human-readable description of the membership changes that were
+ *     requested on this node or initiated by it, and of what they are waiting for. Empty if
+ *     there are none. Only a leader has any.
+ * @param backupIndex The index of the newest backup in {@code backupTo} that was verified.
+ *     Only the leader knows it; on other members it is 0.
+ * @param backupAge How long ago a verified backup in {@code backupTo} was last known to
+ *     hold the current state, in milliseconds. It stays low while the group is idle. If no
+ *     backup is known, this is the time since the member became the leader. Only the leader
+ *     knows it; on other members it is 0.
+ * @param backupFailure Why the last scheduled backup or prune failed, if it did. It is
+ *     retried. Only the leader knows it.
+ * @param hasPredecessor Whether this formation began with a restore or a recovery. An
+ *     earlier formation may then have acknowledged entries that this one lacks. False until
+ *     the replica knows its members.
  */
 public record GroupStatus(
         long groupId,
@@ -85,39 +87,39 @@ public record GroupStatus(
         boolean canStop,
         String pendingChange,
         long backupIndex,
-        long backupAge,
+        Duration backupAge,
         Optional<LibraftException> backupFailure,
         boolean hasPredecessor) {
-
-    static GroupStatus read(FlatReader reader) {
+    static GroupStatus read(ValueReader in) {
+        in.readRecord();
         return new GroupStatus(
-                reader.readLong(),
-                reader.readLong(),
-                reader.readUuid(),
-                reader.readLong(),
-                reader.readLong(),
-                reader.readLong(),
-                reader.readLong(),
-                reader.readLong(),
-                reader.readLong(),
-                reader.readLong(),
-                reader.readLong(),
-                reader.readOptional(Leader::read),
-                Role.of(reader.readInt()),
-                reader.readOptional(LibraftException::read),
-                reader.readOptional(LibraftException::read),
-                reader.readLong(),
-                reader.readLong(),
-                reader.readLong(),
-                reader.readLong(),
-                reader.readLong(),
-                reader.readLong(),
-                reader.readBoolean(),
-                reader.readBoolean(),
-                reader.readText(),
-                reader.readLong(),
-                reader.readLong(),
-                reader.readOptional(LibraftException::read),
-                reader.readBoolean());
+                in.readLong(),
+                in.readLong(),
+                in.readUUID(),
+                in.readLong(),
+                in.readLong(),
+                in.readLong(),
+                in.readLong(),
+                in.readLong(),
+                in.readLong(),
+                in.readLong(),
+                in.readLong(),
+                in.readOptional(Leader::read),
+                Variants.readRole(in),
+                in.readOptional(LibraftException::read),
+                in.readOptional(LibraftException::read),
+                in.readLong(),
+                in.readLong(),
+                in.readLong(),
+                in.readLong(),
+                in.readLong(),
+                in.readLong(),
+                in.readBoolean(),
+                in.readBoolean(),
+                in.readString(),
+                in.readLong(),
+                in.readDuration(),
+                in.readOptional(LibraftException::read),
+                in.readBoolean());
     }
 }

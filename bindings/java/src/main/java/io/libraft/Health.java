@@ -1,26 +1,21 @@
+// Generated from Rust by `make generate`. Do not edit: see docs/interface.md.
+
 package io.libraft;
 
-import java.util.ArrayList;
 import java.util.List;
 
 /**
- * Whether a node is healthy, and if not, why. {@code raftctl health} reports the same, except
- * when the program blocks all delivery threads.
+ * Whether a node is healthy, and if not, why. {@code raftctl health} reports the same.
  *
- * @param healthy whether the node and all of its groups are in service. If so, a rolling restart
- *     can proceed to the next node.
- * @param canStop whether every group of the node remains available if the node stops now
- * @param problems why the node is not healthy: one human-readable sentence for each cause
+ * @param healthy Whether the node and all of its groups are in service. If so, a rolling
+ *     restart can proceed to the next node.
+ * @param canStop Whether every group of the node remains available if the node stops now.
+ * @param problems Why the node is not healthy: one human-readable sentence for each cause.
  */
 public record Health(boolean healthy, boolean canStop, List<String> problems) {
-
-    static Health read(FlatReader reader) {
-        boolean healthy = reader.readBoolean();
-        boolean canStop = reader.readBoolean();
-        List<String> problems = new ArrayList<>();
-        for (int left = reader.readInt(); left > 0; left--) {
-            problems.add(reader.readText());
-        }
-        return new Health(healthy, canStop, List.copyOf(problems));
+    static Health read(ValueReader in) {
+        in.readRecord();
+        return new Health(
+                in.readBoolean(), in.readBoolean(), in.readList(ValueReader::readString));
     }
 }

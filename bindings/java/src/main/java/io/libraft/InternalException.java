@@ -1,10 +1,10 @@
-// Generated from core/src/types/error.rs by `make generate`: edit that file.
+// Generated from Rust by `make generate`. Do not edit: see docs/interface.md.
 
 package io.libraft;
 
 /**
- * The library has a defect. Please report it. {@code outcome} says whether the call may have taken
- * effect. Codes: {@link ErrorCode#PANICKED}, {@link ErrorCode#INTERNAL}.
+ * The library has a defect. Please report it. {@code outcome} says whether the call may
+ * have taken effect. Codes: {@link ErrorCode#PANICKED}, {@link ErrorCode#INTERNAL}.
  */
 public final class InternalException extends LibraftException {
     private static final long serialVersionUID = 1L;

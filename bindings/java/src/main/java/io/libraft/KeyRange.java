@@ -2,21 +2,19 @@ package io.libraft;
 
 import java.util.Arrays;
 import java.util.List;
+import java.util.Map;
 
 /**
  * A set of adjacent keys of a store. Keys are compared as unsigned bytes, and text is encoded as
  * UTF-8. A range is immutable.
  */
 public final class KeyRange {
-    /** In the order of {@code store/values.rs}. */
     private enum Kind {
         KEY,
         PREFIX,
         BETWEEN,
         FROM
     }
-
-    private static final byte[] NONE = {};
 
     private final Kind kind;
     private final byte[] start;
@@ -45,7 +43,7 @@ public final class KeyRange {
      * @return the range
      */
     public static KeyRange key(byte[] key) {
-        return new KeyRange(Kind.KEY, Bytes.copy(key, "key"), NONE);
+        return new KeyRange(Kind.KEY, Bytes.copy(key, "key"), Bytes.NONE);
     }
 
     /**
@@ -65,7 +63,7 @@ public final class KeyRange {
      * @return the range
      */
     public static KeyRange prefix(byte[] prefix) {
-        return new KeyRange(Kind.PREFIX, Bytes.copy(prefix, "prefix"), NONE);
+        return new KeyRange(Kind.PREFIX, Bytes.copy(prefix, "prefix"), Bytes.NONE);
     }
 
     /**
@@ -107,7 +105,7 @@ public final class KeyRange {
      * @return the range
      */
     public static KeyRange startingAt(byte[] start) {
-        return new KeyRange(Kind.FROM, Bytes.copy(start, "start"), NONE);
+        return new KeyRange(Kind.FROM, Bytes.copy(start, "start"), Bytes.NONE);
     }
 
     /**
@@ -116,7 +114,7 @@ public final class KeyRange {
      * @return the range
      */
     public static KeyRange all() {
-        return prefix(NONE);
+        return prefix(Bytes.NONE);
     }
 
     /**
@@ -156,9 +154,13 @@ public final class KeyRange {
         return null;
     }
 
-    static FlatWriter write(FlatWriter writer, KeyRange range) {
-        LibraftException.required(range, "range");
-        return writer.writeByte(range.kind.ordinal()).writeBytes(range.start).writeBytes(range.end);
+    Map<String, byte[]> bounds() {
+        return switch (kind) {
+            case KEY -> Map.of("key", start);
+            case PREFIX -> Map.of("prefix", start);
+            case BETWEEN -> Map.of("start", start, "end", end);
+            case FROM -> Map.of("start", start);
+        };
     }
 
     @Override

@@ -1,4 +1,4 @@
-// Generated from core/src/types/error.rs by `make generate`: edit that file.
+// Generated from Rust by `make generate`. Do not edit: see docs/interface.md.
 
 package io.libraft;
 
@@ -9,8 +9,8 @@ package io.libraft;
  * @param address The address that the leader advertises to its peers.
  */
 public record Leader(long nodeId, String address) {
-
-    static Leader read(FlatReader reader) {
-        return new Leader(reader.readLong(), reader.readText());
+    static Leader read(ValueReader in) {
+        in.readRecord();
+        return new Leader(in.readLong(), in.readString());
     }
 }

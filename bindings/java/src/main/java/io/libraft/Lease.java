@@ -1,3 +1,5 @@
+// Generated from Rust by `make generate`. Do not edit: see docs/interface.md.
+
 package io.libraft;
 
 import java.time.Duration;
@@ -5,103 +7,74 @@ import java.time.Duration;
 /**
  * A lease that this process holds. Keys that are put with it are deleted when it ends.
  *
- * <p>It is held until it is revoked, closed or lost, or until its store is closed. The garbage
- * collector never ends it. The library renews it on a native thread, which a pause of the JVM's
- * garbage collector does not stop. Every method may be called from any thread.
+ * <p>It is held until it is revoked or lost, or the store closes, even if the program drops
+ * this object.
  */
-public final class Lease implements AutoCloseable {
-    private final long id;
-    private final Duration ttl;
-    private final NativeHolder holder;
-
-    Lease(FlatReader reader, StoreCalls calls) {
-        id = reader.readLong();
-        ttl = reader.readDuration();
-        holder = new NativeHolder(reader.readLong(), calls);
+public final class Lease extends Held {
+    Lease(Handle handle) {
+        super(handle, "Lease");
     }
 
-    NativeHolder holder() {
-        return holder;
+    static Lease read(ValueReader in) {
+        return new Lease(in.readHandle());
     }
 
     /**
-     * The lease's id. Ids are never reused.
+     * A view of this object whose calls have another timeout than their default. The objects
+     * that they return do not inherit it.
      *
-     * @return the id
+     * @param timeout of each call; {@link Pending#FOREVER} means no limit
+     * @return the view, which is cheap to make and may be kept
+     */
+    public Lease withTimeout(Duration timeout) {
+        return new Lease(handle.withTimeout(timeout));
+    }
+
+    /**
+     * The lease's id, which is never reused.
+     *
+     * @return the value
      */
     public long id() {
-        return id;
+        return handle.call("Lease.id", ValueReader::readLong);
     }
 
     /**
-     * How long the lease lasts without a renewal.
+     * The TTL that was granted.
      *
-     * @return the TTL that was granted
+     * @return the value
      */
     public Duration ttl() {
-        return ttl;
+        return handle.call("Lease.ttl", ValueReader::readDuration);
     }
 
     /**
-     * How much longer the lease is certain to exist, unless it is revoked, or the group is restored
-     * or recovered. Makes no call.
+     * How much longer the lease is certain to exist, unless it is revoked, or the group is
+     * restored or recovered. Zero once it is lost, and from then on.
      *
-     * @return the time; zero once the lease is lost, and from then on
+     * @return the value
      */
     public Duration validFor() {
-        return holder.validFor();
+        return handle.call("Lease.valid_for", ValueReader::readDuration);
     }
 
     /**
-     * Renews the lease, and so extends {@link #validFor}.
+     * Renews the lease. Fails with {@link ErrorCode#LEASE_LOST} if it has ended, or the renewal
+     * came too late.
      *
-     * @return fails with {@link ErrorCode#LEASE_LOST} if the lease has ended, or if the renewal
-     *     came too late
+     * @return the call, which has begun
      */
     public Pending<Void> renew() {
-        return holder.renew();
+        return handle.submit("Lease.renew", ValueReader::readVoid);
     }
 
     /**
-     * Ends the lease, and deletes its keys. It counts as lost from the start of the call. Revoking
-     * a lease that has ended does nothing.
+     * Ends the lease, and deletes its keys. It counts as lost from the start of the call. The
+     * call waits no longer than the lease was still valid. If it fails, the lease expires.
      *
-     * @return completes when the keys are deleted; if it fails, the lease expires
+     * @return the call, which has begun
      */
     public Pending<Void> revoke() {
-        return holder.revoke();
-    }
-
-    /**
-     * Reports the end of the lease. All callers get the same future, so it cannot be cancelled, and
-     * its {@code orTimeout} returns a copy.
-     *
-     * @return completes when {@link #validFor} has become zero, also by {@link #revoke}
-     */
-    public Pending<Void> lost() {
-        return holder.lost();
-    }
-
-    /**
-     * Blocks until {@link #validFor} has become zero, or until the timeout, as
-     * {@link Lock#awaitLost} does.
-     *
-     * @param timeout the longest time to wait
-     * @return whether the lease is lost
-     * @throws InterruptedException if the thread is interrupted first
-     */
-    public boolean awaitLost(Duration timeout) throws InterruptedException {
-        return holder.awaitLost(timeout);
-    }
-
-    /** Revokes the lease. Waits and treats errors as {@link Lock#close} does. */
-    @Override
-    public void close() {
-        holder.close();
-    }
-
-    @Override
-    public String toString() {
-        return "Lease[id=" + id + ", validFor=" + validFor() + "]";
+        return handle.submit("Lease.revoke", ValueReader::readVoid);
     }
 }

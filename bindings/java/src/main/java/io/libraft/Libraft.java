@@ -1,36 +1,158 @@
+// Generated from Rust by `make generate`. Do not edit: see docs/interface.md.
+
 package io.libraft;
 
-/** The library itself. Begin with {@link Node#open}. */
-public final class Libraft {
-    private static final String VERSION = FlatReader.answer(NativeNode.version()).readText();
+import java.time.Duration;
+import java.util.Optional;
 
+/** The calls that need no node. Begin with {@link Node} or {@link Store}. */
+public final class Libraft {
     private Libraft() {}
 
     /**
-     * The version of the native library.
-     *
-     * @return such as "0.1.0"
-     */
-    public static String version() {
-        return VERSION;
-    }
-
-    /**
-     * Generates a new cluster key. Give the same key to all nodes of a cluster, with
-     * {@link NodeOptions#clusterKey}, and keep it secret.
-     *
-     * @return the key
-     */
-    public static String generateClusterKey() {
-        return FlatReader.answer(NativeNode.generateClusterKey()).readText();
-    }
-
-    /**
-     * Reads the level of the {@link System.Logger} named {@code io.libraft} again. Opening a node
-     * does this, too. Call this method after you have changed the logger's level while nodes are
-     * open.
+     * Reads the level of the {@link System.Logger} named {@code io.libraft} again, as opening a
+     * node does. Call this if you change it while nodes are open.
      */
     public static void updateLogLevel() {
         OpenNodes.updateLogLevel();
+    }
+
+    /**
+     * The version of the library, such as {@code 1.0.0}.
+     *
+     * @return the result
+     */
+    public static String version() {
+        return Handle.NONE.call("version", ValueReader::readString);
+    }
+
+    /**
+     * Generates a secret for the option {@code clusterKey}. Give all nodes the same one.
+     *
+     * @return the result
+     */
+    public static String generateClusterKey() {
+        return Handle.NONE.call("generate_cluster_key", ValueReader::readString);
+    }
+
+    /**
+     * Finds the newest backup of a group, if there is one. If the group was formed several
+     * times, only the formation that was backed up last counts. Fails with {@link
+     * ErrorCode#CORRUPTED}, or as the archive does. By default the call has no timeout.
+     *
+     * @param archive the archive
+     * @param groupId the group id
+     * @return the call, which has begun
+     */
+    public static Pending<Optional<Backup>> findBackup(Storage archive, long groupId) {
+        return Handle.NONE.submit(
+                "find_backup", in -> in.readOptional(Backup::read), archive, groupId);
+    }
+
+    /**
+     * Finds the newest backup of a group, if there is one. If the group was formed several
+     * times, only the formation that was backed up last counts. Fails with {@link
+     * ErrorCode#CORRUPTED}, or as the archive does. By default the call has no timeout.
+     *
+     * @param archive the archive
+     * @param groupId the group id
+     * @param options the options
+     * @return the call, which has begun
+     */
+    public static Pending<Optional<Backup>> findBackup(
+            Storage archive, long groupId, FindOptions options) {
+        return Handle.NONE.submit(
+                "find_backup", in -> in.readOptional(Backup::read), archive, groupId, options);
+    }
+
+    /**
+     * Finds the newest backup of a group, if there is one. If the group was formed several
+     * times, only the formation that was backed up last counts. Fails with {@link
+     * ErrorCode#CORRUPTED}, or as the archive does. By default the call has no timeout.
+     *
+     * @param archive the archive
+     * @param groupId the group id
+     * @param options the options
+     * @param timeout the longest time that the call may take
+     * @return the call, which has begun
+     */
+    public static Pending<Optional<Backup>> findBackup(
+            Storage archive, long groupId, FindOptions options, Duration timeout) {
+        return Handle.NONE.withTimeout(timeout).submit(
+                "find_backup", in -> in.readOptional(Backup::read), archive, groupId, options);
+    }
+
+    /**
+     * Lists all backups in an archive. By default the call has no timeout.
+     *
+     * @param archive the archive
+     * @return the call, which has begun
+     */
+    public static Pending<BackupList> listBackups(Storage archive) {
+        return Handle.NONE.submit("list_backups", BackupList::read, archive);
+    }
+
+    /**
+     * Lists all backups in an archive. By default the call has no timeout.
+     *
+     * @param archive the archive
+     * @param timeout the longest time that the call may take
+     * @return the call, which has begun
+     */
+    public static Pending<BackupList> listBackups(Storage archive, Duration timeout) {
+        return Handle.NONE.withTimeout(timeout).submit("list_backups", BackupList::read, archive);
+    }
+
+    /**
+     * Removes the backup of a group at {@code index}, if it exists. Its blocks stay until
+     * {@code pruneBackups}. By default the call has no timeout.
+     *
+     * @param archive the archive
+     * @param groupId the group id
+     * @param index the index
+     * @return the call, which has begun
+     */
+    public static Pending<Void> removeBackup(Storage archive, long groupId, long index) {
+        return Handle.NONE.submit("remove_backup", ValueReader::readVoid, archive, groupId, index);
+    }
+
+    /**
+     * Removes the backup of a group at {@code index}, if it exists. Its blocks stay until
+     * {@code pruneBackups}. By default the call has no timeout.
+     *
+     * @param archive the archive
+     * @param groupId the group id
+     * @param index the index
+     * @param timeout the longest time that the call may take
+     * @return the call, which has begun
+     */
+    public static Pending<Void> removeBackup(
+            Storage archive, long groupId, long index, Duration timeout) {
+        return Handle.NONE.withTimeout(timeout).submit(
+                "remove_backup", ValueReader::readVoid, archive, groupId, index);
+    }
+
+    /**
+     * Removes the blocks that no backup needs, and returns their number. Fails with {@link
+     * ErrorCode#BUSY} while a backup is in progress. By default the call has no timeout.
+     *
+     * @param archive the archive
+     * @return the call, which has begun
+     */
+    public static Pending<Long> pruneBackups(Storage archive) {
+        return Handle.NONE.submit("prune_backups", ValueReader::readLong, archive);
+    }
+
+    /**
+     * Removes the blocks that no backup needs, and returns their number. Fails with {@link
+     * ErrorCode#BUSY} while a backup is in progress. By default the call has no timeout.
+     *
+     * @param archive the archive
+     * @param timeout the longest time that the call may take
+     * @return the call, which has begun
+     */
+    public static Pending<Long> pruneBackups(Storage archive, Duration timeout) {
+        return Handle.NONE.withTimeout(timeout).submit(
+                "prune_backups", ValueReader::readLong, archive);
     }
 }

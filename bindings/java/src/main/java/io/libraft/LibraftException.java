@@ -1,16 +1,12 @@
 package io.libraft;
 
-import java.time.Duration;
 import java.util.Optional;
 
 /**
  * A failed call: the subclass says what to do next, and {@link #code} names the cause.
  *
- * <p>Methods that return a {@code CompletableFuture} never throw. Instead, their futures fail, with
- * this exception as the cause of the {@code ExecutionException} or {@code CompletionException}. All
- * other methods throw it. It is unchecked, because most programs get it from a future, which cannot
- * throw checked exceptions. For the calls of a {@link Store}, {@link Pending#await} throws it. Any
- * method may throw {@link OutOfMemoryError}; one that returns a future has then made no call.
+ * <p>A method that returns a {@link Pending} fails that with it, and all others throw it. It is
+ * unchecked, because a future cannot throw checked exceptions.
  *
  * <p>If a callback of the state machine threw an exception, that is the {@linkplain #getCause()
  * cause}.
@@ -89,29 +85,13 @@ public abstract class LibraftException extends RuntimeException {
                 new ErrorDetails(code, outcome, retriable, getMessage(), leader, getCause()));
     }
 
-    /** Reads an error that {@code error.rs} wrote. */
-    static LibraftException read(FlatReader reader) {
-        return read(reader, reader.machine());
-    }
-
-    /**
-     * Reads the error of a failed call, and records that the group's failure has been reported.
-     */
-    static LibraftException readOfCall(FlatReader reader, MachineBridge machine) {
-        LibraftException error = read(reader, machine);
-        if (machine != null) {
-            machine.reported(error.code);
-        }
-        return error;
-    }
-
-    private static LibraftException read(FlatReader reader, MachineBridge machine) {
-        ErrorCode code = ErrorCode.of(reader.readInt());
-        Outcome outcome = Outcome.of(reader.readInt());
-        boolean retriable = reader.readBoolean();
-        String message = reader.readText();
-        Leader leader = reader.readOptional(Leader::read).orElse(null);
-        Throwable cause = machine == null ? null : machine.thrown(code);
+    static LibraftException read(ValueReader in) {
+        ErrorCode code = Variants.readErrorCode(in);
+        Outcome outcome = Variants.readOutcome(in);
+        boolean retriable = in.readBoolean();
+        String message = in.readString();
+        Leader leader = in.readOptional(Leader::read).orElse(null);
+        Throwable cause = in.context.callbacks.causeOf(message);
         return code.exception(new ErrorDetails(code, outcome, retriable, message, leader, cause));
     }
 
@@ -129,29 +109,6 @@ public abstract class LibraftException extends RuntimeException {
     static <T> T required(T value, String name) {
         if (value == null) {
             throw invalid("`" + name + "` is null");
-        }
-        return value;
-    }
-
-    static long millis(Duration value, String name) {
-        try {
-            return notNegative(required(value, name).toMillis(), name);
-        } catch (ArithmeticException e) {
-            throw invalid("`" + name + "` is " + value + ": that is too long");
-        }
-    }
-
-    /** For the timeout of a wait: one that is too long to count means no limit. */
-    static long timeoutMillis(Duration timeout) {
-        Duration longest = Duration.ofMillis(Long.MAX_VALUE);
-        return required(timeout, "timeout").compareTo(longest) > 0
-                ? Long.MAX_VALUE
-                : millis(timeout, "timeout");
-    }
-
-    static long notNegative(long value, String name) {
-        if (value < 0) {
-            throw invalid("`" + name + "` is " + value + ", but must not be negative");
         }
         return value;
     }

@@ -1,128 +1,91 @@
+// Generated from Rust by `make generate`. Do not edit: see docs/interface.md.
+
 package io.libraft;
 
 import java.time.Duration;
 
 /**
- * A lock that this process has acquired. It is held until it is unlocked, closed or lost, or until
- * its store is closed. The garbage collector never releases it.
+ * A lock that this process has acquired. The library renews it on its own thread, until it
+ * is unlocked or lost, or the store closes, even if the program drops this object.
  *
- * <p><b>A holder can lose the lock at any time</b>, for example while it is cut off from the group.
- * So guard writes to the store with {@link #guard}, and let any other resource refuse a
- * {@link #token} that is lower than one it has seen. Nothing else protects an outside resource.
- *
- * <p>The lock belongs to no thread, and is not reentrant. Every method may be called from any
- * thread.
+ * <p>A holder can lose the lock at any time, for example while it is paused. So guard
+ * writes to the store with {@code guard}, and let any other resource refuse a {@code token}
+ * that is lower than one it has seen. Nothing else protects an outside resource.
  */
-public final class Lock implements AutoCloseable {
-    private final long token;
-    private final byte[] key;
-    private final long leaseId;
-    private final NativeHolder holder;
-
-    Lock(FlatReader reader, StoreCalls calls) {
-        token = reader.readLong();
-        key = reader.readBytes();
-        leaseId = reader.readLong();
-        holder = new NativeHolder(reader.readLong(), calls);
+public final class Lock extends Held {
+    Lock(Handle handle) {
+        super(handle, "Lock");
     }
 
-    NativeHolder holder() {
-        return holder;
+    static Lock read(ValueReader in) {
+        return new Lock(in.readHandle());
+    }
+
+    /**
+     * A view of this object whose calls have another timeout than their default. The objects
+     * that they return do not inherit it.
+     *
+     * @param timeout of each call; {@link Pending#FOREVER} means no limit
+     * @return the view, which is cheap to make and may be kept
+     */
+    public Lock withTimeout(Duration timeout) {
+        return new Lock(handle.withTimeout(timeout));
     }
 
     /**
      * The fencing token. Every later holder of this lock has a higher one.
      *
-     * @return the token
+     * @return the value
      */
     public long token() {
-        return token;
+        return handle.call("Lock.token", ValueReader::readLong);
     }
 
     /**
      * The holder's key in the store.
      *
-     * @return a copy of the key
+     * @return the value
      */
     public byte[] key() {
-        return key.clone();
+        return handle.call("Lock.key", ValueReader::readBytes);
     }
 
     /**
-     * The lock's lease. Keys that are put with it are deleted when the lock is released or lost.
+     * The lock's lease. Keys that are put with it are deleted when the lock is released or
+     * lost.
      *
-     * @return the lease's id
+     * @return the value
      */
     public long leaseId() {
-        return leaseId;
+        return handle.call("Lock.lease_id", ValueReader::readLong);
     }
 
     /**
      * A comparison that holds as long as the store counts this holder as the current one.
      *
-     * @return the comparison, for {@link Txn#when}
+     * @return the value
      */
     public Compare guard() {
-        return Compare.createRevision(key, Relation.EQUAL, token);
+        return handle.call("Lock.guard", Compare::read);
     }
 
     /**
      * How much longer no one else can acquire the lock, unless its lease is revoked or its key
-     * deleted. Makes no call.
+     * deleted. Zero once it is lost, and from then on.
      *
-     * @return the time; zero once the lock is lost, and from then on
+     * @return the value
      */
     public Duration validFor() {
-        return holder.validFor();
+        return handle.call("Lock.valid_for", ValueReader::readDuration);
     }
 
     /**
-     * Reports the end of the lock. All callers get the same future, so it cannot be cancelled, and
-     * its {@code orTimeout} returns a copy.
+     * Releases the lock; never that of a later holder. Returns whether it was still valid. The
+     * call waits no longer than that lasts. If it fails, the lock expires.
      *
-     * @return completes when {@link #validFor} has become zero, also by {@link #unlock}
-     */
-    public Pending<Void> lost() {
-        return holder.lost();
-    }
-
-    /**
-     * Blocks until {@link #validFor} has become zero, or until the timeout. A periodic job is
-     * {@code while (!lock.awaitLost(period)) run();}. Unlike {@link #lost}, this does not depend on
-     * the delivery thread: if that is busy, it notices the loss within 50 ms.
-     *
-     * @param timeout the longest time to wait
-     * @return whether the lock is lost
-     * @throws InterruptedException if the thread is interrupted first
-     */
-    public boolean awaitLost(Duration timeout) throws InterruptedException {
-        return holder.awaitLost(timeout);
-    }
-
-    /**
-     * Releases the lock; never that of a later holder.
-     *
-     * @return whether the lock was still valid when the call began; if the call fails, the lock
-     *     expires
+     * @return the call, which has begun
      */
     public Pending<Boolean> unlock() {
-        return holder.unlock();
-    }
-
-    /**
-     * Unlocks, and blocks until that is committed. It only begins to unlock if the lock is lost
-     * already, if the thread is interrupted, or where {@link Pending#await} cannot wait.
-     *
-     * <p>It never throws: a failure is logged, and the lock then expires. To learn whether the lock
-     * was held to the end, call {@link #unlock} first.
-     */
-    @Override
-    public void close() {
-        holder.close();
-    }
-
-    @Override
-    public String toString() {
-        return "Lock[key=" + Bytes.shown(key) + ", token=" + token + "]";
+        return handle.submit("Lock.unlock", ValueReader::readBoolean);
     }
 }

@@ -2,6 +2,8 @@ package io.libraft;
 
 import java.lang.System.Logger;
 import java.lang.System.Logger.Level;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.TimeUnit;
 
 /**
  * Passes the library's log records to the {@link Logger} named {@code io.libraft}, while nodes are
@@ -18,46 +20,34 @@ final class LogThread implements Runnable {
         Level.OFF, Level.ERROR, Level.WARNING, Level.INFO, Level.DEBUG, Level.TRACE
     };
 
-    private final long pointer;
-    private final Thread thread;
+    private final Handle queue = Native.call("Log.create").readHandle();
+    private final CountDownLatch ended = new CountDownLatch(1);
 
     /** Starts to receive log records. */
     LogThread() {
-        Shortage.prepare();
-        pointer = FlatReader.answer(NativeLog.open()).readLong();
-        thread = OpenNodes.thread(this, "libraft-log");
-        try {
-            listen();
-            thread.start();
-        } catch (Throwable e) {
-            NativeLog.end(pointer);
-            NativeLog.free(pointer);
-            throw e;
-        }
+        listen();
+        Threads.create(this, "libraft-log", LogThread.class.getClassLoader()).start();
     }
 
-    /** The native half's pointer for this log, valid until {@link #end}. */
-    long pointer() {
-        return pointer;
+    /** The records of a node that is opened with this number go only to this queue. */
+    long origin() {
+        return Native.call("Log.origin", queue).readLong();
     }
 
-    /** Applies the current level of the logger. Must not be called after {@link #end}. */
+    /** Applies the current level of the logger. */
     void listen() {
         int level = LEVELS.length - 1;
         while (level > 0 && !LOGGER.isLoggable(LEVELS[level])) {
             level--;
         }
-        FlatReader.answer(NativeLog.listen(pointer, level));
+        Native.call("Log.set_level", queue, level);
     }
 
     /** Ends the thread once it has passed on all records, and waits for that for a limited time. */
     void end() {
-        FlatReader.answer(NativeLog.end(pointer));
-        if (thread == Thread.currentThread()) {
-            return;
-        }
+        Native.call("Log.close", queue);
         try {
-            Blocking.run(() -> thread.join(WAIT_MS));
+            ended.await(WAIT_MS, TimeUnit.MILLISECONDS);
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
         }
@@ -74,27 +64,17 @@ final class LogThread implements Runnable {
 
     @Override
     public void run() {
-        while (true) {
-            try {
-                byte[] records = NativeLog.take(pointer);
-                if (records == null) {
-                    break;
-                }
-                logAll(new FlatReader(records));
-            } catch (Error e) {
-                Shortage.pauseAfter(e);
+        int count;
+        do {
+            ValueReader records = Native.call("Log.take", queue);
+            count = records.readCount();
+            while (records.hasMore()) {
+                records.readCount();
+                // A handler may have left an interrupt.
+                Thread.interrupted();
+                log(LEVELS[(int) records.readLong()], records.readString(), null);
             }
-        }
-        NativeLog.free(pointer);
-    }
-
-    private static void logAll(FlatReader records) {
-        while (records.hasMore()) {
-            Level level = LEVELS[records.readInt()];
-            String part = records.readText();
-            // A handler may have left an interrupt.
-            Thread.interrupted();
-            log(level, part + ": " + records.readText(), null);
-        }
+        } while (count > 0);
+        ended.countDown();
     }
 }

@@ -1,22 +1,28 @@
-// Generated from core/src/types/status.rs by `make generate`: edit that file.
+// Generated from Rust by `make generate`. Do not edit: see docs/interface.md.
 
 package io.libraft;
 
 /** Whether a member votes. */
 public enum MemberRole {
     /** Votes. */
-    VOTER,
+    VOTER(0),
     /** Receives all entries but does not vote. */
-    LEARNER,
+    LEARNER(1),
     /** Still votes. The membership change in progress demotes or removes it. */
-    OUTGOING;
+    OUTGOING(2);
 
-    static MemberRole of(int number) {
-        return switch (number) {
-            case 0 -> VOTER;
-            case 1 -> LEARNER;
-            case 2 -> OUTGOING;
-            default -> throw new AssertionError("there is no MemberRole " + number);
-        };
+    private final int number;
+
+    MemberRole(int number) {
+        this.number = number;
+    }
+
+    /**
+     * The same in every language.
+     *
+     * @return its number
+     */
+    public int number() {
+        return number;
     }
 }

@@ -1,4 +1,4 @@
-// Generated from core/src/options/mod.rs by `make generate`: edit that file.
+// Generated from Rust by `make generate`. Do not edit: see docs/interface.md.
 
 package io.libraft;
 
@@ -7,38 +7,34 @@ import java.time.Duration;
 import java.util.List;
 
 /**
- * The options of a node. Set {@code cluster}, {@code nodeId} and {@code directory}; all others have
- * defaults.
+ * The options of a node. Set {@code cluster}, {@code nodeId} and {@code directory}; all
+ * others have defaults.
  */
-public final class NodeOptions {
-    private final OptionWriter options = new OptionWriter();
-    private final long nodeId;
-
+public final class NodeOptions extends Options {
     /**
-     * Takes the options that have no default.
+     * Begins with the defaults.
      *
      * @param cluster The name of the cluster, 1 to 128 bytes of UTF-8. Nodes refuse connections
      *     from nodes of other clusters.
-     * @param nodeId The id of this node, unique within the cluster. From 1 to 2^62 - 1.
-     * @param directory The data directory. The library creates it if it does not exist. Each node
-     *     needs its own.
+     * @param nodeId The id of this node, unique within the cluster.
+     * @param directory The data directory. The library creates it if it does not exist. Each
+     *     node needs its own.
      */
     public NodeOptions(String cluster, long nodeId, Path directory) {
-        options.text(1, "cluster", cluster);
-        options.number(2, "nodeId", nodeId);
-        options.path(3, "directory", directory);
-        this.nodeId = nodeId;
+        set("cluster", cluster);
+        set("nodeId", nodeId);
+        set("directory", directory);
     }
 
     /**
-     * The directory for snapshots, for example on another disk. By default, snapshots are kept in
-     * the data directory.
+     * The directory for snapshots, for example on another disk. By default, snapshots are kept
+     * in the data directory.
      *
-     * @param snapshotDirectory The directory.
+     * @param snapshotDirectory the value
      * @return this
      */
     public NodeOptions snapshotDirectory(Path snapshotDirectory) {
-        options.path(4, "snapshotDirectory", snapshotDirectory);
+        set("snapshotDirectory", snapshotDirectory);
         return this;
     }
 
@@ -46,11 +42,11 @@ public final class NodeOptions {
      * The address to listen on, as {@code host:port} or {@code [ipv6]:port}. With port 0, the
      * system chooses a free port.
      *
-     * @param listenAddress By default 127.0.0.1:0.
+     * @param listenAddress By default {@code 127.0.0.1:0}.
      * @return this
      */
     public NodeOptions listenAddress(String listenAddress) {
-        options.text(5, "listenAddress", listenAddress);
+        set("listenAddress", listenAddress);
         return this;
     }
 
@@ -58,11 +54,11 @@ public final class NodeOptions {
      * The address that other nodes connect to, if it differs from the address that this node
      * listens on.
      *
-     * @param advertisedAddress The address.
+     * @param advertisedAddress the value
      * @return this
      */
     public NodeOptions advertisedAddress(String advertisedAddress) {
-        options.text(6, "advertisedAddress", advertisedAddress);
+        set("advertisedAddress", advertisedAddress);
         return this;
     }
 
@@ -73,20 +69,20 @@ public final class NodeOptions {
      * @return this
      */
     public NodeOptions tick(Duration tick) {
-        options.duration(7, "tick", tick);
+        set("tick", tick);
         return this;
     }
 
     /**
-     * How many ticks a follower waits for a heartbeat before it starts an election. The actual time
-     * is random, between this value and twice this value, so that followers do not all start
-     * elections at once.
+     * How many ticks a follower waits for a heartbeat before it starts an election. The actual
+     * time is random, between this value and twice this value, so that followers do not all
+     * start elections at once.
      *
      * @param electionTicks By default 10; from 2 to 100,000.
      * @return this
      */
     public NodeOptions electionTicks(long electionTicks) {
-        options.number(8, "electionTicks", electionTicks);
+        set("electionTicks", electionTicks);
         return this;
     }
 
@@ -98,96 +94,97 @@ public final class NodeOptions {
      * @return this
      */
     public NodeOptions heartbeatTicks(long heartbeatTicks) {
-        options.number(9, "heartbeatTicks", heartbeatTicks);
+        set("heartbeatTicks", heartbeatTicks);
         return this;
     }
 
     /**
-     * The number of threads that call state machines that are not quick. If callbacks block all of
-     * these threads, the library starts more.
+     * The number of threads that call state machines that are not quick. If callbacks block all
+     * of these threads, the library starts more.
      *
      * @param applyThreads By default 2; from 1 to 1,024.
      * @return this
      */
     public NodeOptions applyThreads(long applyThreads) {
-        options.number(10, "applyThreads", applyThreads);
+        set("applyThreads", applyThreads);
         return this;
     }
 
     /**
-     * The maximum size of a journal segment. The journal holds the log of all groups, and a segment
-     * is one of its files. Segments are smaller while the log is small, and on a small disk.
+     * The maximum size of a journal segment. The journal holds the log of all groups, and a
+     * segment is one of its files. Segments are smaller while the log is small, and on a small
+     * disk.
      *
      * @param segmentBytes By default 64 MiB; from 1 MiB to 1 GiB.
      * @return this
      */
     public NodeOptions segmentBytes(long segmentBytes) {
-        options.number(11, "segmentBytes", segmentBytes);
+        set("segmentBytes", segmentBytes);
         return this;
     }
 
     /**
-     * The journal takes at most this many times {@code segmentBytes} on the disk. When it is full,
-     * the library moves the entries that are still needed from the oldest segment to the checkpoint
-     * store, and reuses the segment. A burst of more than a quarter of a segment may exceed the
-     * limit until that is done.
+     * The journal takes at most this many times {@code segmentBytes} on the disk. When it is
+     * full, the library moves the entries that are still needed from the oldest segment to the
+     * checkpoint store, and reuses the segment. A burst of more than a quarter of a segment may
+     * exceed the limit until that is done.
      *
      * @param segmentsMax By default 8; from 2 to 4,096.
      * @return this
      */
     public NodeOptions segmentsMax(long segmentsMax) {
-        options.number(12, "segmentsMax", segmentsMax);
+        set("segmentsMax", segmentsMax);
         return this;
     }
 
     /**
-     * How much free space the log leaves on its disk. On a small disk it leaves an eighth of the
-     * disk, but at least 36 MiB. Proposals that would use this space fail with {@link
+     * How much free space the log leaves on its disk. On a small disk it leaves an eighth of
+     * the disk, but at least 36 MiB. Proposals that would use this space fail with {@link
      * ErrorCode#NO_SPACE}. The disk must have at least 64 MiB.
      *
      * @param freeBytesMin By default 64 MiB.
      * @return this
      */
     public NodeOptions freeBytesMin(long freeBytesMin) {
-        options.number(13, "freeBytesMin", freeBytesMin);
+        set("freeBytesMin", freeBytesMin);
         return this;
     }
 
     /**
-     * Allows the node to listen on an address that is not loopback without {@code clusterKey} or
-     * {@code certificate}. Then connections are neither encrypted nor authenticated: anyone who can
-     * reach the port can read and change the data.
+     * Allows the node to listen on an address that is not loopback without {@code clusterKey}
+     * or {@code certificate}. Then connections are neither encrypted nor authenticated: anyone
+     * who can reach the port can read and change the data.
      *
      * @param insecureTransport By default false.
      * @return this
      */
     public NodeOptions insecureTransport(boolean insecureTransport) {
-        options.flag(14, "insecureTransport", insecureTransport);
+        set("insecureTransport", insecureTransport);
         return this;
     }
 
     /**
-     * The storage for snapshots, instead of {@code snapshotDirectory}: a database, a bucket, or any
-     * other storage that you implement. Nodes may share a storage, since each uses its own object
-     * names.
+     * The storage for snapshots, instead of {@code snapshotDirectory}: a database, a bucket, or
+     * any other storage that you implement. Nodes may share a storage, since each uses its own
+     * object names.
      *
-     * @param snapshotStorage The storage.
+     * @param snapshotStorage the value
      * @return this
      */
     public NodeOptions snapshotStorage(Storage snapshotStorage) {
-        options.storage(15, "snapshotStorage", snapshotStorage);
+        set("snapshotStorage", snapshotStorage);
         return this;
     }
 
     /**
-     * How many bytes of snapshots per second this node may send, to all members together. 0 means
-     * no limit.
+     * How many bytes of snapshots per second this node may send, to all members together. 0
+     * means no limit.
      *
      * @param snapshotSendBytesPerSecond By default 0.
      * @return this
      */
     public NodeOptions snapshotSendBytesPerSecond(long snapshotSendBytesPerSecond) {
-        options.number(16, "snapshotSendBytesPerSecond", snapshotSendBytesPerSecond);
+        set("snapshotSendBytesPerSecond", snapshotSendBytesPerSecond);
         return this;
     }
 
@@ -198,151 +195,124 @@ public final class NodeOptions {
      * @return this
      */
     public NodeOptions snapshotReceiveBytesPerSecond(long snapshotReceiveBytesPerSecond) {
-        options.number(17, "snapshotReceiveBytesPerSecond", snapshotReceiveBytesPerSecond);
+        set("snapshotReceiveBytesPerSecond", snapshotReceiveBytesPerSecond);
         return this;
     }
 
     /**
-     * The directory for the log, for example on a faster disk. By default, the log is kept in the
-     * data directory. To move it, stop the node, and move (do not copy) the folder {@code log} of
-     * the data directory.
+     * The directory for the log, for example on a faster disk. By default, the log is kept in
+     * the data directory. To move it, stop the node, and move (do not copy) the folder {@code
+     * log} of the data directory.
      *
-     * @param logDirectory The directory.
+     * @param logDirectory the value
      * @return this
      */
     public NodeOptions logDirectory(Path logDirectory) {
-        options.path(18, "logDirectory", logDirectory);
+        set("logDirectory", logDirectory);
         return this;
     }
 
     /**
      * The secret that all nodes of the cluster share. With it, connections between nodes are
      * encrypted, and only nodes that have it can connect. {@code raftctl cluster-key} generates
-     * one. To change the key while the cluster runs, see {@code clusterKeys}. The value may also
-     * list several keys, separated by spaces.
+     * one. To change the key while the cluster runs, see {@code clusterKeys}. The value may
+     * also list several keys, separated by spaces.
      *
-     * @param clusterKey The key.
+     * @param clusterKey the value
      * @return this
      */
     public NodeOptions clusterKey(String clusterKey) {
-        options.text(19, "clusterKey", clusterKey);
+        set("clusterKey", clusterKey);
         return this;
     }
 
     /**
-     * An alternative to {@code clusterKey}: this node's certificate, issued by your own certificate
-     * authority. This is the path of a PEM file, or its content. Set {@code privateKey} and {@code
-     * authorities} too.
+     * An alternative to {@code clusterKey}: this node's certificate, issued by your own
+     * certificate authority. This is the path of a PEM file, or its content. Set {@code
+     * privateKey} and {@code authorities} too.
      *
-     * @param certificate The certificate.
+     * @param certificate the value
      * @return this
      */
     public NodeOptions certificate(String certificate) {
-        options.text(20, "certificate", certificate);
+        set("certificate", certificate);
         return this;
     }
 
     /**
      * The private key of {@code certificate}: the path of a PEM file, or its content.
      *
-     * @param privateKey The key.
+     * @param privateKey the value
      * @return this
      */
     public NodeOptions privateKey(String privateKey) {
-        options.text(21, "privateKey", privateKey);
+        set("privateKey", privateKey);
         return this;
     }
 
     /**
-     * The certificate authorities whose certificates this node accepts: the path of a PEM file, or
-     * its content.
+     * The certificate authorities whose certificates this node accepts: the path of a PEM file,
+     * or its content.
      *
-     * @param authorities The authorities.
+     * @param authorities the value
      * @return this
      */
     public NodeOptions authorities(String authorities) {
-        options.text(22, "authorities", authorities);
+        set("authorities", authorities);
         return this;
     }
 
     /**
      * How certificates name the nodes of this cluster: a URI with {@code {node_id}} as a
-     * placeholder for the node's id, for example {@code spiffe://example.org/database/{node_id}}.
-     * By default it is {@code libraft://{cluster}/node/{node_id}}.
+     * placeholder for the node's id, for example {@code
+     * spiffe://example.org/database/{node_id}}. By default it is {@code
+     * libraft://{cluster}/node/{node_id}}.
      *
-     * @param certificateName The name.
+     * @param certificateName the value
      * @return this
      */
     public NodeOptions certificateName(String certificateName) {
-        options.text(23, "certificateName", certificateName);
+        set("certificateName", certificateName);
         return this;
     }
 
     /**
-     * Replaces {@code clusterKey} during key rotation: up to 16 keys. The node authenticates with
-     * the first, and accepts nodes that have any of them.
+     * Replaces {@code clusterKey} during key rotation: up to 16 keys. The node authenticates
+     * with the first, and accepts nodes that have any of them.
      *
-     * @param clusterKeys The keys.
+     * @param clusterKeys the value
      * @return this
      */
     public NodeOptions clusterKeys(List<String> clusterKeys) {
-        options.texts(24, "clusterKeys", clusterKeys);
+        set("clusterKeys", clusterKeys);
         return this;
     }
 
     /**
-     * How many snapshots this node sends at a time, and how many it receives. Each takes a thread
-     * and up to 64 MiB, and each that an on-disk state machine sends holds a view of its state. One
-     * peer gets at most half of them, or three quarters for groups that need it for their quorum.
+     * How many snapshots this node sends at a time, and how many it receives. Each takes a
+     * thread and up to 64 MiB, and each that an on-disk state machine sends holds a view of its
+     * state. One peer gets at most half of them, or three quarters for groups that need it for
+     * their quorum.
      *
      * @param snapshotTransfersMax By default 8; from 1 to 256.
      * @return this
      */
     public NodeOptions snapshotTransfersMax(long snapshotTransfersMax) {
-        options.number(25, "snapshotTransfersMax", snapshotTransfersMax);
-        return this;
-    }
-
-    /**
-     * Opens all connections to other nodes, for example through a proxy or the port of an HTTP
-     * server. It gets a node's id and address, and returns a connected socket. It requires {@code
-     * clusterKey} or {@code certificate}. See {@code docs/connections.md}.
-     *
-     * @param connector The connector.
-     * @return this
-     */
-    public NodeOptions connector(Connector connector) {
-        options.connector(26, "connector", connector);
+        set("snapshotTransfersMax", snapshotTransfersMax);
         return this;
     }
 
     /**
      * The limit on the entry caches, pending proposals and unapplied entries of all groups
-     * together. A quarter is for this node's pending proposals, and a thirty-second for caches. A
-     * group may hold half of what the others leave, within its own limits, so a busy one does not
-     * starve a quiet one.
+     * together. A quarter is for this node's pending proposals, and a thirty-second for caches.
+     * A group may hold half of what the others leave, within its own limits, so a busy one does
+     * not starve a quiet one.
      *
      * @param memoryBytesMax By default 2 GiB; from 1 MiB to 1,024 TiB.
      * @return this
      */
     public NodeOptions memoryBytesMax(long memoryBytesMax) {
-        options.number(27, "memoryBytesMax", memoryBytesMax);
+        set("memoryBytesMax", memoryBytesMax);
         return this;
-    }
-
-    long nodeId() {
-        return nodeId;
-    }
-
-    byte[] write() {
-        return options.finish();
-    }
-
-    StorageBridge[] storages() {
-        return options.storages();
-    }
-
-    ConnectorBridge connector() {
-        return options.connector();
     }
 }

@@ -1,11 +1,11 @@
-// Generated from core/src/types/error.rs by `make generate`: edit that file.
+// Generated from Rust by `make generate`. Do not edit: see docs/interface.md.
 
 package io.libraft;
 
 /**
- * Only the leader can serve the call. It had no effect. Send it to the node that {@code leader}
- * names, or retry it later if the leader is not known. Codes: {@link ErrorCode#NOT_LEADER}, {@link
- * ErrorCode#OVERWRITTEN}.
+ * Only the leader can serve the call. It had no effect. Send it to the node that {@code
+ * leader} names, or retry it later if the leader is not known. Codes: {@link
+ * ErrorCode#NOT_LEADER}, {@link ErrorCode#OVERWRITTEN}.
  */
 public final class NotLeaderException extends LibraftException {
     private static final long serialVersionUID = 1L;

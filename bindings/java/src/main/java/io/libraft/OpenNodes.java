@@ -1,14 +1,5 @@
 package io.libraft;
 
-import java.lang.System.Logger.Level;
-import java.security.AccessController;
-import java.security.PrivilegedAction;
-import java.util.ArrayList;
-import java.util.Collections;
-import java.util.List;
-import java.util.Set;
-import java.util.WeakHashMap;
-
 /**
  * What the nodes of this class loader share while at least one of them is open: the thread of the
  * log, and a shutdown hook. When the JVM shuts down, the hook closes the nodes that are still open.
@@ -22,10 +13,11 @@ import java.util.WeakHashMap;
  * loader in memory, and with it an application that its container has stopped.
  */
 final class OpenNodes {
-    /** How long the shutdown of the JVM waits for callbacks that block. */
-    private static final long WAIT_MS = 2_000;
+    /** The runtime that opens nodes. */
+    static final Handle CLOSED_AT_EXIT = Native.call("Runtime.create").readHandle();
 
-    private static final Set<Node> NODES = Collections.newSetFromMap(new WeakHashMap<>());
+    /** The runtime that opens stores. */
+    static final Handle LEFT_OPEN = Native.call("Runtime.create").readHandle();
 
     /** How many nodes are open, or are being opened. */
     private static int count;
@@ -38,8 +30,8 @@ final class OpenNodes {
 
     private OpenNodes() {}
 
-    /** Called before a node is opened. For each call, {@link #leave} must be called once. */
-    static synchronized LogThread enter() {
+    /** Called before a node is opened, and followed by {@link #leave}. Returns the log origin. */
+    static synchronized long enter() {
         if (count == 0) {
             log = new LogThread();
             hook = addHook();
@@ -47,7 +39,7 @@ final class OpenNodes {
             log.listen();
         }
         count++;
-        return log;
+        return log.origin();
     }
 
     /** Called when a node is closed, or could not be opened. */
@@ -71,34 +63,12 @@ final class OpenNodes {
         }
     }
 
-    static void add(Node node) {
-        synchronized (NODES) {
-            NODES.add(node);
-        }
-    }
-
-    /**
-     * Creates a thread for all nodes. The first node may belong to another application than the
-     * last one. So the thread must not inherit anything from its creator: no class loader, no
-     * thread locals and no access control context.
-     */
-    @SuppressWarnings("removal") // Threads take their context from here as long as there is one.
-    static Thread thread(Runnable body, String name) {
-        PrivilegedAction<Thread> make =
-                () -> {
-                    Thread thread = new Thread(null, body, name, 0, false);
-                    thread.setContextClassLoader(OpenNodes.class.getClassLoader());
-                    thread.setDaemon(true);
-                    return thread;
-                };
-        return AccessController.doPrivileged(make);
-    }
-
     private static Thread addHook() {
         if ("false".equals(System.getProperty("io.libraft.shutdownHook"))) {
             return null;
         }
-        Thread thread = thread(OpenNodes::closeAll, "libraft-shutdown");
+        Runnable exit = () -> Native.call("Runtime.exit", CLOSED_AT_EXIT);
+        Thread thread = Threads.create(exit, "libraft-shutdown", OpenNodes.class.getClassLoader());
         try {
             Runtime.getRuntime().addShutdownHook(thread);
             return thread;
@@ -118,30 +88,5 @@ final class OpenNodes {
             // The JVM is shutting down, and the hook is running.
         }
         hook = null;
-    }
-
-    private static void closeAll() {
-        List<Node> nodes;
-        synchronized (NODES) {
-            nodes = new ArrayList<>(NODES);
-        }
-        Runnable closeEach = () -> nodes.forEach(OpenNodes::close);
-        Thread closer = new Thread(closeEach, "libraft-closer");
-        closer.setDaemon(true);
-        nodes.forEach(Node::beginClose);
-        closer.start();
-        try {
-            closer.join(WAIT_MS);
-        } catch (InterruptedException e) {
-            Thread.currentThread().interrupt();
-        }
-    }
-
-    private static void close(Node node) {
-        try {
-            node.closeNative();
-        } catch (LibraftException e) {
-            LogThread.log(Level.WARNING, "a node could not be closed cleanly", e);
-        }
     }
 }

@@ -1,188 +1,156 @@
+// Generated from Rust by `make generate`. Do not edit: see docs/interface.md.
+
 package io.libraft;
 
-/** One step of a {@link Txn}. Text is encoded as UTF-8. An operation is immutable. */
-public final class Operation {
-    // The kinds of operations and of their results, as in `store/values.rs`.
-    static final byte GET = 0;
-    static final byte PUT = 1;
-    static final byte DELETE = 2;
-    static final byte INCREMENT = 3;
+/** One step of a transaction. */
+public final class Operation extends Encoded {
+    Operation(byte[] bytes) {
+        super(bytes);
+    }
 
-    final byte[] encoded;
-
-    private Operation(FlatWriter writer) {
-        encoded = writer.finish();
+    static Operation read(ValueReader in) {
+        return new Operation(in.readBytes());
     }
 
     /**
-     * Reads one key.
+     * Reads a key or a range.
      *
-     * @param key the key
-     * @return the operation
+     * @param range the range
+     * @return the result
      */
-    public static Operation get(String key) {
-        return range(KeyRange.key(key));
+    public static Operation get(KeyRange range) {
+        return Handle.NONE.call("Operation.get", Operation::read, range);
     }
 
     /**
-     * Reads one key.
+     * Reads a key or a range.
      *
-     * @param key the key
-     * @return the operation
-     */
-    public static Operation get(byte[] key) {
-        return range(KeyRange.key(key));
-    }
-
-    /**
-     * Reads a range.
-     *
-     * @param range the keys
-     * @return the operation
-     */
-    public static Operation range(KeyRange range) {
-        return range(range, new RangeOptions());
-    }
-
-    /**
-     * Reads a range. The reads of one transaction may return 16 MiB.
-     *
-     * @param range the keys
+     * @param range the range
      * @param options the options
-     * @return the operation
+     * @return the result
      */
-    public static Operation range(KeyRange range, RangeOptions options) {
-        return new Operation(RangeOptions.write(begin(GET), range, options));
+    public static Operation get(KeyRange range, RangeOptions options) {
+        return Handle.NONE.call("Operation.get", Operation::read, range, options);
     }
 
     /**
-     * Creates or replaces a key, without a lease.
+     * Creates or replaces a key. With {@code lease}, the key is deleted when that ends.
      *
-     * @param key the key
-     * @param value the value
-     * @return the operation
+     * @param key text, stored as UTF-8
+     * @param value text, stored as UTF-8
+     * @return the result
      */
     public static Operation put(String key, String value) {
-        return put(key, value, 0);
+        return Handle.NONE.call("Operation.put", Operation::read, key, value);
     }
 
     /**
-     * Creates or replaces a key, without a lease.
+     * Creates or replaces a key. With {@code lease}, the key is deleted when that ends.
      *
-     * @param key the key
-     * @param value the value
-     * @return the operation
+     * @param key text, stored as UTF-8
+     * @param value bytes, which are copied
+     * @return the result
      */
     public static Operation put(String key, byte[] value) {
-        return put(key, value, 0);
+        return Handle.NONE.call("Operation.put", Operation::read, key, value);
     }
 
     /**
-     * Creates or replaces a key, without a lease.
+     * Creates or replaces a key. With {@code lease}, the key is deleted when that ends.
      *
-     * @param key the key
-     * @param value the value
-     * @return the operation
+     * @param key bytes, which are copied
+     * @param value bytes, which are copied
+     * @return the result
      */
     public static Operation put(byte[] key, byte[] value) {
-        return put(key, value, 0);
+        return Handle.NONE.call("Operation.put", Operation::read, key, value);
     }
 
     /**
-     * Creates or replaces a key that is deleted when a lease ends.
+     * Creates or replaces a key. With {@code lease}, the key is deleted when that ends.
      *
-     * @param key the key
-     * @param value the value
-     * @param leaseId {@link Lease#id} or {@link Lock#leaseId}; 0 for none
-     * @return the operation
+     * @param key text, stored as UTF-8
+     * @param value text, stored as UTF-8
+     * @param lease the id of a lease
+     * @return the result
      */
-    public static Operation put(String key, String value, long leaseId) {
-        return put(Bytes.of(key, "key"), Bytes.of(value, "value"), leaseId);
+    public static Operation put(String key, String value, long lease) {
+        return Handle.NONE.call("Operation.put", Operation::read, key, value, lease);
     }
 
     /**
-     * Creates or replaces a key that is deleted when a lease ends.
+     * Creates or replaces a key. With {@code lease}, the key is deleted when that ends.
      *
-     * @param key the key
-     * @param value the value
-     * @param leaseId {@link Lease#id} or {@link Lock#leaseId}; 0 for none
-     * @return the operation
+     * @param key text, stored as UTF-8
+     * @param value bytes, which are copied
+     * @param lease the id of a lease
+     * @return the result
      */
-    public static Operation put(String key, byte[] value, long leaseId) {
-        return put(Bytes.of(key, "key"), value, leaseId);
+    public static Operation put(String key, byte[] value, long lease) {
+        return Handle.NONE.call("Operation.put", Operation::read, key, value, lease);
     }
 
     /**
-     * Creates or replaces a key that is deleted when a lease ends.
+     * Creates or replaces a key. With {@code lease}, the key is deleted when that ends.
      *
-     * @param key the key
-     * @param value the value
-     * @param leaseId {@link Lease#id} or {@link Lock#leaseId}; 0 for none
-     * @return the operation
+     * @param key bytes, which are copied
+     * @param value bytes, which are copied
+     * @param lease the id of a lease
+     * @return the result
      */
-    public static Operation put(byte[] key, byte[] value, long leaseId) {
-        return new Operation(
-                begin(PUT)
-                        .writeBytes(LibraftException.required(key, "key"))
-                        .writeBytes(LibraftException.required(value, "value"))
-                        .writeUnsigned(leaseId, "leaseId"));
+    public static Operation put(byte[] key, byte[] value, long lease) {
+        return Handle.NONE.call("Operation.put", Operation::read, key, value, lease);
     }
 
     /**
-     * Deletes one key.
+     * Deletes a key or a range.
      *
-     * @param key the key
-     * @return the operation
+     * @param range the range
+     * @return the result
      */
-    public static Operation delete(String key) {
-        return deleteRange(KeyRange.key(key));
+    public static Operation delete(KeyRange range) {
+        return Handle.NONE.call("Operation.delete", Operation::read, range);
     }
 
     /**
-     * Deletes one key.
+     * Adds {@code amount}, by default 1, to the integer in a key.
      *
-     * @param key the key
-     * @return the operation
+     * @param key text, stored as UTF-8
+     * @return the result
      */
-    public static Operation delete(byte[] key) {
-        return deleteRange(KeyRange.key(key));
+    public static Operation increment(String key) {
+        return Handle.NONE.call("Operation.increment", Operation::read, key);
     }
 
     /**
-     * Deletes a range.
+     * Adds {@code amount}, by default 1, to the integer in a key.
      *
-     * @param range the keys
-     * @return the operation
+     * @param key bytes, which are copied
+     * @return the result
      */
-    public static Operation deleteRange(KeyRange range) {
-        return new Operation(KeyRange.write(begin(DELETE), range));
+    public static Operation increment(byte[] key) {
+        return Handle.NONE.call("Operation.increment", Operation::read, key);
     }
 
     /**
-     * Adds to a value that is a signed 64-bit integer in decimal text. A key that does not exist
-     * counts as 0. The key keeps its lease.
+     * Adds {@code amount}, by default 1, to the integer in a key.
      *
-     * @param key the key
-     * @param amount what to add; may be negative
-     * @return the operation
+     * @param key text, stored as UTF-8
+     * @param amount the amount
+     * @return the result
      */
     public static Operation increment(String key, long amount) {
-        return increment(Bytes.of(key, "key"), amount);
+        return Handle.NONE.call("Operation.increment", Operation::read, key, amount);
     }
 
     /**
-     * Like {@link #increment(String, long)}, for bytes.
+     * Adds {@code amount}, by default 1, to the integer in a key.
      *
-     * @param key the key
-     * @param amount what to add; may be negative
-     * @return the operation
+     * @param key bytes, which are copied
+     * @param amount the amount
+     * @return the result
      */
     public static Operation increment(byte[] key, long amount) {
-        LibraftException.required(key, "key");
-        return new Operation(begin(INCREMENT).writeBytes(key).writeLong(amount));
-    }
-
-    private static FlatWriter begin(byte kind) {
-        return new FlatWriter(64).writeByte(kind);
+        return Handle.NONE.call("Operation.increment", Operation::read, key, amount);
     }
 }

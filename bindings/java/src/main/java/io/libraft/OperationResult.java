@@ -1,28 +1,34 @@
+// Generated from Rust by `make generate`. Do not edit: see docs/interface.md.
+
 package io.libraft;
 
-/** The result of the {@link Operation} of the same name. */
+/** The result of the operation of the same name. */
 public sealed interface OperationResult {
     /**
-     * The result of a read.
+     * A range was read.
      *
-     * @param page the items
+     * @param page The items.
      */
-    record Get(Page page) implements OperationResult {}
+    record Get(Page page)
+            implements OperationResult {}
 
     /** The key was put. */
-    record Put() implements OperationResult {}
+    record Put()
+            implements OperationResult {}
 
     /**
-     * The result of a deletion.
+     * A range was deleted.
      *
-     * @param count how many keys were deleted
+     * @param count How many keys were deleted.
      */
-    record Delete(long count) implements OperationResult {}
+    record Delete(long count)
+            implements OperationResult {}
 
     /**
-     * The result of an increment.
+     * An integer was changed.
      *
-     * @param value the new value
+     * @param value The new value.
      */
-    record Increment(long value) implements OperationResult {}
+    record Increment(long value)
+            implements OperationResult {}
 }

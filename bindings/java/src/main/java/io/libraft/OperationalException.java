@@ -1,14 +1,14 @@
-// Generated from core/src/types/error.rs by `make generate`: edit that file.
+// Generated from Rust by `make generate`. Do not edit: see docs/interface.md.
 
 package io.libraft;
 
 /**
- * A disk, a data directory, a storage or the network needs an operator. The message says what to
- * do, and {@code outcome} whether the call may have taken effect. Codes: {@link ErrorCode#IO},
- * {@link ErrorCode#CORRUPTED}, {@link ErrorCode#DIRECTORY_IN_USE}, {@link
- * ErrorCode#WRONG_IDENTITY}, {@link ErrorCode#NEWER_FORMAT}, {@link ErrorCode#PERMISSION_DENIED},
- * {@link ErrorCode#STORAGE_FAILED}, {@link ErrorCode#ADDRESS_IN_USE}, {@link
- * ErrorCode#HANDSHAKE_REFUSED}.
+ * A disk, a data directory, a storage or the network needs an operator. The message says
+ * what to do, and {@code outcome} whether the call may have taken effect. Codes: {@link
+ * ErrorCode#IO}, {@link ErrorCode#CORRUPTED}, {@link ErrorCode#DIRECTORY_IN_USE}, {@link
+ * ErrorCode#WRONG_IDENTITY}, {@link ErrorCode#NEWER_FORMAT}, {@link
+ * ErrorCode#PERMISSION_DENIED}, {@link ErrorCode#STORAGE_FAILED}, {@link
+ * ErrorCode#ADDRESS_IN_USE}, {@link ErrorCode#HANDSHAKE_REFUSED}.
  */
 public final class OperationalException extends LibraftException {
     private static final long serialVersionUID = 1L;

@@ -1,21 +1,29 @@
-// Generated from core/src/types/error.rs by `make generate`: edit that file.
+// Generated from Rust by `make generate`. Do not edit: see docs/interface.md.
 
 package io.libraft;
 
 /** Whether a call had an effect. */
 public enum Outcome {
     /** The call had no effect, and never will have one. It is safe to retry. */
-    REJECTED,
+    REJECTED(1),
     /**
-     * The call may have taken effect, or may still do so. Check the state machine before you retry.
+     * The call may have taken effect, or may still do so. Check the state machine before you
+     * retry.
      */
-    UNKNOWN;
+    UNKNOWN(2);
 
-    static Outcome of(int number) {
-        return switch (number) {
-            case 1 -> REJECTED;
-            case 2 -> UNKNOWN;
-            default -> throw new AssertionError("there is no Outcome " + number);
-        };
+    private final int number;
+
+    Outcome(int number) {
+        this.number = number;
+    }
+
+    /**
+     * The same in every language.
+     *
+     * @return its number
+     */
+    public int number() {
+        return number;
     }
 }

@@ -1,11 +1,11 @@
-// Generated from core/src/types/error.rs by `make generate`: edit that file.
+// Generated from Rust by `make generate`. Do not edit: see docs/interface.md.
 
 package io.libraft;
 
 /**
- * The call may have taken effect, or may still do so. Check the state before you repeat it, unless
- * it is idempotent. Codes: {@link ErrorCode#OUTCOME_LOST}, or that of another cause, such as {@link
- * ErrorCode#TIMEOUT}.
+ * The call may have taken effect, or may still do so. Check the state before you repeat it,
+ * unless it is idempotent. Codes: {@link ErrorCode#OUTCOME_LOST}, or that of another cause,
+ * such as {@link ErrorCode#TIMEOUT}.
  */
 public final class OutcomeUnknownException extends LibraftException {
     private static final long serialVersionUID = 1L;

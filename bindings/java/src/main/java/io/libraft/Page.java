@@ -1,21 +1,21 @@
+// Generated from Rust by `make generate`. Do not edit: see docs/interface.md.
+
 package io.libraft;
 
 import java.util.List;
 
 /**
- * The result of a read of a range.
+ * The result of reading a range.
  *
- * @param items in ascending order of their keys, compared as unsigned bytes
- * @param count how many keys the range has, regardless of the limit
- * @param more whether the limit has cut off further items: see {@link KeyRange#after}
- * @param revision the revision of the store when the read began. Unless the read named another, the
- *     items are those of this revision, and a watch after it misses no change. To read further
- *     pages, give each query the revision of the first page.
+ * @param items In ascending order of their keys, compared as bytes.
+ * @param count How many keys the range has, regardless of the limit.
+ * @param more Whether the limit has cut off further items.
+ * @param revision The revision of the store when the read began. Unless the query named
+ *     another, the items are those of this revision, and a watch after it misses no change.
  */
 public record Page(List<Item> items, long count, boolean more, long revision) {
-
-    static Page read(FlatReader reader) {
-        List<Item> items = reader.readList(Item::read);
-        return new Page(items, reader.readLong(), reader.readBoolean(), reader.readLong());
+    static Page read(ValueReader in) {
+        in.readRecord();
+        return new Page(in.readList(Item::read), in.readLong(), in.readBoolean(), in.readLong());
     }
 }

@@ -1,68 +1,54 @@
+// Generated from Rust by `make generate`. Do not edit: see docs/interface.md.
+
 package io.libraft;
 
-/**
- * How to read a range. By default the read is linearizable, and returns every item with its value.
- */
-public final class RangeOptions {
-    private long revision;
-    private long limit;
-    private boolean keysOnly;
-    private boolean local;
-
-    /** Takes the defaults. */
+/** The options of a read. */
+public final class RangeOptions extends Options {
+    /** Begins with the defaults. */
     public RangeOptions() {}
 
     /**
-     * Reads the keys as they were at a revision.
+     * Reads the keys as they were at this revision. 0 means the current one.
      *
-     * @param revision By default 0, which means the current one.
+     * @param revision the value
      * @return this
      */
     public RangeOptions revision(long revision) {
-        this.revision = LibraftException.notNegative(revision, "revision");
+        set("revision", revision);
         return this;
     }
 
     /**
-     * Returns at most this many items.
+     * Returns at most this many items. 0 means no limit.
      *
-     * @param limit By default 0, which means no limit.
+     * @param limit the value
      * @return this
      */
     public RangeOptions limit(long limit) {
-        this.limit = LibraftException.notNegative(limit, "limit");
+        set("limit", limit);
         return this;
     }
 
     /**
      * Omits the values.
      *
-     * @param keysOnly By default false.
+     * @param keysOnly the value
      * @return this
      */
     public RangeOptions keysOnly(boolean keysOnly) {
-        this.keysOnly = keysOnly;
+        set("keysOnly", keysOnly);
         return this;
     }
 
     /**
-     * Reads what this member has applied, without asking the leader. The result may be stale, and
-     * after a restart older than an earlier one. A transaction ignores it.
+     * Reads what this member has applied, without asking the leader. The result may be stale,
+     * and after a restart older than an earlier one. Ignored within a transaction.
      *
-     * @param local By default false.
+     * @param local the value
      * @return this
      */
     public RangeOptions local(boolean local) {
-        this.local = local;
+        set("local", local);
         return this;
-    }
-
-    static FlatWriter write(FlatWriter writer, KeyRange range, RangeOptions options) {
-        LibraftException.required(options, "options");
-        return KeyRange.write(writer, range)
-                .writeLong(options.revision)
-                .writeLong(options.limit)
-                .writeBoolean(options.keysOnly)
-                .writeBoolean(options.local);
     }
 }

@@ -3,11 +3,17 @@ package io.libraft;
 /** The operator of a {@link Compare}. The key's field is the left operand. */
 public enum Relation {
     /** The field equals the operand. */
-    EQUAL,
+    EQUAL("=="),
     /** The field differs from the operand. */
-    NOT_EQUAL,
+    NOT_EQUAL("!="),
     /** The field is less than the operand. Values are compared as unsigned bytes. */
-    LESS,
+    LESS("<"),
     /** The field is greater than the operand. */
-    GREATER
+    GREATER(">");
+
+    final String symbol;
+
+    Relation(String symbol) {
+        this.symbol = symbol;
+    }
 }

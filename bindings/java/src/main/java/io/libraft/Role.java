@@ -1,34 +1,36 @@
-// Generated from core/src/types/status.rs by `make generate`: edit that file.
+// Generated from Rust by `make generate`. Do not edit: see docs/interface.md.
 
 package io.libraft;
 
 /** The role of a replica in its group. */
 public enum Role {
     /** The group is forming or starting, or this node waits to be added. */
-    FORMING,
+    FORMING(0),
     /** Follows a leader. */
-    FOLLOWER,
+    FOLLOWER(1),
     /** Asks the other voters whether they would vote for it. */
-    PRE_CANDIDATE,
+    PRE_CANDIDATE(2),
     /** Asks the other voters for their votes. */
-    CANDIDATE,
+    CANDIDATE(3),
     /** Leads the group. */
-    LEADER,
+    LEADER(4),
     /** Receives all entries but does not vote. */
-    LEARNER,
+    LEARNER(5),
     /** Stopped: by the program, by a failure, or because it was removed from the group. */
-    STOPPED;
+    STOPPED(6);
 
-    static Role of(int number) {
-        return switch (number) {
-            case 0 -> FORMING;
-            case 1 -> FOLLOWER;
-            case 2 -> PRE_CANDIDATE;
-            case 3 -> CANDIDATE;
-            case 4 -> LEADER;
-            case 5 -> LEARNER;
-            case 6 -> STOPPED;
-            default -> throw new AssertionError("there is no Role " + number);
-        };
+    private final int number;
+
+    Role(int number) {
+        this.number = number;
+    }
+
+    /**
+     * The same in every language.
+     *
+     * @return its number
+     */
+    public int number() {
+        return number;
     }
 }

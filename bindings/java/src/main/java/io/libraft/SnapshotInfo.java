@@ -10,7 +10,7 @@ package io.libraft;
  */
 public record SnapshotInfo(long index, long term, long bytes) {
 
-    static SnapshotInfo read(FlatReader reader) {
-        return new SnapshotInfo(reader.readLong(), reader.readLong(), reader.readLong());
+    static SnapshotInfo read(ValueReader in) {
+        return new SnapshotInfo(in.readLong(), in.readLong(), in.readLong());
     }
 }

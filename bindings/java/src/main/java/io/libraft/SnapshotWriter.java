@@ -2,11 +2,14 @@ package io.libraft;
 
 import java.io.IOException;
 import java.io.OutputStream;
+import java.nio.ByteBuffer;
 import java.nio.file.Path;
+import java.util.Arrays;
 import java.util.Objects;
 
 /**
- * The stream to which {@code saveSnapshot} writes, until it has answered. It is buffered.
+ * The stream to which {@code saveSnapshot} writes, until it has answered. It is buffered, and
+ * for one thread at a time.
  *
  * <p>A state that is in files can be written as a whole:
  *
@@ -17,37 +20,41 @@ import java.util.Objects;
  * }</pre>
  */
 public final class SnapshotWriter extends OutputStream {
-    private static final int BUFFER_BYTES = 32_768;
+    private final SnapshotStream stream;
+    private final ByteBuffer buffer = ByteBuffer.allocate(SnapshotStream.BUFFER_BYTES);
 
-    private final byte[] buffer = new byte[BUFFER_BYTES];
-    private int buffered;
-
-    /** 0 once the callback has answered. */
-    private long pointer;
-
-    SnapshotWriter(long pointer) {
-        this.pointer = pointer;
+    SnapshotWriter(long request) {
+        stream = new SnapshotStream(request);
     }
 
     @Override
     public void write(int value) throws IOException {
-        while (!tryBuffer((byte) value)) {
+        if (!buffer.hasRemaining()) {
             flush();
         }
+        buffer.put((byte) value);
     }
 
     @Override
     public void write(byte[] bytes, int start, int length) throws IOException {
         Objects.checkFromIndexSize(start, length, bytes.length);
-        if (!tryBuffer(bytes, start, length)) {
-            Blocking.run(() -> flushAndWrite(bytes, start, length));
+        for (int done = 0; done < length; ) {
+            if (!buffer.hasRemaining()) {
+                flush();
+            }
+            int count = Math.min(length - done, buffer.remaining());
+            buffer.put(bytes, start + done, count);
+            done += count;
         }
     }
 
     /** Passes the buffered bytes to the library. They may reach the disk only later. */
     @Override
     public void flush() throws IOException {
-        Blocking.run(this::flushBuffer);
+        byte[] all = buffer.array();
+        byte[] bytes = buffer.hasRemaining() ? Arrays.copyOf(all, buffer.position()) : all;
+        stream.call("Snapshot.write", bytes);
+        buffer.clear();
     }
 
     /**
@@ -58,9 +65,8 @@ public final class SnapshotWriter extends OutputStream {
      * @return whether the state is only compared
      * @throws IOException if {@code saveSnapshot} was answered already
      */
-    public synchronized boolean isComparison() throws IOException {
-        check();
-        return isComparison(pointer) != 0;
+    public boolean isComparison() throws IOException {
+        return stream.call("Snapshot.is_comparison").readBoolean();
     }
 
     /**
@@ -70,8 +76,8 @@ public final class SnapshotWriter extends OutputStream {
      *
      * @return whether the snapshot was cancelled; true once {@code saveSnapshot} was answered
      */
-    public synchronized boolean isCancelled() {
-        return pointer == 0 || isCancelled(pointer) != 0;
+    public boolean isCancelled() {
+        return stream.isCancelled();
     }
 
     /**
@@ -84,78 +90,7 @@ public final class SnapshotWriter extends OutputStream {
      *     such as a symbolic link; or if the snapshot cannot be written
      */
     public void writeFolder(Path folder) throws IOException {
-        byte[] path = FlatWriter.path(folder, "folder");
-        Blocking.run(() -> flushAndWriteFolder(path));
+        flush();
+        stream.call("Snapshot.write_folder", folder);
     }
-
-    /** Called when the callback has ended: the snapshot is complete. */
-    void finish() throws IOException {
-        try {
-            flush();
-        } finally {
-            revoke();
-        }
-    }
-
-    /** Ends the use of the snapshot. */
-    synchronized void revoke() {
-        pointer = 0;
-    }
-
-    private synchronized boolean tryBuffer(byte value) {
-        if (buffered == BUFFER_BYTES) {
-            return false;
-        }
-        buffer[buffered++] = value;
-        return true;
-    }
-
-    private synchronized boolean tryBuffer(byte[] bytes, int start, int length) {
-        if (length >= BUFFER_BYTES || length > BUFFER_BYTES - buffered) {
-            return false;
-        }
-        System.arraycopy(bytes, start, buffer, buffered, length);
-        buffered += length;
-        return true;
-    }
-
-    private synchronized void flushBuffer() throws IOException {
-        check();
-        int length = buffered;
-        buffered = 0;
-        if (length > 0) {
-            write(pointer, buffer, 0, length);
-        }
-    }
-
-    private synchronized void flushAndWrite(byte[] bytes, int start, int length)
-            throws IOException {
-        flushBuffer();
-        if (!tryBuffer(bytes, start, length)) {
-            check(); // A storage that was called meanwhile may have answered.
-            write(pointer, bytes, start, length);
-        }
-    }
-
-    private synchronized void flushAndWriteFolder(byte[] path) throws IOException {
-        flushBuffer();
-        check();
-        writeFolder(pointer, path);
-    }
-
-    private void check() throws IOException {
-        if (pointer == 0) {
-            throw new IOException(
-                    "saveSnapshot has already been answered: write everything before answering");
-        }
-    }
-
-    private static native void write(long pointer, byte[] bytes, int start, int length)
-            throws IOException;
-
-    private static native int isComparison(long pointer) throws IOException;
-
-    private static native int isCancelled(long pointer);
-
-    private static native void writeFolder(long pointer, byte[] path) throws IOException;
 }

@@ -24,7 +24,8 @@ import java.util.concurrent.CompletionStage;
  * because continuing would make the replicas diverge. Only a failed save does not stop the group:
  * it fails that snapshot. Calls and the status then report the failure, and so does
  * {@link Node#close} if no call has. The exception is the cause of the reported error, and its
- * stack trace is in the message.
+ * stack trace is in the message. A stage that fails is an asynchronous failure, which bars the id
+ * of an on-disk state machine until the process ends: see {@code docs/calls.md}.
  */
 public interface StateMachine {
 
@@ -86,7 +87,8 @@ public interface StateMachine {
     void restoreSnapshot(InputStream in) throws Exception;
 
     /**
-     * Replaces the state, and answers now or later.
+     * Replaces the state, and answers now or later. If you override this, the snapshot is verified
+     * first, and a failure is not repeated.
      *
      * @param in where to read, until the answer
      * @return completes when the state is replaced
@@ -112,7 +114,7 @@ public interface StateMachine {
      * Called once, after the last other callback, when the group was stopped or its node closed.
      *
      * <p>The stage of {@code applyAsync} or a sibling may still be incomplete. Complete it all the
-     * same, even exceptionally, once it no longer changes the state. Until then the group cannot be
+     * same, once it no longer changes the state. Until then the group cannot be
      * deleted or forgotten. If the state is on disk, it is not opened again either, and no other
      * process can open the node's directory.
      *

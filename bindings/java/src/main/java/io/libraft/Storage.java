@@ -14,8 +14,7 @@ import java.util.Optional;
  *
  * <p><b>Threads.</b> Every method may be called from several threads at once, and may block. A node
  * waits for a call for 30 s, and for {@code list} for 10 minutes. After that it ignores the result.
- * The callers are threads of the library, and those that call {@link Backup#find} and {@link
- * Backup#remove}.
+ * The callers are threads of the library.
  *
  * <p><b>Exceptions.</b> If a method throws, the snapshot that needed it fails, with the stack trace
  * in the message, and the library tries again later. Throw the result of {@link #noSpace} if there
@@ -78,7 +77,7 @@ public interface Storage {
      * @return true if the result will be ignored; false on a thread without such a call
      */
     static boolean isCallCancelled() {
-        return NativeNode.isStorageCallCancelled() != 0;
+        return Native.call("Storage.is_call_cancelled").readBoolean();
     }
 
     /**

@@ -1,118 +1,67 @@
 package io.libraft;
 
-import java.nio.charset.StandardCharsets;
-import java.util.List;
-import java.util.Optional;
+import java.util.Set;
 import java.util.TreeSet;
 
-/** Calls a storage of the program for the native half: see {@code storage.rs}. */
-final class StorageBridge {
-    // The calls, as in `storage.rs`.
-    static final int PUT = 1;
-    static final int GET = 2;
-    static final int REMOVE = 3;
-    static final int LIST = 4;
-    static final int SYNC = 5;
+/**
+ * Calls a storage of the program for the native half: see {@code storage.rs}.
+ *
+ * <p>That refers to it weakly. A closed node still has its options, which would otherwise keep the
+ * class loader in memory. So whoever passes on the handle keeps this object reachable.
+ */
+final class StorageBridge extends Callback {
+    private static final int PUT = 1;
+    private static final int GET = 2;
+    private static final int REMOVE = 3;
+    private static final int LIST = 4;
+    private static final int SYNC = 5;
 
-    private static final int OBJECT_BYTES_MAX = 16 << 20;
-
+    final Handle handle;
     private final Storage storage;
-
-    /** {@link MachineBridge} says what this is for. */
-    private final ClassLoader contextClassLoader = Thread.currentThread().getContextClassLoader();
 
     StorageBridge(Storage storage) {
         this.storage = storage;
+        handle =
+                storage instanceof DirectoryStorage directory
+                        ? directory.handle
+                        : Native.call("Storage.create", register(true)).readHandle();
     }
 
-    /** Bridges an archive for one call. */
-    static StorageBridge of(Storage archive) {
-        return new StorageBridge(LibraftException.required(archive, "archive"));
+    @Override
+    byte[] serve(int kind, long request, byte[] input) throws Exception {
+        ValueReader in = reader(input);
+        Object result = null;
+        switch (kind) {
+            case PUT -> storage.put(in.readString(), in.readBytes());
+            case GET -> result = storage.get(in.readString()).orElse(null);
+            case REMOVE -> storage.remove(in.readString());
+            case LIST -> result = list(in.readString());
+            case SYNC -> storage.sync();
+            default -> throw new AssertionError("there is no call " + kind);
+        }
+        return encode(result);
     }
 
-    /** The native object of a ready-made storage, or 0 if the native half must call Java. */
-    private long pointer() {
-        return storage instanceof DirectoryStorage directory ? directory.pointer() : 0;
+    /** An error of the library, such as {@link Storage#noSpace}, keeps its code. */
+    @Override
+    byte[] failed(Throwable error) {
+        ValueWriter out = new ValueWriter(null);
+        if (error instanceof LibraftException own) {
+            return out.writeFailure(own.code(), own.message()).finish();
+        }
+        String message = "the storage failed: " + Callbacks.traceOf(error);
+        return out.writeFailure(ErrorCode.IO, message).finish();
     }
 
-    /** Called by the native half. Returns null on success without data. */
-    private byte[] call(int what, byte[] name, byte[] content) {
-        ClassLoader before = CallbackThread.enter(contextClassLoader);
-        try {
-            return callStorage(what, new String(name, StandardCharsets.UTF_8), content);
-        } finally {
-            CallbackThread.leave(before);
-        }
-    }
-
-    private byte[] callStorage(int what, String name, byte[] content) {
-        try {
-            switch (what) {
-                case PUT -> storage.put(name, content);
-                case GET -> {
-                    return found(name, storage.get(name));
-                }
-                case REMOVE -> storage.remove(name);
-                case LIST -> {
-                    return names(name, storage.list(name));
-                }
-                case SYNC -> storage.sync();
-                default -> throw new AssertionError("there is no call " + what);
-            }
-            return null;
-        } catch (LibraftException error) {
-            // The error comes from a libraft storage that the program's storage wraps, so pass it
-            // on unchanged.
-            return failed(error.code(), error.message());
-        } catch (Throwable error) {
-            String call =
-                    switch (what) {
-                        case PUT -> "put " + name + " into";
-                        case GET -> "get " + name + " from";
-                        case REMOVE -> "remove " + name + " from";
-                        case LIST -> "list " + name + " in";
-                        default -> "sync";
-                    };
-            String trace = StackTrace.of(error);
-            return failed(ErrorCode.IO, "cannot " + call + " the storage: " + trace);
-        }
-    }
-
-    private static byte[] found(String name, Optional<byte[]> content) {
-        if (content == null) {
-            throw new NullPointerException("get returned null, not an Optional");
-        }
-        if (content.isEmpty()) {
-            return null;
-        }
-        int length = content.get().length;
-        if (length > OBJECT_BYTES_MAX) {
-            throw LibraftException.rejected(
-                    ErrorCode.CORRUPTED,
-                    name + " in the storage is damaged: it has " + length + " bytes");
-        }
-        return new FlatWriter(1 + length).writeByte(0).writeRaw(content.get()).finish();
-    }
-
-    /** The native half wants the names in ascending order, each once. */
-    private static byte[] names(String prefix, List<String> names) {
-        if (names == null) {
-            throw new NullPointerException("list returned null, not a list");
-        }
-        FlatWriter writer = new FlatWriter(256).writeByte(0);
-        for (String name : new TreeSet<>(names)) {
+    /** In ascending order, each once. */
+    private Set<String> list(String prefix) throws Exception {
+        Set<String> names = new TreeSet<>(storage.list(prefix));
+        for (String name : names) {
             if (!name.startsWith(prefix)) {
                 throw new IllegalStateException(
                         "list returned " + name + ", which does not begin with " + prefix);
             }
-            writer.writeText(name, "name");
         }
-        return writer.finish();
-    }
-
-    private static byte[] failed(ErrorCode code, String message) {
-        byte[] text = message.getBytes(StandardCharsets.UTF_8);
-        FlatWriter writer = new FlatWriter(9 + text.length).writeByte(1).writeInt(code.number());
-        return writer.writeBytes(text).finish();
+        return names;
     }
 }

@@ -1,19 +1,22 @@
+// Generated from Rust by `make generate`. Do not edit: see docs/interface.md.
+
 package io.libraft;
 
 /**
  * The status of a store, as one member has applied it.
  *
- * @param revision the current revision
- * @param compactedRevision the oldest revision that can be read; 0 if nothing was compacted
- * @param appliedIndex the index of the last entry that the store has applied
- * @param keys how many keys exist
- * @param usedBytes what the keys, their history and the leases count toward the quota
- * @param historyBytes the part of {@code usedBytes} that a compaction would free
- * @param leases how many leases exist, including those of locks
- * @param watchers how many watchers are waiting for a change on this member
- * @param idempotencyKeys how many idempotency keys are kept
- * @param idempotencyBytes what they count toward {@link Limits#idempotencyBytesMax}
- * @param limits the limits in force
+ * @param revision The current revision.
+ * @param compactedRevision The oldest revision that can be read; 0 if nothing was
+ *     compacted.
+ * @param appliedIndex The index of the last entry that the store has applied.
+ * @param keys How many keys exist.
+ * @param usedBytes What the keys, their history and the leases count toward the quota.
+ * @param historyBytes The part of {@code usedBytes} that a compaction would free.
+ * @param leases How many leases exist, including those of locks.
+ * @param watchers How many watchers are waiting for a change on this member.
+ * @param idempotencyKeys How many idempotency keys are kept.
+ * @param idempotencyBytes What they count toward {@code idempotencyBytesMax}.
+ * @param limits The limits in force.
  */
 public record StoreStatus(
         long revision,
@@ -27,19 +30,19 @@ public record StoreStatus(
         long idempotencyKeys,
         long idempotencyBytes,
         Limits limits) {
-
-    static StoreStatus read(FlatReader reader) {
+    static StoreStatus read(ValueReader in) {
+        in.readRecord();
         return new StoreStatus(
-                reader.readLong(),
-                reader.readLong(),
-                reader.readLong(),
-                reader.readLong(),
-                reader.readLong(),
-                reader.readLong(),
-                reader.readLong(),
-                reader.readLong(),
-                reader.readLong(),
-                reader.readLong(),
-                Limits.read(reader));
+                in.readLong(),
+                in.readLong(),
+                in.readLong(),
+                in.readLong(),
+                in.readLong(),
+                in.readLong(),
+                in.readLong(),
+                in.readLong(),
+                in.readLong(),
+                in.readLong(),
+                Limits.read(in));
     }
 }

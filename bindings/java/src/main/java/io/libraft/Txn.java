@@ -1,108 +1,67 @@
+// Generated from Rust by `make generate`. Do not edit: see docs/interface.md.
+
 package io.libraft;
 
-import java.util.ArrayList;
-import java.util.Arrays;
-import java.util.List;
-
-/**
- * An atomic "if, then, else" for {@link Store#txn}. All of its changes get the same revision. If
- * one operation fails, the transaction changes nothing.
- *
- * <pre>{@code
- * Txn charge = new Txn()
- *         .when(Compare.absent("orders/17"))
- *         .then(Operation.put("orders/17", "paid"), Operation.increment("balances/ada", -30))
- *         .idempotencyKey("request-8c1f");
- * }</pre>
- *
- * <p>It may have 128 comparisons, 128 operations in each branch, and 4 MiB in all. It is a builder
- * for one thread, and may be executed repeatedly.
- */
-public final class Txn {
-    private final List<Compare> compares = new ArrayList<>();
-    private final List<Operation> then = new ArrayList<>();
-    private final List<Operation> otherwise = new ArrayList<>();
-    private byte[] idempotencyKey;
-
-    /** A transaction that succeeds and does nothing. */
+/** An atomic "if, then, else". Each list has at most 128 items. */
+public final class Txn extends Options {
+    /** Begins with the defaults. */
     public Txn() {}
 
     /**
-     * Adds comparisons. The transaction succeeds if all of them hold.
+     * The transaction succeeds if all of these hold.
      *
-     * @param compares the comparisons
+     * @param compares added to those of earlier calls
      * @return this
      */
-    public Txn when(Compare... compares) {
-        this.compares.addAll(checked(compares, "compares"));
+    public Txn compares(Compare... compares) {
+        add("compares", compares);
         return this;
     }
 
     /**
-     * Adds operations for the case that the transaction succeeds. Later operations see the effects
-     * of earlier ones. No key may be written twice.
+     * Executed in order if it succeeds. Later operations see the effects of earlier ones. No
+     * key may be written twice.
      *
-     * @param operations executed in order
+     * @param then added to those of earlier calls
      * @return this
      */
-    public Txn then(Operation... operations) {
-        then.addAll(checked(operations, "operations"));
+    public Txn then(Operation... then) {
+        add("then", then);
         return this;
     }
 
     /**
-     * Adds operations for the case that a comparison does not hold.
+     * Executed instead if it does not succeed.
      *
-     * @param operations executed in order
+     * @param otherwise added to those of earlier calls
      * @return this
      */
-    public Txn otherwise(Operation... operations) {
-        otherwise.addAll(checked(operations, "operations"));
+    public Txn otherwise(Operation... otherwise) {
+        add("otherwise", otherwise);
         return this;
     }
 
     /**
-     * Applies the transaction at most once. Within {@link Limits#idempotencyWindow}, a repetition
-     * through any member returns the first result, and another transaction with the same key fails
-     * with {@link ErrorCode#IDEMPOTENCY_CONFLICT}. The store then retries by itself when the
-     * outcome is unknown. A transaction that is rejected does not use up its key.
+     * With a key, the transaction is applied at most once: a repetition returns the first
+     * result.
      *
-     * @param key identifies the request
+     * @param idempotencyKey the value
      * @return this
      */
-    public Txn idempotencyKey(String key) {
-        return idempotencyKey(Bytes.of(key, "idempotencyKey"));
-    }
-
-    /**
-     * Like {@link #idempotencyKey(String)}, for bytes.
-     *
-     * @param key identifies the request
-     * @return this
-     */
-    public Txn idempotencyKey(byte[] key) {
-        idempotencyKey = Bytes.copy(key, "idempotencyKey");
+    public Txn idempotencyKey(String idempotencyKey) {
+        set("idempotencyKey", idempotencyKey);
         return this;
     }
 
-    void write(FlatWriter writer) {
-        writer.writeInt(compares.size());
-        compares.forEach(compare -> writer.writeRaw(compare.encoded));
-        for (List<Operation> branch : List.of(then, otherwise)) {
-            writer.writeInt(branch.size());
-            branch.forEach(operation -> writer.writeRaw(operation.encoded));
-        }
-        writer.writeBoolean(idempotencyKey != null);
-        if (idempotencyKey != null) {
-            writer.writeBytes(idempotencyKey);
-        }
-    }
-
-    private static <T> List<T> checked(T[] values, String name) {
-        List<T> list = Arrays.asList(LibraftException.required(values, name));
-        if (list.contains(null)) {
-            throw LibraftException.invalid("one of `" + name + "` is null");
-        }
-        return list;
+    /**
+     * With a key, the transaction is applied at most once: a repetition returns the first
+     * result.
+     *
+     * @param idempotencyKey the value
+     * @return this
+     */
+    public Txn idempotencyKey(byte[] idempotencyKey) {
+        set("idempotencyKey", idempotencyKey);
+        return this;
     }
 }

@@ -5,8 +5,6 @@ import static org.junit.jupiter.api.Assertions.assertNotNull;
 import static org.junit.jupiter.api.Assertions.assertSame;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import org.junit.jupiter.api.Test;
-
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
@@ -18,6 +16,7 @@ import java.util.logging.Handler;
 import java.util.logging.Level;
 import java.util.logging.LogRecord;
 import java.util.logging.Logger;
+import org.junit.jupiter.api.Test;
 
 class LogTest {
     /** Two applications are members of one group, and one logger has handlers for both. */
@@ -113,7 +112,7 @@ class LogTest {
                                 .initialMember(1, one.status().address())
                                 .initialMember(2, two.status().address());
                 one.startGroup(options, new Ledger());
-                two.startGroup(options, new Ledger()).waitReady(OneNode.TIMEOUT);
+                two.startGroup(options, new Ledger()).withTimeout(OneNode.TIMEOUT).waitReady().join();
                 LogRecord record = next(records, Level.INFO);
                 assertTrue(record.getMessage().startsWith("libraft::"), record.getMessage());
                 logger.setLevel(Level.FINER);

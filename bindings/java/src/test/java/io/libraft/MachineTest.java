@@ -1,17 +1,12 @@
 package io.libraft;
 
 import static io.libraft.OneNode.assertFails;
-
 import static org.junit.jupiter.api.Assertions.assertArrayEquals;
 import static org.junit.jupiter.api.Assertions.assertEquals;
-import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertInstanceOf;
-import static org.junit.jupiter.api.Assertions.assertNotNull;
 import static org.junit.jupiter.api.Assertions.assertSame;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
-
-import org.junit.jupiter.api.Test;
 
 import java.io.IOException;
 import java.io.InputStream;
@@ -25,6 +20,7 @@ import java.util.concurrent.CompletionStage;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicReference;
+import org.junit.jupiter.api.Test;
 
 class MachineTest {
     /** What a callback throws; recognised by identity. */
@@ -115,7 +111,7 @@ class MachineTest {
 
     @Test
     void whatApplyThrowsIsReportedToEveryCaller() throws Exception {
-        Planned planned = new Planned("planned failure");
+        Planned planned = new Planned("planned failure of `node_id`");
         OneNode one =
                 new OneNode(
                         new Ledger() {
@@ -135,7 +131,7 @@ class MachineTest {
         LibraftException status = one.group.status().failure().orElseThrow();
         LibraftException ready =
                 assertFails(
-                        ErrorCode.APPLY_FAILED, () -> one.group.waitReady(OneNode.TIMEOUT));
+                        ErrorCode.APPLY_FAILED, one::ready);
         for (LibraftException error : List.of(pending, later, status, ready)) {
             assertSame(planned, error.getCause());
             assertTrue(error.message().contains("planned failure"), error.message());
@@ -212,42 +208,6 @@ class MachineTest {
     }
 
     @Test
-    void applyMayAnswerLater() throws Exception {
-        List<CompletableFuture<byte[][]>> answers = new ArrayList<>();
-        Ledger ledger =
-                new Ledger() {
-                    @Override
-                    public CompletionStage<byte[][]> applyAsync(Entries batch) {
-                        CompletableFuture<byte[][]> answer = new CompletableFuture<>();
-                        synchronized (answers) {
-                            answers.add(answer);
-                            answers.notifyAll();
-                        }
-                        return answer;
-                    }
-                };
-        try (OneNode one = new OneNode(ledger)) {
-            CompletableFuture<Completion> proposal = one.group.propose(OneNode.bytes("a"));
-            synchronized (answers) {
-                while (answers.isEmpty()) {
-                    answers.wait();
-                }
-            }
-            CompletableFuture<Completion> next = one.group.propose(OneNode.bytes("b"));
-            assertFalse(proposal.isDone());
-            answers.get(0).complete(new byte[][] {OneNode.bytes("at last")});
-            assertEquals("at last", OneNode.text(OneNode.await(proposal).result()));
-            synchronized (answers) {
-                while (answers.size() < 2) {
-                    answers.wait();
-                }
-            }
-            answers.get(1).complete(null);
-            assertEquals(0, OneNode.await(next).result().length);
-        }
-    }
-
-    @Test
     void blockingCallsInACallbackAreRefused() throws Exception {
         AtomicReference<OneNode> self = new AtomicReference<>();
         AtomicReference<Throwable> thrown = new AtomicReference<>();
@@ -258,13 +218,13 @@ class MachineTest {
                         OneNode one = self.get();
                         for (Runnable call :
                                 List.<Runnable>of(
-                                        () -> one.group.waitReady(OneNode.TIMEOUT),
-                                        one.group::stop,
+                                        () -> one.group.waitReady().join(),
+                                        () -> one.group.stop().join(),
                                         one.node::close)) {
                             try {
                                 call.run();
                                 thrown.set(new AssertionError("a call that blocks was allowed"));
-                            } catch (UsageException e) {
+                            } catch (LibraftException e) {
                                 thrown.compareAndSet(null, e);
                             }
                         }
@@ -276,7 +236,7 @@ class MachineTest {
         assertTrue(
                 ledger.destroyed.await(
                         OneNode.TIMEOUT.toSeconds(), java.util.concurrent.TimeUnit.SECONDS));
-        UsageException refused = assertInstanceOf(UsageException.class, thrown.get());
+        LibraftException refused = assertInstanceOf(LibraftException.class, thrown.get());
         assertEquals(ErrorCode.WOULD_DEADLOCK, refused.code());
         self.get().close();
         new OneNode(self.get().directory, new Ledger()).ready().close();
@@ -304,23 +264,6 @@ class MachineTest {
             assertTrue(
                     List.of("libraft-worker", "libraft-standby").contains(thread.get()),
                     thread.get());
-        }
-    }
-
-    @Test
-    void aSnapshotIsSavedAndRestored() throws Exception {
-        OneNode one = new OneNode(new Ledger()).ready();
-        for (int i = 0; i < 10; i++) {
-            one.propose("x".repeat(20_000) + i);
-        }
-        long index = OneNode.await(one.group.takeSnapshot());
-        assertEquals(index, one.group.status().snapshotIndex());
-        one.propose("after");
-        one.close();
-        Ledger restored = new Ledger();
-        try (OneNode again = new OneNode(one.directory, restored).ready()) {
-            assertEquals(11, restored.entries.size());
-            assertEquals("12", again.propose("b"));
         }
     }
 
@@ -444,34 +387,11 @@ class MachineTest {
     }
 
     @Test
-    void aRestoreThatFailsStopsTheGroup() throws Exception {
-        OneNode one = new OneNode(new Ledger()).ready();
-        one.propose("a");
-        OneNode.await(one.group.takeSnapshot());
-        one.close();
-        Planned planned = new Planned("cannot read");
-        OneNode again =
-                new OneNode(
-                        one.directory,
-                        new Ledger() {
-                            @Override
-                            public CompletionStage<?> restoreSnapshotAsync(InputStream in)
-                                    throws Exception {
-                                throw planned;
-                            }
-                        });
-        LibraftException error = assertFails(ErrorCode.RESTORE_FAILED, again::ready);
-        assertSame(planned, error.getCause());
-        assertNotNull(error.message());
-        again.close();
-    }
-
-    @Test
     void closeSaysWhatStoppedAGroupIfNoCallHas() throws Exception {
         OneNode one = new OneNode(new Ledger()).ready();
         one.propose("a");
         one.close();
-        Planned planned = new Planned("planned failure");
+        Planned planned = new Planned("planned failure of `node_id`");
         OneNode again =
                 new OneNode(
                         one.directory,

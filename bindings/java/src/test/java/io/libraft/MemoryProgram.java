@@ -48,8 +48,8 @@ final class MemoryProgram implements StateMachine {
                         .entryCacheBytes(1 << 20);
         try (Node node = Node.open(options)) {
             Group group = node.startGroup(groupOptions, new MemoryProgram());
-            group.waitReady(OneNode.TIMEOUT);
-            group.addListener(new GroupListener() {});
+            group.withTimeout(OneNode.TIMEOUT).waitReady().join();
+            group.events().forEachAsync(event -> {});
             List<byte[]> batch = java.util.Collections.nCopies(BATCH, new byte[128]);
             long[] least = new long[10];
             java.util.Arrays.fill(least, Long.MAX_VALUE);

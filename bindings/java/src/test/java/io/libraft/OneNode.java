@@ -3,8 +3,6 @@ package io.libraft;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 
-import org.junit.jupiter.api.function.Executable;
-
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
@@ -13,6 +11,7 @@ import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.TimeUnit;
+import org.junit.jupiter.api.function.Executable;
 
 /** One node in a folder of its own, with one group of one member. */
 final class OneNode implements AutoCloseable {
@@ -56,7 +55,7 @@ final class OneNode implements AutoCloseable {
     }
 
     OneNode ready() {
-        group.waitReady(TIMEOUT);
+        await(group.withTimeout(TIMEOUT).waitReady());
         return this;
     }
 

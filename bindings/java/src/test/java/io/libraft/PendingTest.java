@@ -1,134 +1,122 @@
 package io.libraft;
 
-import static io.libraft.OneNode.TIMEOUT;
-
 import static org.junit.jupiter.api.Assertions.assertEquals;
-import static org.junit.jupiter.api.Assertions.assertFalse;
-import static org.junit.jupiter.api.Assertions.assertInstanceOf;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import static java.util.concurrent.TimeUnit.DAYS;
-import static java.util.concurrent.TimeUnit.MILLISECONDS;
-
+import java.time.Duration;
+import java.util.Arrays;
+import java.util.List;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Consumer;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
-import java.time.Duration;
-import java.util.List;
-import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ExecutionException;
-import java.util.concurrent.Future;
-import java.util.concurrent.TimeoutException;
-import java.util.function.Supplier;
-
-/** Waiting for a call of a store by the methods of {@code CompletableFuture}, and giving up. */
+/** The threads of futures, and their cancellation. */
 class PendingTest extends OneStore {
-    private interface Wait {
-        void on(CompletableFuture<?> future) throws Exception;
-    }
-
-    private static final List<Wait> WAITS =
-            List.of(CompletableFuture::join, CompletableFuture::get, it -> it.get(1, DAYS));
-
-    @Test
-    void joinAndGetFailOnTheDeliveryThread() throws Exception {
-        store.lock("held").await();
-        for (Wait wait : WAITS) {
-            assertRefused(Outcome.REJECTED, wait, () -> store.get("k"));
-            assertRefused(Outcome.UNKNOWN, wait, () -> store.delete("k"));
-            assertRefused(Outcome.REJECTED, wait, () -> store.lock("held"));
-            assertRefused(Outcome.UNKNOWN, wait, () -> store.lock("held").thenApply(Lock::token));
-            assertRefused(
-                    Outcome.UNKNOWN,
-                    wait,
-                    () -> store.get("k").thenApply(item -> "k").thenCompose(store::delete));
+    /** Runs {@code body} as the continuation of a proposal, on a thread of the library. */
+    private static void afterProposal(Consumer<OneNode> body) throws Exception {
+        CountDownLatch attached = new CountDownLatch(1);
+        Ledger ledger =
+                new Ledger() {
+                    @Override
+                    byte[] one(String entry) throws Exception {
+                        attached.await();
+                        return super.one(entry);
+                    }
+                };
+        try (OneNode one = new OneNode(ledger)) {
+            var done = one.group.propose(new byte[1]).thenRun(() -> body.accept(one));
+            attached.countDown();
+            done.get();
         }
-        Pending<Long> done = store.revision();
-        assertEquals(done.await(), onDeliveryThread(done::join).get());
     }
 
     @Test
-    void aGetThatTimesOutOrIsInterruptedLeavesTheQueue() throws Exception {
-        store.lock("x").await();
-        assertLeaves(call -> assertThrows(TimeoutException.class, () -> call.get(1, MILLISECONDS)));
-        assertLeaves(
-                call -> {
-                    Thread.currentThread().interrupt();
-                    assertThrows(InterruptedException.class, call::get);
+    @Tag("smoke")
+    void theContinuationOfAProposalMayWaitForOthersAndClose() throws Exception {
+        afterProposal(
+                one -> {
+                    CompletableFuture<?>[] all = new CompletableFuture<?>[20];
+                    Runnable nested = () -> one.propose("nested");
+                    Arrays.setAll(all, i -> one.group.propose(new byte[1]).thenRun(nested));
+                    CompletableFuture.allOf(all).join();
+                    assertEquals("42", one.propose("last"));
+                    one.close();
                 });
     }
 
     @Test
-    void givingUpADependentFutureLeavesTheQueue() throws Exception {
-        store.lock("x").await();
-        List<Wait> ways =
+    void theContinuationOfAProposalDelaysNoOtherKindOfCall() throws Exception {
+        afterProposal(
+                one -> {
+                    Pending<Void> closed = one.node.closeAsync();
+                    while (!closed.isDone()) {
+                        Thread.yield();
+                    }
+                });
+    }
+
+    @Test
+    void aContinuationThatWaitsForAMonitorDoesNotDelayItsOwner() throws Exception {
+        CountDownLatch entered = new CountDownLatch(1);
+        Runnable blocked =
+                () -> {
+                    entered.countDown();
+                    synchronized (this) {
+                        notifyAll();
+                    }
+                };
+        synchronized (this) {
+            store.changes(KeyRange.all(), store.revision().await()).thenRun(blocked);
+            store.put("k", "v").await();
+            entered.await();
+            assertEquals("v", text("k"));
+        }
+    }
+
+    @Test
+    void anInterruptACancellationAndATimeoutEachLeaveTheQueueOfALock() throws Exception {
+        List<Consumer<Pending<Lock>>> endings =
                 List.of(
-                        it -> it.cancel(false),
-                        it -> it.completeOnTimeout(null, 1, MILLISECONDS).get(),
-                        it -> assertThrows(TimeoutException.class, () -> it.get(1, MILLISECONDS)),
-                        it -> {
-                            Future<?> timed = it.orTimeout(1, MILLISECONDS);
-                            Exception error = assertThrows(ExecutionException.class, timed::get);
-                            assertInstanceOf(TimeoutException.class, error.getCause());
+                        call -> call.cancel(false),
+                        call -> call.orTimeout(0, TimeUnit.SECONDS),
+                        call -> {
+                            Thread.currentThread().interrupt();
+                            assertThrows(InterruptedException.class, call::await);
                         });
-        for (Wait way : ways) {
-            assertLeaves(call -> way.on(call.thenApply(lock -> lock).thenApply(lock -> lock)));
+        store.lock("l", new LockOptions().ttl(Duration.ofSeconds(60))).await();
+        for (Consumer<Pending<Lock>> end : endings) {
+            Pending<Lock> call = store.lock("l");
+            awaitStatus(status -> status.keys() == 2);
+            end.accept(call);
+            awaitStatus(status -> status.keys() == 1);
         }
     }
 
     @Test
-    void aTimeoutEndsNeitherAWatchNorALockThatWasReceived() throws Exception {
-        try (Watch watch = store.watch(KeyRange.all()).await()) {
-            Pending<Void> feed = watch.forEachAsync(event -> {});
-            assertThrows(TimeoutException.class, () -> feed.get(1, MILLISECONDS));
-            feed.thenRun(() -> {}).cancel(false);
-            assertFalse(feed.isDone());
-        }
-        Pending<Lock> call = store.lock("x");
-        Future<Object> work = call.thenCompose(lock -> new CompletableFuture<>());
-        try (Lock lock = call.await()) {
-            assertTrue(work.cancel(false));
-            assertTrue(store.txn(new Txn().when(lock.guard())).await().succeeded());
+    void aLockThatWaitsForTheExecutorIsReleasedByACancellation() throws Exception {
+        CompletableFuture<Runnable> task = new CompletableFuture<>();
+        try (Store other = Store.attach(directory, 1, task::complete, Pending.FOREVER)) {
+            Pending<Optional<Lock>> call = other.tryLock("l");
+            task.get();
+            assertTrue(call.cancel(false));
+            task.get().run();
+            store.lock("l").await().close();
         }
     }
 
     @Test
-    void awaitLostWakesWhileTheDeliveryThreadIsBusy() throws Exception {
-        CompletableFuture<Void> gate = new CompletableFuture<>();
-        try (Store other = Store.attach(directory)) {
-            Lock lock = store.lock("x").await();
-            blockDeliveries(gate);
-            other.revokeLease(lock.leaseId());
-            assertTrue(lock.awaitLost(Duration.ofDays(1)));
-        } finally {
-            gate.complete(null);
-        }
-    }
-
-    private void assertLeaves(Wait giveUp) throws Exception {
-        Pending<Lock> call = store.lock("x", new LockOptions().ttl(TIMEOUT));
-        awaitStatus(status -> status.keys() == 2);
-        giveUp.on(call);
-        awaitStatus(status -> status.keys() == 1 && status.leases() == 1);
-    }
-
-    private void assertRefused(Outcome outcome, Wait wait, Supplier<CompletableFuture<?>> call)
-            throws Exception {
-        CompletableFuture<Future<?>> made = new CompletableFuture<>();
-        Future<Exception> refusal =
-                onDeliveryThread(
-                        () -> {
-                            CompletableFuture<?> future = call.get();
-                            made.complete(future);
-                            return assertThrows(Exception.class, () -> wait.on(future));
-                        });
-        try {
-            var error = assertInstanceOf(LibraftException.class, refusal.get().getCause());
-            assertEquals(ErrorCode.WOULD_DEADLOCK, error.code());
-            assertEquals(outcome, error.outcome());
-        } finally {
-            // After a deadlock, this lets the store close.
-            made.thenAccept(future -> future.cancel(false));
+    void callsCompleteAfterTheExecutorWasShutDown() throws Exception {
+        ExecutorService executor = Executors.newSingleThreadExecutor();
+        executor.shutdown();
+        try (Store other = Store.attach(directory, 1, executor, Pending.FOREVER)) {
+            assertEquals(1, other.increment("k").await());
         }
     }
 }

@@ -3,13 +3,12 @@ package io.libraft;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import org.junit.jupiter.api.Tag;
-import org.junit.jupiter.api.Test;
-
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
 
 @Tag("slow")
 class ReadmeTest {
@@ -44,28 +43,7 @@ class ReadmeTest {
         Files.writeString(folder.resolve("Calls.java"), "import java.time.*;\n" + program);
         Programs.Ended ended =
                 Programs.run(folder, "-cp", Programs.binding().toString(), "Calls.java");
-        assertEquals("on -30 DELETE flags/dark-mode\n", ended.out(), ended.err());
-
-        // Another request for the same order.
-        String other = program.replace("request-8c1f", "request-other");
-        Files.writeString(folder.resolve("Calls.java"), "import java.time.*;\n" + other);
-        ended = Programs.run(folder, "-cp", Programs.binding().toString(), "Calls.java");
-        assertEquals("on paid before DELETE flags/dark-mode\n", ended.out(), ended.err());
-    }
-
-    @Test
-    void theCallsOfTheCatalogInTheReadmeWork() throws Exception {
-        String page = Files.readString(Programs.ROOT.resolve("bindings/java/README.md"));
-        Matcher calls = Pattern.compile("(?s)```java\n(GroupFactory .*?)```").matcher(page);
-        assertTrue(calls.find());
-        String hello = Files.readString(Programs.ROOT.resolve("examples/hello/Hello.java"));
-        String body = Matcher.quoteReplacement(calls.group(1));
-        String program = hello.replaceFirst("(?s)GroupOptions options.*result\\(\\)\\)\\);", body);
-        Path folder = OneNode.folder();
-        Files.writeString(folder.resolve("Hello.java"), "import java.util.List;\n" + program);
-        Programs.Ended ended =
-                Programs.run(folder, "-cp", Programs.binding().toString(), "Hello.java");
-        assertEquals("the lobby is gone\n", ended.out(), ended.err());
+        assertEquals("on DELETE flags/dark-mode\n", ended.out(), ended.err());
     }
 
     @Test

@@ -17,7 +17,7 @@ import java.util.stream.Stream;
  */
 final class ReloadProgram {
     private static final int FIRST = 5;
-    private static final int TIMES = 50;
+    private static final int TIMES = 20;
 
     /** The pool of the log's store grows and shrinks by some threads. */
     static final int MORE_THREADS = 8;

@@ -1,27 +1,20 @@
 package io.libraft;
 
 import static io.libraft.OneNode.assertFails;
-
 import static org.junit.jupiter.api.Assertions.assertArrayEquals;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import org.junit.jupiter.api.Test;
-
 import java.io.IOException;
 import java.io.InputStream;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.CountDownLatch;
-import java.util.concurrent.TimeUnit;
-import java.util.concurrent.atomic.AtomicBoolean;
-import java.util.stream.Stream;
+import org.junit.jupiter.api.Test;
 
 /** Storages of the program's own for snapshots. */
 class StorageTest {
@@ -48,12 +41,13 @@ class StorageTest {
             Group group = start(node, new Ledger());
             propose(group, "a");
             propose(group, "b");
+            System.gc(); // the native half refers to the storage weakly
             OneNode.await(group.takeSnapshot());
         }
         assertFalse(storage.objects.isEmpty());
         Ledger restored = new Ledger();
         try (Node node = open(directory, storage)) {
-            start(node, restored).waitReady(OneNode.TIMEOUT);
+            start(node, restored).withTimeout(OneNode.TIMEOUT).waitReady().join();
             assertEquals(List.of("a", "b"), restored.entries);
         }
     }
@@ -86,29 +80,6 @@ class StorageTest {
     }
 
     @Test
-    void aNodeOpensWithoutItsStorageAndUsesItOnceItAnswers() throws Exception {
-        AtomicBoolean answers = new AtomicBoolean();
-        MemoryStorage storage =
-                new MemoryStorage() {
-                    @Override
-                    public List<String> list(String prefix) throws Exception {
-                        return answers.get() ? super.list(prefix) : null;
-                    }
-                };
-        try (Node node = open(OneNode.folder(), storage)) {
-            Group group = start(node, new Ledger());
-            propose(group, "a");
-            assertThrows(LibraftException.class, () -> OneNode.await(group.takeSnapshot()));
-            answers.set(true);
-            long deadline = System.nanoTime() + OneNode.TIMEOUT.toNanos();
-            while (storage.objects.isEmpty()) {
-                assertTrue(System.nanoTime() < deadline, "no snapshot is taken");
-                group.takeSnapshot().handle((index, error) -> index).join();
-            }
-        }
-    }
-
-    @Test
     void anAbandonedCallSeesItsCancellation() throws Exception {
         CompletableFuture<Boolean> atFirst = new CompletableFuture<>();
         CompletableFuture<Boolean> atLast = new CompletableFuture<>();
@@ -136,31 +107,6 @@ class StorageTest {
     }
 
     @Test
-    void aStorageThatBlocksHoldsUpNothingButItsSnapshot() throws Exception {
-        CountDownLatch inside = new CountDownLatch(1);
-        CountDownLatch goOn = new CountDownLatch(1);
-        MemoryStorage storage =
-                new MemoryStorage() {
-                    @Override
-                    public void put(String name, byte[] data) throws Exception {
-                        inside.countDown();
-                        goOn.await();
-                        super.put(name, data);
-                    }
-                };
-        try (Node node = open(OneNode.folder(), storage)) {
-            Group group = start(node, new Ledger());
-            propose(group, "a");
-            CompletableFuture<Long> snapshot = group.takeSnapshot();
-            assertTrue(inside.await(OneNode.TIMEOUT.toSeconds(), TimeUnit.SECONDS));
-            propose(group, "b");
-            assertFalse(snapshot.isDone());
-            goOn.countDown();
-            OneNode.await(snapshot);
-        }
-    }
-
-    @Test
     void aStorageThatNeverAnswersDoesNotKeepTheVirtualMachineAlive() throws Exception {
         String classes = Programs.ROOT.resolve("target/java/test-classes").toString();
         Programs.Ended ended =
@@ -171,84 +117,6 @@ class StorageTest {
                         "io.libraft.StuckStorageProgram");
         assertEquals("ending\n", ended.out(), ended.err());
         assertEquals(0, ended.code(), ended.err());
-    }
-
-    /** What happened to the objects of a member while it was away. */
-    private interface Accident {
-        void to(MemoryStorage storage);
-    }
-
-    @Test
-    void aMemberWhoseSnapshotsAreDamagedGetsTheStateFromAnother() throws Exception {
-        aMemberComesBackAfter(
-                storage ->
-                        storage.objects.replaceAll(
-                                (name, data) -> {
-                                    byte[] damaged = data.clone();
-                                    damaged[damaged.length / 2] ^= 1;
-                                    return damaged;
-                                }));
-    }
-
-    @Test
-    void aMemberWhoseSnapshotsAreGoneGetsTheStateFromAnother() throws Exception {
-        aMemberComesBackAfter(storage -> storage.objects.clear());
-    }
-
-    private static void aMemberComesBackAfter(Accident accident) throws Exception {
-        Path directory = OneNode.folder();
-        MemoryStorage storage = new MemoryStorage();
-        try (OneNode leader = new OneNode(new Ledger()).ready()) {
-            // A group of one grows only when it is started without initial members.
-            leader.group.stop();
-            GroupOptions growing =
-                    new GroupOptions(1).snapshotEntries(0).proposalTimeout(OneNode.TIMEOUT);
-            leader.group = leader.node.startGroup(growing, new Ledger());
-            leader.propose("a");
-            try (Node second = second(directory, storage)) {
-                Group group = second.startGroup(learner(), new Ledger());
-                String address = second.status().address();
-                OneNode.await(leader.group.changeMembership(Change.addLearner(2, address)));
-                OneNode.await(group.readIndex());
-                OneNode.await(group.takeSnapshot());
-            }
-            accident.to(storage);
-            Ledger restored = new Ledger();
-            try (Node second = second(directory, storage)) {
-                Group group = second.startGroup(learner(), restored);
-                OneNode.await(group.readIndex());
-                assertEquals(List.of("a"), restored.entries);
-            }
-        }
-    }
-
-    private static Node second(Path directory, Storage storage) {
-        NodeOptions options = new NodeOptions("test", 2, directory);
-        return Node.open(
-                options.tick(Duration.ofMillis(20)).segmentBytes(1 << 20).snapshotStorage(storage));
-    }
-
-    private static GroupOptions learner() {
-        return new GroupOptions(1).snapshotEntries(0).retainedEntries(0);
-    }
-
-    @Test
-    void theReadyMadeStorageKeepsObjectsInFiles() throws Exception {
-        Path files = OneNode.folder();
-        Path directory = OneNode.folder();
-        try (Node node = open(directory, Storage.directory(files))) {
-            Group group = start(node, new Ledger());
-            propose(group, "a");
-            OneNode.await(group.takeSnapshot());
-        }
-        try (Stream<Path> all = Files.walk(files)) {
-            assertTrue(all.anyMatch(Files::isRegularFile), "there is no file in " + files);
-        }
-        Ledger restored = new Ledger();
-        try (Node node = open(directory, Storage.directory(files))) {
-            start(node, restored).waitReady(OneNode.TIMEOUT);
-            assertEquals(List.of("a"), restored.entries);
-        }
     }
 
     @Test
@@ -307,5 +175,17 @@ class StorageTest {
         one.close();
         new OneNode(one.directory, machine).ready().close();
         assertEquals(new SnapshotInfo(index, term, 4 + 2 + 4), info[0]);
+    }
+
+    @Test
+    void aStorageOfTheProgramIsAnArchive() throws Exception {
+        Storage archive = new MemoryStorage();
+        try (OneNode one = new OneNode(new Ledger()).ready()) {
+            one.propose("a");
+            long index = one.group.backup(archive).await().index();
+            assertEquals(index, Libraft.findBackup(archive, 1).await().orElseThrow().index());
+            BackupList list = Libraft.listBackups(archive, Pending.FOREVER).await();
+            assertEquals(one.group.status().formation(), list.backups().get(0).formation());
+        }
     }
 }

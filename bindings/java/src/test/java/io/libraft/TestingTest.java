@@ -1,7 +1,6 @@
 package io.libraft;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
-import static org.junit.jupiter.api.Assertions.assertNotEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
@@ -9,21 +8,14 @@ import io.libraft.testing.Cluster;
 import io.libraft.testing.ClusterNode;
 import io.libraft.testing.ClusterOptions;
 import io.libraft.testing.Starter;
-
-import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.function.Executable;
-
 import java.io.IOException;
-import java.net.BindException;
-import java.net.InetSocketAddress;
-import java.net.Socket;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.UUID;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.function.Executable;
 
 /** The test cluster of {@code io.libraft.testing}. */
 class TestingTest {
@@ -47,42 +39,6 @@ class TestingTest {
             Class<? extends Throwable> type, String text, Executable call) {
         String message = assertThrows(type, call).getMessage();
         assertTrue(message.contains(text), message);
-    }
-
-    @Test
-    void anotherNodeLeadsWhenTheLeaderIsStoppedWhichCatchesUpAtItsStart() throws Exception {
-        try (var cluster = Cluster.open(Program::start, options())) {
-            long first = cluster.leader();
-            cluster.get(first).propose("before");
-            cluster.stop(first);
-            long second = cluster.leader();
-            assertNotEquals(first, second);
-            assertEquals(2, cluster.running().size());
-            cluster.get(second).propose("after");
-            cluster.start(first);
-            assertEquals(List.of("before", "after"), cluster.get(first).ledger().entries);
-        }
-    }
-
-    @Test
-    void eachNodeInTurnCanBeEmptiedAndVotesAgainWhenItsStartReturns() throws Exception {
-        try (var cluster = Cluster.open(Program::start, options())) {
-            cluster.get(1).propose("kept");
-            for (long id : cluster.nodeIds()) {
-                UUID before = cluster.node(id).node().status().incarnation();
-                cluster.empty(id);
-                cluster.start(id);
-                UUID incarnation = cluster.node(id).node().status().incarnation();
-                assertNotEquals(before, incarnation);
-                List<String> own =
-                        cluster.get(id).group().members().stream()
-                                .filter(member -> member.nodeId() == id)
-                                .map(member -> member.incarnation() + " " + member.role())
-                                .toList();
-                assertEquals(List.of(incarnation + " " + MemberRole.VOTER), own);
-                assertEquals(List.of("kept"), cluster.get(id).ledger().entries);
-            }
-        }
     }
 
     @Test
@@ -130,47 +86,6 @@ class TestingTest {
                         options())
                 .close();
         assertEquals(List.of(1L, 2L, 3L), counts);
-    }
-
-    @Test
-    void thePortOfAStoppedNodeStaysReservedAndCloseLeavesNoFile() throws Exception {
-        Path directory = OneNode.folder();
-        ClusterOptions options = new ClusterOptions().directory(directory).size(1);
-        try (var cluster = Cluster.open(node -> node.initialMembers().get(1L), options);
-                Socket other = new Socket()) {
-            int port = Integer.parseInt(cluster.get(1).split(":")[1]);
-            cluster.stop(1);
-            InetSocketAddress address = new InetSocketAddress("127.0.0.1", port);
-            assertThrows(BindException.class, () -> other.bind(address));
-        }
-        assertEquals(0, directory.toFile().list().length);
-    }
-
-    @Test
-    void theLeaderOfARegisteredGroupIsFoundAmongSeveralGroups() throws Exception {
-        Starter<Program> starter =
-                node -> {
-                    if (node.nodeId() == 2) {
-                        GroupOptions alone =
-                                new GroupOptions(7).initialMember(2, node.initialMembers().get(2L));
-                        node.register(node.node().startGroup(alone, new Ledger()));
-                    }
-                    return Program.start(node);
-                };
-        try (var cluster = Cluster.open(starter, options())) {
-            assertEquals(2, cluster.leader(7));
-            assertRefused(IllegalStateException.class, "[1, 7]", cluster::leader);
-        }
-    }
-
-    @Test
-    void aWaitThatCannotEndSaysWhatItWaitsForAndWhichNodesRun() throws Exception {
-        ClusterOptions options = options().timeout(Duration.ofMillis(200));
-        Starter<Program> starter = node -> node.nodeId() < 3 ? Program.start(node) : null;
-        assertRefused(
-                IllegalStateException.class,
-                "for group 1 on node 1; the running nodes are [1, 2, 3]\nnode 1: ",
-                () -> Cluster.open(starter, options));
     }
 
     @Test

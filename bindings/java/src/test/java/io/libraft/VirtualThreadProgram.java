@@ -48,31 +48,10 @@ final class VirtualThreadProgram {
     }
 
     private static void longCalls() throws Exception {
-        Node first = Node.open(options());
-        Group alone = first.startGroup(withoutMajority(), new Ledger());
-        waits("Group.waitReady", () -> untilClosed(() -> alone.waitReady(FOREVER)), first::close);
-
-        Node second = Node.open(options());
-        GroupFactory factory =
-                new GroupFactory() {
-                    @Override
-                    public StateMachine start(CatalogGroup group, GroupOptions options) {
-                        return new Ledger();
-                    }
-
-                    @Override
-                    public void delete(CatalogGroup group) {}
-                };
-        Catalog catalog = second.startCatalog(withoutMajority(), factory);
-        Step wait = () -> untilClosed(() -> catalog.waitReady(FOREVER));
-        waits("Catalog.waitReady", wait, second::close);
-
-        Node third = Node.open(options());
-        CountDownLatch stop = new CountDownLatch(1);
-        waits("Group.stop", applying(third, 1, stop)::stop, stop::countDown);
+        Node node = Node.open(options());
         CountDownLatch close = new CountDownLatch(1);
-        applying(third, 2, close);
-        waits("Node.close", third::close, close::countDown);
+        applying(node, 2, close);
+        waits("Node.close", node::close, close::countDown);
     }
 
     private static void shortCalls() throws Exception {
@@ -82,17 +61,13 @@ final class VirtualThreadProgram {
         try (Node node = Node.open(options(directory))) {
             long[] id = {0};
             yields("Store.close", () -> node.startStore(single(++id[0]))::close);
-            node.startStore(single(100)).waitReady(FOREVER).await();
-            yields("Store.attach", () -> () -> Store.attach(directory, 100));
+            node.startStore(single(100)).waitReady().await();
+            yields("Store.attach", () -> () -> Store.attach(directory, 100, null, FOREVER));
         }
         Path path = folder();
         Storage archive = Storage.directory(path);
         yields("Storage.directory", () -> () -> Storage.directory(path));
         yields("Storage.put", () -> () -> archive.put("name", new byte[1]));
-        yields("Backup.find", () -> () -> Backup.find(archive, 1, 0, true));
-        yields("Backup.list", () -> () -> Backup.list(archive));
-        yields("Backup.remove", () -> () -> Backup.remove(archive, 1, 1));
-        yields("Backup.prune", () -> () -> Backup.prune(archive));
     }
 
     /** Saves and restores a snapshot on virtual threads, and compares its bytes. */
@@ -105,7 +80,7 @@ final class VirtualThreadProgram {
         }
         Streams restored = new Streams();
         try (Node node = Node.open(options(directory))) {
-            node.startGroup(single(1), restored).waitReady(FOREVER);
+            node.startGroup(single(1), restored).withTimeout(FOREVER).waitReady().join();
         }
         report("a snapshot is restored as it was saved", restored.isEqual);
     }
@@ -212,15 +187,6 @@ final class VirtualThreadProgram {
         return done;
     }
 
-    private static void untilClosed(Runnable wait) {
-        try {
-            wait.run();
-        } catch (ClosedException expected) {
-            return;
-        }
-        throw new AssertionError("the group was ready without a majority");
-    }
-
     /** Starts a group whose {@code apply} is running, and returns when the gate opens. */
     private static Group applying(Node node, long id, CountDownLatch gate) throws Exception {
         CountDownLatch entered = new CountDownLatch(1);
@@ -249,10 +215,6 @@ final class VirtualThreadProgram {
 
     private static GroupOptions single(long groupId) {
         return new GroupOptions(groupId).initialMember(1, "127.0.0.1:0").proposalTimeout(FOREVER);
-    }
-
-    private static GroupOptions withoutMajority() {
-        return new GroupOptions(1).initialMember(1, "127.0.0.1:1").initialMember(2, "127.0.0.1:2");
     }
 
     private static NodeOptions options() throws IOException {

@@ -14,8 +14,8 @@ import org.springframework.context.annotation.Bean;
 import org.springframework.scheduling.annotation.EnableScheduling;
 
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.Map;
-import java.util.concurrent.TimeUnit;
 
 /** A web service whose instances replicate counters among themselves. */
 @SpringBootApplication
@@ -49,7 +49,7 @@ public class Application {
     @Bean
     HealthIndicator raftHealthIndicator(Store store) {
         return () -> {
-            io.libraft.Health health = store.health().orTimeout(5, TimeUnit.SECONDS).join();
+            io.libraft.Health health = store.withTimeout(Duration.ofSeconds(5)).health().join();
             return (health.healthy() ? Health.up() : Health.down())
                     .withDetail("problems", health.problems())
                     .build();

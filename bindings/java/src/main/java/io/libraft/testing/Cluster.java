@@ -4,80 +4,53 @@ import static io.libraft.testing.Cleanup.closeAfter;
 import static io.libraft.testing.Cleanup.closeAll;
 import static io.libraft.testing.Cleanup.delete;
 
-import io.libraft.ClosedException;
-import io.libraft.ErrorCode;
-import io.libraft.Group;
-import io.libraft.GroupStatus;
-import io.libraft.Libraft;
 import io.libraft.LibraftException;
-import io.libraft.Member;
-import io.libraft.MemberRole;
 import io.libraft.Node;
-import io.libraft.NodeOptions;
-import io.libraft.Role;
-
+import io.libraft.internal.ClusterCalls;
 import java.io.IOException;
 import java.io.UncheckedIOException;
-import java.net.InetSocketAddress;
-import java.net.StandardProtocolFamily;
-import java.net.StandardSocketOptions;
-import java.nio.channels.SocketChannel;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
-import java.util.Optional;
 import java.util.TreeMap;
-import java.util.UUID;
-import java.util.function.Consumer;
-import java.util.function.Supplier;
 import java.util.stream.LongStream;
-import java.util.stream.Stream;
 
 /**
  * Nodes that can be stopped, emptied and restarted, with real logs and loopback connections.
  *
  * <p>The methods block, and one thread at a time may call them. A node id that the cluster does not
- * have causes an {@link IllegalArgumentException}. A node in the wrong state, and a wait that times
- * out or is interrupted, cause an {@link IllegalStateException}.
+ * have causes an {@link IllegalArgumentException}. A node in the wrong state causes an {@link
+ * IllegalStateException}, and a wait that times out or is interrupted a {@link LibraftException}.
  *
  * @param <T> what the {@link Starter} returns
  */
 public final class Cluster<T> implements AutoCloseable {
-    /** With the default of ten ticks, an election begins after 0.2 to 0.4 s. */
-    private static final Duration TICK = Duration.ofMillis(20);
-
-    private static final Duration POLL = Duration.ofMillis(10);
-
     private final Starter<T> starter;
-    private final Duration timeout;
-    private final Consumer<NodeOptions> nodeOptions;
-
-    /** Only an authenticated node is readmitted after it was emptied. */
-    private final String clusterKey = Libraft.generateClusterKey();
-
     private final Path folder;
-    private final Map<Long, Integer> emptied = new TreeMap<>();
+    private final ClusterCalls calls;
     private final Map<Long, String> addresses = new TreeMap<>();
-    private final List<SocketChannel> portHolders = new ArrayList<>();
     private final Map<Long, ClusterNode> nodes = new TreeMap<>();
     private final Map<Long, T> programs = new HashMap<>();
     private boolean closed;
 
     private Cluster(Starter<T> starter, ClusterOptions options) {
         this.starter = Objects.requireNonNull(starter, "starter");
-        timeout = options.timeout;
-        nodeOptions = options.nodeOptions;
         try {
             folder = Files.createTempDirectory(options.directory, "libraft-");
         } catch (IOException e) {
             throw new UncheckedIOException(e);
         }
+        try {
+            calls = ClusterCalls.create(options.size, folder, options.timeout, options.nodeOptions);
+        } catch (RuntimeException error) {
+            throw closeAfter(error, () -> delete(folder));
+        }
+        calls.addresses().forEach(address -> addresses.put(addresses.size() + 1L, address));
     }
 
     /**
@@ -102,9 +75,6 @@ public final class Cluster<T> implements AutoCloseable {
     public static <T> Cluster<T> open(Starter<T> starter, ClusterOptions options) {
         Cluster<T> cluster = new Cluster<>(starter, options);
         try {
-            for (long id = 1; id <= options.size; id++) {
-                cluster.addresses.put(id, cluster.reserveAddress());
-            }
             cluster.start(LongStream.rangeClosed(1, options.size).toArray());
             return cluster;
         } catch (Throwable error) {
@@ -164,6 +134,7 @@ public final class Cluster<T> implements AutoCloseable {
         List<AutoCloseable> cleanups = new ArrayList<>();
         List<AutoCloseable> resources = new ArrayList<>();
         for (long id : LongStream.of(nodeIds).distinct().toArray()) {
+            calls.run("remove", id);
             programs.remove(id);
             ClusterNode node = nodes.remove(id);
             cleanups.addAll(node.cleanups);
@@ -182,9 +153,7 @@ public final class Cluster<T> implements AutoCloseable {
         checkIds(nodeIds);
         stop(LongStream.of(nodeIds).filter(nodes::containsKey).toArray());
         for (long id : nodeIds) {
-            delete(folderOf(id));
-            // A callback that has outlasted its node must not find the next files.
-            emptied.merge(id, 1, Integer::sum);
+            calls.run("empty", id);
         }
     }
 
@@ -229,18 +198,7 @@ public final class Cluster<T> implements AutoCloseable {
      * @throws LibraftException the failure of a group, if it has one
      */
     public void waitReady() {
-        long deadline = System.nanoTime() + timeout.toNanos();
-        for (ClusterNode node : nodes.values()) {
-            if (node.catalog != null) {
-                waitForGroup(node, node.catalog.group(), deadline);
-                try {
-                    node.catalog.waitReady(timeLeft(deadline));
-                } catch (ClosedException e) {
-                    // The test has stopped it.
-                }
-            }
-            node.knownGroups().values().forEach(group -> waitForGroup(node, group, deadline));
-        }
+        calls.waitReady();
     }
 
     /**
@@ -249,11 +207,7 @@ public final class Cluster<T> implements AutoCloseable {
      * @return the id of the node that leads it
      */
     public long leader() {
-        List<Long> known = groupIds();
-        if (known.size() != 1) {
-            throw new IllegalStateException("name one of the running nodes' groups: " + known);
-        }
-        return leader(known.get(0));
+        return calls.leader(null);
     }
 
     /**
@@ -264,12 +218,7 @@ public final class Cluster<T> implements AutoCloseable {
      * @return the node's id
      */
     public long leader(long groupId) {
-        if (!groupIds().contains(groupId)) {
-            throw new IllegalArgumentException(
-                    "`groupId` must be one of the groups of the running nodes: " + groupIds());
-        }
-        long deadline = System.nanoTime() + timeout.toNanos();
-        return waitFor("a leader of group " + groupId, deadline, () -> findLeader(groupId));
+        return calls.leader(groupId);
     }
 
     /** Stops all nodes, and deletes their data. Throws as {@link #stop} does, but closes anyway. */
@@ -280,7 +229,7 @@ public final class Cluster<T> implements AutoCloseable {
         }
         List<AutoCloseable> resources = new ArrayList<>();
         resources.add(() -> stop(nodes.keySet().stream().mapToLong(id -> id).toArray()));
-        resources.addAll(portHolders);
+        resources.add(() -> calls.run("close"));
         resources.add(() -> delete(folder));
         try {
             closeAll(resources);
@@ -290,117 +239,15 @@ public final class Cluster<T> implements AutoCloseable {
     }
 
     private void startNode(long id) {
-        Path ownFiles = folderOf(id).resolve("program");
-        NodeOptions options =
-                new NodeOptions("test", id, folderOf(id).resolve("libraft"))
-                        .listenAddress(addresses.get(id))
-                        .clusterKey(clusterKey)
-                        .tick(TICK);
-        nodeOptions.accept(options);
+        Path ownFiles = calls.directory(id);
         Map<Long, String> members = Collections.unmodifiableMap(addresses);
-        ClusterNode node = new ClusterNode(id, Node.open(options), ownFiles, members);
+        ClusterNode node = new ClusterNode(id, calls, ownFiles, members);
         nodes.put(id, node);
         try {
-            Files.createDirectories(ownFiles);
             programs.put(id, starter.start(node));
         } catch (Throwable error) {
             throw closeAfter(error, () -> stop(id));
         }
-    }
-
-    private void waitForGroup(ClusterNode node, Group group, long deadline) {
-        waitFor(
-                "group " + group.groupId() + " on node " + node.nodeId(),
-                deadline,
-                () -> Optional.of(group).filter(it -> isReady(node, it, deadline)));
-    }
-
-    private static Duration timeLeft(long deadline) {
-        return Duration.ofNanos(Math.max(POLL.toNanos(), deadline - System.nanoTime()));
-    }
-
-    private static boolean isReady(ClusterNode node, Group group, long deadline) {
-        try {
-            group.waitReady(timeLeft(deadline));
-        } catch (ClosedException e) {
-            return true; // the test has stopped or removed the group
-        } catch (LibraftException e) {
-            if (e.retriable() || e.code() == ErrorCode.TIMEOUT) {
-                return false;
-            }
-            throw e;
-        }
-        UUID incarnation = node.node().status().incarnation();
-        for (Member member : group.members()) {
-            boolean isOld =
-                    member.nodeId() == node.nodeId() && !member.incarnation().equals(incarnation);
-            if (isOld || member.role() == MemberRole.OUTGOING) {
-                return false;
-            }
-        }
-        return true;
-    }
-
-    private List<Long> groupIds() {
-        Stream<Long> all =
-                nodes.values().stream().flatMap(node -> node.knownGroups().keySet().stream());
-        return all.distinct().sorted().toList();
-    }
-
-    private Optional<Long> findLeader(long groupId) {
-        Map<Long, GroupStatus> statuses = new TreeMap<>();
-        for (ClusterNode node : nodes.values()) {
-            Group group = node.knownGroups().get(groupId);
-            if (group != null) {
-                statuses.put(node.nodeId(), group.status());
-            }
-        }
-        long term = statuses.values().stream().mapToLong(GroupStatus::term).max().orElse(0);
-        statuses.values().removeIf(status -> status.role() != Role.LEADER || status.term() < term);
-        return statuses.keySet().stream().findFirst();
-    }
-
-    private <F> F waitFor(String what, long deadline, Supplier<Optional<F>> find) {
-        while (true) {
-            Optional<F> found = find.get();
-            if (found.isPresent()) {
-                return found.get();
-            }
-            if (System.nanoTime() - deadline >= 0) {
-                throw new IllegalStateException(timeoutMessage(what));
-            }
-            try {
-                Thread.sleep(POLL.toMillis());
-            } catch (InterruptedException e) {
-                Thread.currentThread().interrupt();
-                throw new IllegalStateException("interrupted while waiting for " + what, e);
-            }
-        }
-    }
-
-    private String timeoutMessage(String what) {
-        StringBuilder message = new StringBuilder();
-        message.append("waited " + timeout.toMillis() + " ms for " + what);
-        message.append("; the running nodes are " + running());
-        for (ClusterNode node : nodes.values()) {
-            for (String problem : node.node().health().problems()) {
-                message.append("\nnode " + node.nodeId() + ": " + problem);
-            }
-        }
-        return message.toString();
-    }
-
-    /** A bound socket that does not listen keeps the port while the node is stopped. */
-    private String reserveAddress() throws IOException {
-        SocketChannel holder = SocketChannel.open(StandardProtocolFamily.INET);
-        portHolders.add(holder);
-        holder.setOption(StandardSocketOptions.SO_REUSEADDR, true);
-        holder.bind(new InetSocketAddress("127.0.0.1", 0));
-        return "127.0.0.1:" + holder.socket().getLocalPort();
-    }
-
-    private Path folderOf(long nodeId) {
-        return folder.resolve("node-" + nodeId + "-disk-" + emptied.getOrDefault(nodeId, 0));
     }
 
     private void checkIds(long... nodeIds) {

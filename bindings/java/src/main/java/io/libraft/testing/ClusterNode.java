@@ -7,21 +7,15 @@ import io.libraft.GroupOptions;
 import io.libraft.Node;
 import io.libraft.StateMachine;
 import io.libraft.Store;
-
+import io.libraft.internal.ClusterCalls;
 import java.nio.file.Path;
 import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.Map;
 import java.util.Objects;
-import java.util.TreeMap;
 
 /** One run of a node of a {@link Cluster}, from its start to its stop. */
 public final class ClusterNode {
-    private final Map<Long, Group> groups = new TreeMap<>();
-
-    /** Null if the node has none. */
-    Catalog catalog;
-
     /** In the order of closing: the node is last. */
     final Deque<AutoCloseable> resources = new ArrayDeque<>();
 
@@ -29,15 +23,17 @@ public final class ClusterNode {
     final Deque<AutoCloseable> cleanups = new ArrayDeque<>();
 
     private final long nodeId;
+    private final ClusterCalls calls;
     private final Node node;
     private final Path directory;
     private final Map<Long, String> initialMembers;
 
-    ClusterNode(long nodeId, Node node, Path directory, Map<Long, String> initialMembers) {
+    ClusterNode(long nodeId, ClusterCalls calls, Path directory, Map<Long, String> members) {
         this.nodeId = nodeId;
-        this.node = node;
+        this.calls = calls;
+        node = calls.open(nodeId);
         this.directory = directory;
-        this.initialMembers = initialMembers;
+        this.initialMembers = members;
         resources.push(node);
     }
 
@@ -78,14 +74,14 @@ public final class ClusterNode {
     }
 
     /**
-     * Like {@link Node#startGroup}, with all nodes as the initial members. Registers the group.
+     * Like {@link Node#startGroup}, with all nodes as the initial members.
      *
      * @param options options without initial members; they are not changed, and may be reused
      * @param machine the state machine
      * @return the group
      */
     public Group startGroup(GroupOptions options, StateMachine machine) {
-        return register(node.startGroup(withMembers(options), machine));
+        return node.startGroup(withMembers(options), machine);
     }
 
     /**
@@ -99,7 +95,7 @@ public final class ClusterNode {
     }
 
     /**
-     * Like {@link Node#startStore}, with all nodes as the initial members. Registers its group.
+     * Like {@link Node#startStore}, with all nodes as the initial members.
      *
      * @param options options without initial members; they are not changed, and may be reused
      * @return the store, which is closed when the node stops
@@ -107,42 +103,18 @@ public final class ClusterNode {
     public Store startStore(GroupOptions options) {
         Store store = node.startStore(withMembers(options));
         resources.push(store);
-        register(store.group());
         return store;
     }
 
     /**
-     * Like {@link Node#startCatalog}, with all nodes as its voters. From then on, {@link
-     * Cluster#waitReady} and {@link Cluster#leader} include all groups of the node.
+     * Like {@link Node#startCatalog}, with all nodes as its voters.
      *
      * @param options options without initial members; they are not changed, and may be reused
      * @param factory supplies the state machines
      * @return the catalog
      */
     public Catalog startCatalog(GroupOptions options, GroupFactory factory) {
-        catalog = node.startCatalog(withMembers(options), factory);
-        register(catalog.group());
-        return catalog;
-    }
-
-    Map<Long, Group> knownGroups() {
-        Map<Long, Group> known = new TreeMap<>(groups);
-        if (catalog != null) {
-            node.groups().forEach(group -> known.putIfAbsent(group.groupId(), group));
-        }
-        return known;
-    }
-
-    /**
-     * Includes a group that was started in another way in {@link Cluster#waitReady} and {@link
-     * Cluster#leader}.
-     *
-     * @param group a group of this node
-     * @return the group
-     */
-    public Group register(Group group) {
-        groups.put(group.groupId(), group);
-        return group;
+        return node.startCatalog(withMembers(options), factory);
     }
 
     /**
@@ -156,7 +128,7 @@ public final class ClusterNode {
     }
 
     private GroupOptions withMembers(GroupOptions options) {
-        GroupOptions copy = OptionCopies.of(Objects.requireNonNull(options, "options"));
+        GroupOptions copy = calls.copy(Objects.requireNonNull(options, "options"));
         initialMembers.forEach(copy::initialMember);
         return copy;
     }

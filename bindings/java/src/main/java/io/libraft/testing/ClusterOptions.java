@@ -56,9 +56,8 @@ public final class ClusterOptions {
     }
 
     /**
-     * Changes the options of a node, before each of its starts. The cluster has set its
-     * directories, its address, a cluster key and a tick of 20 ms. Keep the directories and the
-     * address.
+     * Sets options for all nodes. The cluster chooses their directories and addresses. By default
+     * they have a cluster key, and a tick of 20 ms.
      *
      * @param nodeOptions For example {@code options -> options.electionTicks(100)}.
      * @return this

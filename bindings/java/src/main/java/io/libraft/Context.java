@@ -1,0 +1,99 @@
+package io.libraft;
+
+import java.lang.ref.Cleaner;
+import java.util.concurrent.Executor;
+import java.util.function.Function;
+
+/** What the objects of one node share, or those of a store that the program has opened. */
+final class Context {
+    /** For calls that need no node. */
+    static final Context NONE = new Context(null, 0);
+
+    private static final Cleaner CLEANER = Cleaner.create();
+
+    final Callbacks callbacks = new Callbacks();
+
+    /** Has a thread of its own, so that a continuation of a proposal delays no other call. */
+    final Dispatcher proposals = new Dispatcher();
+
+    final Dispatcher calls = new Dispatcher();
+
+    /** The program's executor, or null. */
+    final Executor supplied;
+
+    final Executor executor;
+
+    /** Sends the log records of the node to this class loader. */
+    final long logOrigin;
+
+    /** Runs once: when the node is closed, or when the program has forgotten it. */
+    private volatile Cleaner.Cleanable ending;
+
+    /** The key of the node or the store whose close ends this context. */
+    private volatile long opened;
+
+    Context(Executor supplied, long logOrigin) {
+        this.supplied = supplied;
+        this.logOrigin = logOrigin;
+        // Only a context with a node belongs to one application.
+        ClassLoader loader =
+                logOrigin == 0
+                        ? Context.class.getClassLoader()
+                        : Thread.currentThread().getContextClassLoader();
+        executor = supplied != null ? supplied : Threads.pool("libraft-future", loader);
+    }
+
+    /** Opens a node or a store, in a new context. */
+    static <T extends NativeObject> T open(
+            Handle opener,
+            Executor executor,
+            String name,
+            Function<Handle, T> wrap,
+            Object... arguments) {
+        Context context = new Context(executor, OpenNodes.enter());
+        context.ending = CLEANER.register(context, Context::end);
+        Handle handle = new Handle(opener.owner(), context, opener.timeout());
+        Function<ValueReader, T> read = in -> wrap.apply(context.adopt(in.readHandle()));
+        Pending<T> opening = handle.submitPrivately(name, read, arguments);
+        try {
+            return opening.awaitUnchecked();
+        } catch (RuntimeException error) {
+            // A callback cannot wait, so the call may continue, or may just have succeeded.
+            opening.cancel(false);
+            opening.thenAccept(NativeObject::discard);
+            context.ending.clean();
+            throw error;
+        }
+    }
+
+    void close(Handle object, String name) {
+        try {
+            object.submitPrivately(name, ValueReader::readVoid).block();
+        } finally {
+            onClosed(object);
+        }
+    }
+
+    Pending<Void> closeAsync(Handle object, String name) {
+        Pending<Void> closing = object.submit(name, ValueReader::readVoid);
+        closing.whenComplete((closed, error) -> onClosed(object));
+        return closing;
+    }
+
+    private Handle adopt(Handle object) {
+        opened = object.key();
+        return object;
+    }
+
+    private void onClosed(Handle object) {
+        if (object.key() == opened) {
+            ending.clean();
+        }
+    }
+
+    /** A forgotten node begins to close when its last object is freed. */
+    private static void end() {
+        NativeKey.freeCollected();
+        OpenNodes.leave();
+    }
+}

@@ -1,0 +1,31 @@
+// Generated from Rust by `make generate`. Do not edit: see docs/interface.md.
+
+package io.libraft;
+
+/** Which backup to find. */
+public final class FindOptions extends Options {
+    /** Begins with the defaults. */
+    public FindOptions() {}
+
+    /**
+     * Considers only backups whose index is below this. 0 means no limit.
+     *
+     * @param beforeIndex the value
+     * @return this
+     */
+    public FindOptions beforeIndex(long beforeIndex) {
+        set("beforeIndex", beforeIndex);
+        return this;
+    }
+
+    /**
+     * Also reads the whole backup, and verifies the hash of each block.
+     *
+     * @param verify the value
+     * @return this
+     */
+    public FindOptions verify(boolean verify) {
+        set("verify", verify);
+        return this;
+    }
+}
