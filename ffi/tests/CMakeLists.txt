@@ -54,7 +54,6 @@ function(extract_program source manual script)
   add_custom_command(OUTPUT ${source} DEPENDS "${PROJECT_SOURCE_DIR}/${manual}"
     COMMAND sed -n "${script}" "${PROJECT_SOURCE_DIR}/${manual}" > ${source} VERBATIM)
 endfunction()
-set(program_in_header [[/A COMPLETE PROGRAM/,/^ \* ERRORS$/s/^ \*   //p]])
 set(hello "${PROJECT_SOURCE_DIR}/examples/hello")
 set(counts_runs "the counter is 1\nthe counter is 2")
 

@@ -21,7 +21,7 @@ if(LIBRAFT_TEST_SANITIZER)
   return()
 endif()
 
-extract_program(header.cpp include/libraft.hpp "${program_in_header}")
+extract_program(header.cpp include/libraft.hpp [[/A COMPLETE PROGRAM/,/ CALLS$/s/^ \*   //p]])
 extract_program(braft.cpp docs/coming-from.md [[/^```cpp$/,/^```$/{/^```/!p}]])
 add_manual_program(cpp-header header.cpp "the sum is 5\n.*the sum is 10")
 add_manual_program(cpp-braft braft.cpp "the counter is 1\n.*the counter is 2")
