@@ -127,8 +127,9 @@ bench-languages: ## the throughput of every language, compared with Rust: ARGS="
 
 generate: ## write all generated files: see docs/interface.md
 	@.ci/setup generate
-	$(CARGO) run --locked --quiet -p libraft-generate
-	cbindgen --quiet ffi --output include/libraft.h
+	for language in shared c cpp python node java; do \
+	    $(CARGO) run --locked --quiet -p libraft-generate --bin generate-$$language || exit; done
+	ffi/generate-headers
 	ffi/check-abi --accept
 	.ci/check-readme --write
 	.ci/third-party-licenses

@@ -1,31 +1,17 @@
-//! Adding an option takes one edit: the one that `docs/interface.md` shows.
+//! The edits that `docs/interface.md` shows are enough to add a call or an option.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-/// What the page adds: the field with its text, its default, and its range.
-const FIELD: &str = "\
-    /// How long a group waits after its start before it takes an automatic snapshot.
-    pub first_snapshot_delay_ms: u64,
-";
-const DEFAULT: &str = "first_snapshot_delay_ms: 0,";
-const RANGE: &str = "first_snapshot_delay_ms: 0..=DAY_MS,";
+/// What the generators read.
+const SOURCES: [&str; 5] =
+    ["core/src", "ffi/src", "bindings/shared/src", "bindings/python/python", "rustfmt.toml"];
 
-/// What the generator reads.
-const SOURCES: [&str; 4] =
-    ["core/src", "bindings/python/src", "bindings/python/_libraft.pyi.in", "rustfmt.toml"];
-
-const EXPECTED: [(&str, &str); 5] = [
-    ("ffi/src/interface/options.rs", "pub first_snapshot_delay_ms: u64,"),
-    ("include/libraft/options.hpp", "std::chrono::milliseconds first_snapshot_delay ="),
-    ("bindings/python/python/libraft/_libraft.pyi", "first_snapshot_delay_ms: int = 0,"),
-    ("bindings/node/lib/interface/options.ts", "firstSnapshotDelayMs?: number"),
-    (
-        "bindings/java/src/main/java/io/libraft/GroupOptions.java",
-        "GroupOptions firstSnapshotDelay(Duration firstSnapshotDelay)",
-    ),
-];
+const C: &str = env!("CARGO_BIN_EXE_generate-c");
+const JAVA: &str = env!("CARGO_BIN_EXE_generate-java");
+const NODE: &str = env!("CARGO_BIN_EXE_generate-node");
+const PYTHON: &str = env!("CARGO_BIN_EXE_generate-python");
 
 fn copy(from: &Path, to: &Path) {
     if from.is_dir() {
@@ -53,35 +39,69 @@ fn words(text: &str) -> String {
     lines.collect::<Vec<_>>().join(" ").split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
-#[test]
-fn an_option_that_is_added_to_the_core_is_in_every_language_with_its_text() {
+/// A copy of the sources, in which one file is edited.
+fn edited(name: &str, file: &str, edit: impl FnOnce(&mut String)) -> PathBuf {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
-    let page = fs::read_to_string(root.join("docs/interface.md")).unwrap();
-    for shown in [FIELD, DEFAULT, RANGE] {
-        assert!(page.contains(shown), "docs/interface.md does not show {shown}");
-    }
-
-    let folder = format!("one-edit-{}", std::process::id());
-    let place = PathBuf::from(env!("CARGO_TARGET_TMPDIR")).join(folder);
+    let place = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
+    let _ = fs::remove_dir_all(&place);
     for source in SOURCES {
         copy(&root.join(source), &place.join(source));
     }
-    let options = place.join("core/src/options/mod.rs");
-    let mut source = fs::read_to_string(&options).unwrap();
-    add(&mut source, "pub struct GroupOptions {", "\n}\n", &format!("\n{FIELD}"));
-    add(&mut source, "\n        GroupOptions {", "\n        }\n", &format!("\n{DEFAULT}"));
-    add(&mut source, "ranges!(GroupOptions {", "\n});\n", &format!("\n{RANGE}"));
-    fs::write(&options, source).unwrap();
+    let mut source = fs::read_to_string(place.join(file)).unwrap();
+    edit(&mut source);
+    fs::write(place.join(file), source).unwrap();
+    place
+}
 
-    let generate = Command::new(env!("CARGO_BIN_EXE_generate")).arg("--root").arg(&place).output();
-    let output = generate.expect("the generator starts");
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    for (file, declaration) in EXPECTED {
-        let written = words(&fs::read_to_string(place.join(file)).unwrap());
-        assert!(written.contains(declaration), "{file} does not have {declaration}");
-        let text = "How long a group waits after its start before it takes an automatic snapshot.";
-        assert!(written.contains(text), "{file} does not say what the option is");
-        assert!(written.contains("to 1 day."), "{file} does not say the range");
+/// The words of the files that a generator has changed, or its error.
+fn generate(generator: &str, place: &Path) -> Result<String, String> {
+    let output = Command::new(generator).arg("--root").arg(place).output().unwrap();
+    if !output.status.success() {
+        return Err(String::from_utf8_lossy(&output.stderr).into());
     }
-    fs::remove_dir_all(place).unwrap();
+    let read = |file| words(&fs::read_to_string(place.join(file)).unwrap());
+    Ok(String::from_utf8_lossy(&output.stdout).lines().map(read).collect())
+}
+
+/// An example in Rust from the page.
+fn shown(number: usize) -> &'static str {
+    let rest = include_str!("../../../docs/interface.md").split("```rust").nth(number).unwrap();
+    rest.split("```").next().unwrap()
+}
+
+#[test]
+fn a_call_is_in_every_binding_with_its_record_and_c_asks_for_the_layout() {
+    let place = edited("one-call", "bindings/shared/src/calls/store.rs", |source| {
+        add(source, "impl Store {", "\n}\n", shown(1));
+        source.push_str("/// A count.\npub struct Count {\n/// The keys so far.\npub keys: u64 }");
+    });
+    for (generator, declaration) in
+        [(PYTHON, "-> Future[Count]"), (NODE, "Promise<Count>"), (JAVA, "Pending<Count> count(")]
+    {
+        let written = generate(generator, &place).unwrap();
+        for text in [declaration, "Counts the keys of a range.", "The keys so far."] {
+            assert!(written.contains(text), "{generator} has not written {text}");
+        }
+    }
+    assert!(generate(C, &place).is_err_and(|error| error.contains("frozen.rs")));
+}
+
+#[test]
+fn an_option_is_in_every_language_with_its_text_and_its_range() {
+    let place = edited("one-option", "core/src/options/mod.rs", |source| {
+        add(source, "pub struct GroupOptions {", "\n}\n", shown(2));
+        add(source, "\n        GroupOptions {\n", "\n        }\n", "first_snapshot_delay_ms: 0,");
+        add(source, "ranges!(GroupOptions {", "\n});\n", "first_snapshot_delay_ms: 0..=DAY_MS,");
+    });
+    for (generator, declaration) in [
+        (C, "`first_snapshot_delay_ms`:"),
+        (PYTHON, "first_snapshot_delay_ms: int"),
+        (NODE, "firstSnapshotDelayMs?: number"),
+        (JAVA, "GroupOptions firstSnapshotDelay(Duration"),
+    ] {
+        let written = generate(generator, &place).unwrap();
+        for text in [declaration, "takes an automatic snapshot. By default 0; from 0 to 1 day."] {
+            assert!(written.contains(text), "{generator} has not written {text}");
+        }
+    }
 }
