@@ -616,16 +616,17 @@ typedef struct libraft_call_options {
   // for. 0 means the call's default, and LIBRAFT_WAIT_FOREVER no limit. So if you compute the
   // time that is left, pass at least 1.
   uint64_t timeout_ms;
-  // Gets the completion, usually on the node's completion thread: while it runs, other callbacks
-  // wait, and so do their calls' handles. It may run before the function that makes the call
-  // returns, and even inside it.
+  // Gets the completion, on the completion thread of the node or the store: while it runs, other
+  // callbacks wait, and so do their calls' handles. It may run before the function that makes
+  // the call returns, and even inside it. That of a close, or of a call on an archive, runs on
+  // another thread, and must not block.
   libraft_completion_callback callback;
   // Gets the completion, in place of a callback.
   struct libraft_queue *queue;
   // Passed on with the completion.
   void *user_data;
-  // 1 if the callback takes only microseconds and never blocks. The node's event loop then calls
-  // it directly, which saves a thread switch.
+  // 1 if the callback takes only microseconds and never blocks. For proposals and
+  // libraft_group_read_index, the node's event loop then calls it, which saves a thread switch.
   int32_t quick;
   int32_t reserved0;
 } libraft_call_options;

@@ -28,6 +28,7 @@ static void a_pending_call_ends_once_by_its_timeout_its_cancellation_or_its_resu
   OK(libraft_call_cancel(call, &failure));
   OK(libraft_call_cancel(call, &failure));
   EXPECT(LIBRAFT_ERR_CANCELLED, libraft_call_wait(call, &failure));
+  gate_wait(&r.done, 1);
   CHECK(r.completions == 1 && r.last.outcome == LIBRAFT_OUTCOME_UNKNOWN);
   libraft_call_free(call);
 
@@ -108,7 +109,24 @@ static void a_callback_may_get_its_result_and_make_calls_but_not_wait(void) {
   close_world(&w);
 }
 
+static int32_t open_without_an_index(void *user_data, libraft_request *request) {
+  (void)user_data, (void)request;
+  return LIBRAFT_OK;
+}
+
+static void an_on_disk_state_machine_that_reports_no_index_is_refused(void) {
+  world w = {open_node(1, fresh_directory()), NULL, memory_new()};
+  libraft_state_machine machine = memory_machine(w.memory);
+  machine.kind = LIBRAFT_MACHINE_ON_DISK;
+  machine.open = machine.sync = machine.prepare_snapshot = open_without_an_index;
+  libraft_group_options options = {.size = sizeof options, .group_id = 1};
+  OK(libraft_group_start(w.node, &options, &machine, &w.group, &failure));
+  EXPECT(LIBRAFT_ERR_OPEN_FAILED, libraft_group_wait_ready(w.group, NULL, NULL, &failure));
+  close_world(&w);
+}
+
 int main(void) {
+  RUN(an_on_disk_state_machine_that_reports_no_index_is_refused);
   RUN(a_pending_call_ends_once_by_its_timeout_its_cancellation_or_its_result);
   RUN(a_batch_has_a_completion_for_each_entry);
   RUN(getters_check_the_call_and_the_type_of_its_result);

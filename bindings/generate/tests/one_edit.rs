@@ -75,9 +75,11 @@ fn a_call_is_in_every_binding_with_its_record_and_c_asks_for_the_layout() {
         add(source, "impl Store {", "\n}\n", shown(1));
         source.push_str("/// A count.\npub struct Count {\n/// The keys so far.\npub keys: u64 }");
     });
-    for (generator, declaration) in
-        [(PYTHON, "-> Future[Count]"), (NODE, "Promise<Count>"), (JAVA, "Pending<Count> count(")]
-    {
+    for (generator, declaration) in [
+        (PYTHON, "Future[records.Count]"),
+        (NODE, "Promise<Count>"),
+        (JAVA, "Pending<Count> count("),
+    ] {
         let written = generate(generator, &place).unwrap();
         for text in [declaration, "Counts the keys of a range.", "The keys so far."] {
             assert!(written.contains(text), "{generator} has not written {text}");
@@ -100,7 +102,8 @@ fn an_option_is_in_every_language_with_its_text_and_its_range() {
         (JAVA, "GroupOptions firstSnapshotDelay(Duration"),
     ] {
         let written = generate(generator, &place).unwrap();
-        for text in [declaration, "takes an automatic snapshot. By default 0; from 0 to 1 day."] {
+        for text in [declaration, "takes an automatic snapshot.", "By default 0; from 0 to 1 day."]
+        {
             assert!(written.contains(text), "{generator} has not written {text}");
         }
     }

@@ -6,6 +6,7 @@ import gc
 import io
 import itertools
 import threading
+import time
 import weakref
 from collections.abc import Callable
 from pathlib import Path
@@ -369,3 +370,61 @@ def test_a_callback_that_never_began_bars_no_id(
     node.close()
     start(open_node(), again := Filed(file))
     assert again.count == 1
+
+
+class Held(Endless):
+    """Its `apply` ends as `outcome` does."""
+
+    async def apply(self, entries: list[libraft.Entry]) -> None:  # type: ignore[override]
+        self.entered.set()
+        await self.outcome
+
+    async def suspend(self, node: libraft.Node) -> libraft.Group:
+        self.entered, self.outcome = asyncio.Event(), asyncio.get_running_loop().create_future()
+        group = node.start_group(1, self, initial_members=ALONE)
+        await group.wait_ready()
+        group.propose(b"x")
+        await self.entered.wait()
+        return group
+
+
+def test_the_end_of_async_with_waits_for_callbacks(open_node: OpenNode, tmp_path: Path) -> None:
+    async def program() -> None:
+        machine = Held(tmp_path / "state")
+        async with open_node() as node:
+            await machine.suspend(node)
+            await node.aclose()
+            asyncio.get_running_loop().call_later(0.2, machine.outcome.set_result, None)
+        assert machine.outcome.done()
+
+    asyncio.run(program())
+
+
+def test_a_start_that_waits_for_a_callback_learns_that_it_has_failed(
+    open_node: OpenNode, tmp_path: Path, caplog: pytest.LogCaptureFixture
+) -> None:
+    async def program() -> None:
+        node, machine = open_node(), Held(tmp_path / "state")
+        await (await machine.suspend(node)).stop()
+        group = node.start_group(1, Filed(machine.file))
+        wait_for(lambda: "previous state machine" in caplog.text)
+        machine.outcome.set_exception(ValueError())
+        with fails(libraft.Code.OPEN_FAILED, match="restart the process"):
+            await group.wait_ready()
+
+    asyncio.run(program())
+
+
+def test_a_timeout_of_one_tick_does_not_expire_with_the_current_tick(
+    open_node: OpenNode, tmp_path: Path
+) -> None:
+    async def program() -> None:
+        group = await Held(tmp_path / "state").suspend(open_node(tick_ms=200))
+        for _ in range(2):
+            await asyncio.sleep(0.1)  # to the middle of a tick
+            begun = time.monotonic()
+            with fails(libraft.Code.TIMEOUT):
+                await group.propose(b"y", timeout=0.2)
+            assert time.monotonic() - begun >= 0.2
+
+    asyncio.run(program())

@@ -3,6 +3,7 @@
 //! Waiting and taking are separate calls, so a wait that is cancelled or times out loses no item:
 //! a program calls `take` until that returns nothing, and then waits for `ready`.
 
+use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, Wake, Waker};
@@ -10,7 +11,10 @@ use std::task::{Context, Poll, Wake, Waker};
 use futures_core::Stream;
 use libraft::fork::fork_generation;
 use libraft::lock::Mutex;
-use libraft::{Latch, Pending};
+use libraft::Latch;
+
+/// Why a wait has timed out.
+pub const NO_EVENT: &str = "no event has arrived";
 
 pub struct Reader<S>(Mutex<State<S>>);
 
@@ -53,13 +57,9 @@ impl<S: Stream + Unpin> Reader<S> {
         item
     }
 
-    pub fn ready(&self) -> Pending<'static, ()> {
+    pub fn ready(&self) -> impl Future<Output = ()> + Send + 'static {
         let signal = self.0.lock().signal.clone();
-        let waiting = Pending::of_future(async move {
-            signal.latch.wait().await;
-            Ok(())
-        });
-        waiting.without_effect().waiting_for(|| "no event has arrived".to_string())
+        async move { signal.latch.wait().await }
     }
 
     pub fn has_ended(&self) -> bool {

@@ -43,7 +43,7 @@ fn acquire(
     signals: &Signals,
 ) -> Outcome<Result<Lock, u8>> {
     let options = LockOptions::default().with_ttl(*ttl).with_value(value.as_encoded_bytes());
-    if *no_wait {
+    if *no_wait || timeout == Some(Duration::ZERO) {
         let name = name.as_encoded_bytes();
         match store.try_lock(name, options).wait() {
             Ok(Some(lock)) => return Ok(Ok(lock)),

@@ -1,14 +1,14 @@
 //! What ends a call before its result: its timeout, or its cancellation.
 
 use std::fmt;
-use std::future::poll_fn;
-use std::sync::Arc;
+use std::future::{poll_fn, Future};
+use std::sync::{Arc, Weak};
 use std::task::{Poll, Waker};
 use std::time::{Duration, Instant};
 
 use crate::os::fork::fork_generation;
 use crate::os::lock::Mutex;
-use crate::runtime::Alarm;
+use crate::runtime::{Alarm, Timers};
 use crate::types::error::{Code, Error, Outcome, Result};
 
 /// Cancels one call: see [`Pending::cancellable`](crate::Pending::cancellable). Dropping it does
@@ -25,6 +25,8 @@ struct State {
     /// Completes the call. Set once the call has been accepted.
     fail: Option<Box<dyn FnOnce(Error) + Send>>,
     task: Option<Waker>,
+    /// Its completion thread runs the callback. A `close` has none: it outlasts that thread.
+    home: Option<Weak<Timers>>,
 }
 
 /// The timeout and the cancellation of a call, as its implementation sees them: see
@@ -43,7 +45,7 @@ impl Canceller {
         Canceller { state: Arc::default(), fork_generation: fork_generation() }
     }
 
-    /// Fails the call with `Cancelled`, unless it has completed. Its callback runs on this thread.
+    /// Fails the call with `Cancelled`, unless it has completed. A quick callback runs in here.
     /// A write may still take effect, so its outcome is unknown. A lock that it acquires is
     /// released. In a forked child, this does nothing.
     pub fn cancel(&self) {
@@ -70,6 +72,10 @@ impl Canceller {
             Some(error) => Err(Error { outcome: Outcome::Rejected, ..error }),
             None => Ok(()),
         }
+    }
+
+    pub(super) fn home(&self) -> Option<Weak<Timers>> {
+        self.state.lock().home.clone()
     }
 
     /// Calls `fail` when the call is ended, or at once if that has happened.
@@ -101,18 +107,30 @@ impl CallLimits {
         self.timeout
     }
 
-    /// Completes, with the error of the call, once its caller has stopped waiting for it.
-    pub async fn ended(self) -> Error {
-        poll_fn(|context| {
-            let Some(canceller) = &self.canceller else { return Poll::Pending };
+    /// Runs `work` until the call is ended early, and then drops it.
+    pub fn unless_ended<T>(
+        self,
+        work: impl Future<Output = Result<T>>,
+    ) -> impl Future<Output = Result<T>> {
+        let mut work = Box::pin(work);
+        poll_fn(move |context| {
+            let polled = work.as_mut().poll(context);
+            let (Poll::Pending, Some(canceller)) = (&polled, &self.canceller) else {
+                return polled;
+            };
             let mut state = canceller.state.lock();
             if let Some(error) = &state.error {
-                return Poll::Ready(error.clone());
+                return Poll::Ready(Err(error.clone()));
             }
             state.task = Some(context.waker().clone());
             Poll::Pending
         })
-        .await
+    }
+
+    pub(super) fn set_home(&self, home: &Arc<Timers>) {
+        if let Some(canceller) = &self.canceller {
+            canceller.state.lock().home = Some(Arc::downgrade(home));
+        }
     }
 }
 

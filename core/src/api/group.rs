@@ -11,7 +11,7 @@ use super::scheduler::Scheduler;
 use crate::backup::Backup;
 use crate::options::address::check_dialable;
 use crate::replica::Event;
-use crate::runtime::{Asker, Batch, Call, Callback, Command, GroupHandle, NodeHandle};
+use crate::runtime::{Asker, Batch, Call, Callback, Command, GroupHandle, NodeHandle, Timers};
 use crate::types::cancellation::Cancellation;
 use crate::types::change::Change;
 use crate::types::charter::{Formations, Generation};
@@ -102,6 +102,7 @@ impl Group {
             let entries: Vec<&[u8]> = entries.iter().map(E::as_ref).collect();
             self.submit_batch(entries.iter().copied(), limits.timeout, callback)
         })
+        .completing_on(self.timers())
     }
 
     /// Like [`Group::propose_batch`], for bindings: entry i is `data[offsets[i]..offsets[i + 1]]`.
@@ -153,7 +154,7 @@ impl Group {
             let command = Command::Event { key: self.handle.key, event };
             self.node.command(command).inspect_err(|_| self.handle.release_waiter())
         });
-        waiting.without_effect().timeout(timeout)
+        waiting.completing_on(self.timers()).without_effect().timeout(timeout)
     }
 
     /// Changes the membership. All steps take effect together, and the call completes when the new
@@ -186,6 +187,7 @@ impl Group {
                 false => self.change_here(changes).start(callback),
             }
         })
+        .completing_on(self.timers())
         .waiting_for(self.reason("the members are still changing"))
     }
 
@@ -195,7 +197,7 @@ impl Group {
 
     fn forward_change(&self, changes: Vec<Change>, callback: Callback) -> Result<()> {
         check_changes(&changes, Asker::Program)?;
-        let (group, scheduler) = (self.clone(), Scheduler::of(self.node.timers.clone()));
+        let (group, scheduler) = (self.clone(), self.scheduler());
         let forward = {
             let (group, changes) = (self.clone(), changes.clone());
             scheduler.spawn_blocking(move || forward_change(&group.node, &group, &changes))
@@ -246,7 +248,7 @@ impl Group {
             let event = |completion| Event::TransferLeadership { to, completion, timeout_ticks };
             self.submit_event(callback, event)
         });
-        transfer.timeout(2 * self.node.options.election_timeout())
+        transfer.completing_on(self.timers()).timeout(2 * self.node.options.election_timeout())
     }
 
     /// Takes a snapshot of this node's state machine. Completes when the snapshot is durable, with
@@ -258,6 +260,7 @@ impl Group {
     pub fn take_snapshot(&self) -> Pending<'_, Completion> {
         let event = |completion| Event::TakeSnapshot { completion };
         Pending::new(move |callback| self.submit_event(callback, event))
+            .completing_on(self.timers())
             .waiting_for(self.reason("the snapshot is not saved yet"))
     }
 
@@ -277,6 +280,7 @@ impl Group {
                 move |read: Result<_>| node.back_up(handle, archive, read.map(drop), deliver);
             self.submit_read(None, Callback::quick(back_up))
         })
+        .completing_on(self.timers())
         .waiting_for(self.reason("the backup is not written yet"))
     }
 
@@ -343,6 +347,16 @@ impl Group {
         self.stop_with(Command::AbandonGroup { key: self.handle.key })
     }
 
+    /// For bindings: runs tasks, but may have no thread for timers.
+    #[doc(hidden)]
+    pub fn scheduler(&self) -> Scheduler {
+        Scheduler::of(self.node.timers.clone())
+    }
+
+    pub(super) fn timers(&self) -> &Arc<Timers> {
+        &self.node.timers
+    }
+
     pub(crate) fn options(&self) -> &crate::GroupOptions {
         &self.handle.options
     }
@@ -397,7 +411,10 @@ impl Group {
             Ok(())
         });
         let reason = "the group waits for a callback, or for another member to take the leadership";
-        stopping.waiting_for(|| reason.to_string()).blocking(Blocking::Stop)
+        stopping
+            .completing_on(self.timers())
+            .waiting_for(|| reason.to_string())
+            .blocking(Blocking::Stop)
     }
 
     /// For a timeout: `what`, followed by what delays the group at that time.
@@ -518,7 +535,8 @@ impl Group {
     fn ticks(&self, timeout: Option<Duration>) -> u64 {
         let Some(timeout) = timeout else { return self.handle.proposal_timeout_ticks };
         let milliseconds = u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX);
-        crate::runtime::ticks(milliseconds, self.node.options.tick_ms)
+        // The current tick may be about to end.
+        crate::runtime::ticks(milliseconds, self.node.options.tick_ms).saturating_add(1)
     }
 }
 

@@ -257,6 +257,7 @@ impl Node {
     /// `Closed`; `Forked`.
     pub fn forget_group(&self, group_id: GroupId) -> Pending<'_, ()> {
         Pending::new(move |callback| self.inner.handle.forget(group_id, None, callback.deliver))
+            .completing_on(&self.inner.handle.timers)
             .waiting_for(|| "the log or the snapshots are still being deleted".to_string())
     }
 

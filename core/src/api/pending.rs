@@ -55,6 +55,7 @@ impl<T> Start<'_, T> {
     fn run(self, limits: CallLimits, callback: Callback<T>) -> Result<()> {
         match self {
             Start::Inline { start, group, data, offsets } => {
+                limits.set_home(group.timers());
                 start(group, data, offsets, limits.timeout, callback)
             }
             Start::Boxed(start) => start(limits, callback),
@@ -76,8 +77,8 @@ pub(super) enum Blocking<'a> {
 
 impl<'a, T: Send + 'static> Pending<'a, T> {
     /// Replaces the default timeout of the call; `Duration::MAX` means no limit. The time includes
-    /// retries and clean-up, and is accurate to one tick. The call then fails with `Timeout`, or
-    /// with the error of its last attempt. The message says what it has waited for.
+    /// retries and clean-up, and is rounded up to whole ticks. The call then fails with `Timeout`,
+    /// or with the error of its last attempt. The message says what it has waited for.
     ///
     /// Snapshots, backups, membership changes and the calls of a catalog also fail earlier, if they
     /// stop making progress. They continue after this timeout, and so do a stop and a close.
@@ -147,7 +148,7 @@ impl<'a, T: Send + 'static> Pending<'a, T> {
     /// Submits the call, and returns at once. `callback` is called exactly once, on the node's
     /// completion thread; while it blocks, other callbacks wait. It may run before this method
     /// returns. If a group is already stopped or a node closed, `stop` and `close` call it at once,
-    /// on this thread. After a timeout or a cancellation, it may run on the thread that caused it.
+    /// on this thread. That of a `close` which ends early runs on the thread that has ended it.
     ///
     /// **Errors**: the call was refused at once, for example with `Busy`. `callback` is then
     /// dropped without being called.
@@ -169,7 +170,10 @@ impl<'a, T: Send + 'static> Pending<'a, T> {
 impl<'a, T: Send + 'static> Pending<'a, T> {
     /// A call that enforces its timeout itself. `make` runs when the call is submitted.
     pub fn with_limits(make: impl FnOnce(CallLimits) -> Pending<'a, T> + Send + 'a) -> Self {
-        Pending::timed(move |limits, callback| make(limits).start(callback))
+        Pending::timed(move |limits, callback| {
+            let canceller = limits.canceller.clone();
+            make(limits).start.run(CallLimits { timeout: None, canceller }, callback)
+        })
     }
 
     /// Has the library enforce the timeout of a call, such as one from a
@@ -199,14 +203,9 @@ impl<'a, T: Send + 'static> Pending<'a, T> {
     #[cfg(feature = "internals")]
     #[doc(hidden)]
     pub fn of_future(future: impl Future<Output = Result<T>> + Send + 'static) -> Self {
-        let mut future = Box::pin(future);
         let spawn = |limits: CallLimits, callback: Callback<T>| {
-            let mut ended = Box::pin(limits.ended());
-            let first = std::future::poll_fn(move |context| match future.as_mut().poll(context) {
-                Poll::Pending => ended.as_mut().poll(context).map(Err),
-                ready => ready,
-            });
-            super::scheduler::start(Box::pin(async { (callback.deliver)(first.await) }));
+            let task = limits.unless_ended(future);
+            super::scheduler::start(Box::pin(async { (callback.deliver)(task.await) }));
             Ok(())
         };
         Pending::timed(spawn).waiting_for(|| STILL_RUNNING.to_string())
@@ -240,10 +239,19 @@ impl<'a, T: Send + 'static> Pending<'a, T> {
         });
         let unless_done = Arc::downgrade(&complete);
         start.run(limits, Callback { deliver: Box::new(move |result| complete(result)), quick })?;
+        let home = if quick { None } else { canceller.home() };
         // Only now, because the callback of a refused call must not run.
         canceller.on_end(Box::new(move |error| {
-            if let Some(complete) = unless_done.upgrade() {
-                complete(Err(error));
+            let fail = move || {
+                if let Some(complete) = unless_done.upgrade() {
+                    complete(Err(error));
+                }
+            };
+            // A close waits for the callbacks on its completion thread, and completes all calls.
+            match home.map(|home| home.upgrade()) {
+                Some(Some(home)) => home.run_unless_closed(fail),
+                Some(None) => {}
+                None => fail(),
             }
         }));
         Ok(())
@@ -259,6 +267,15 @@ impl<'a, T: Send + 'static> Pending<'a, T> {
         start: impl FnOnce(CallLimits, Callback<T>) -> Result<()> + Send + 'a,
     ) -> Self {
         Pending::of(Start::Boxed(Box::new(start)))
+    }
+
+    /// Names the completion thread of the call, for the case that it ends early.
+    pub(super) fn completing_on(self, home: &'a Arc<Timers>) -> Self {
+        let start = move |limits: CallLimits, callback| {
+            limits.set_home(home);
+            self.start.run(limits, callback)
+        };
+        Pending { start: Start::Boxed(Box::new(start)), ..self }
     }
 
     fn of(start: Start<'a, T>) -> Self {
@@ -387,7 +404,7 @@ impl<T> fmt::Debug for InFlight<T> {
 const WOULD_DEADLOCK: &str = "this is a thread of the library, which would wait for itself: use \
                               `on_complete`, or wait on a thread of your own";
 
-const STILL_RUNNING: &str = "it is still running";
+pub(super) const STILL_RUNNING: &str = "it is still running";
 
 fn is_early_end(error: &Error) -> bool {
     matches!(error.code, Code::Timeout | Code::Cancelled)

@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 
 use async_task::Runnable;
 
-use super::pending::{Blocking, Pending};
+use super::pending::{Blocking, Pending, STILL_RUNNING};
 use crate::os::lock::Mutex;
 use crate::runtime::{is_library_thread, Callback, TimerId, Timers};
 use crate::types::error::{Code, Error, Result};
@@ -134,6 +134,21 @@ impl Scheduler {
         self.spawn_boxed(Box::pin(future))
     }
 
+    /// Like [`spawn`](Scheduler::spawn), for a task that only waits. It is dropped if the call
+    /// times out, which then fails with `reason`, or is cancelled.
+    pub fn spawn_wait(
+        &self,
+        reason: &'static str,
+        wait: impl Future<Output = ()> + Send + 'static,
+    ) -> Pending<'static, ()> {
+        let (scheduler, wait) = (self.clone(), async {
+            wait.await;
+            Ok(())
+        });
+        let call = Pending::with_limits(move |limits| scheduler.spawn(limits.unless_ended(wait)));
+        call.without_effect().waiting_for(|| reason.to_string())
+    }
+
     fn spawn_boxed<T: Send + 'static>(&self, future: Boxed<Result<T>>) -> Pending<'static, T> {
         self.call(|completer| start(Box::pin(async { completer.complete(future.await) })))
     }
@@ -147,11 +162,13 @@ impl Scheduler {
         start: impl FnOnce(Completer<T>) + Send + 'static,
     ) -> Pending<'static, T> {
         let Scheduler(timers, calls) = self.clone();
-        Pending::new(move |callback| {
+        Pending::timed(move |limits, callback| {
             timers.check_process()?;
+            limits.set_home(&timers);
             start(Completer { timers, callback: Some(callback), counted: calls.count() });
             Ok(())
         })
+        .waiting_for(|| STILL_RUNNING.to_string())
     }
 
     /// Runs `work`, which may block, on a new thread. Closing waits for that thread.
@@ -162,8 +179,9 @@ impl Scheduler {
         work: impl FnOnce() -> Result<T> + Send + 'static,
     ) -> Pending<'static, T> {
         let Scheduler(timers, calls) = self.clone();
-        Pending::new(move |callback| {
+        Pending::timed(move |limits, callback| {
             timers.check_process()?;
+            limits.set_home(&timers);
             // If no thread starts, the callback must be dropped without being called.
             let (system, counted) = (timers.system.clone(), calls.count());
             let body = move || {
@@ -172,6 +190,7 @@ impl Scheduler {
             };
             system.spawn("libraft-task", Box::new(body))
         })
+        .waiting_for(|| STILL_RUNNING.to_string())
     }
 
     /// Like [`spawn`](Scheduler::spawn), but completes last: after the callbacks of the calls that

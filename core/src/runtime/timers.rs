@@ -180,6 +180,11 @@ impl Timers {
         }
     }
 
+    /// Runs `body` on the completion thread, unless that is about to exit.
+    pub(crate) fn run_unless_closed(&self, body: impl FnOnce() + Send + 'static) {
+        drop(self.completions.try_run(Box::new(body)));
+    }
+
     /// Without a node, the completion thread then exits.
     pub(crate) fn complete_last<T: Send + 'static>(
         &self,

@@ -12,7 +12,6 @@ use super::lock::{holder, Contender};
 use super::member::Member;
 use super::request::{content, Answer, Freshness, Request, WriteKind};
 use super::state::lease_ended;
-use super::waiting::unless;
 use super::{copied, Changes, Command, Item, KeyRange, Lease, LeaseId, LeaseInfo, Lock};
 use super::{LimitChanges, StoreMachine, StoreStatus, Txn, TxnResult, Watch};
 use super::{LockOptions, Operation, OperationResult, Page, Query, Renewal, Response, Revision};
@@ -282,8 +281,7 @@ impl Store {
     /// acquire it in the order of their arrival. A lock is not reentrant, and `a` and `a/b` are
     /// unrelated locks.
     ///
-    /// By default the call has no timeout. With a timeout of zero it still takes a lock that is
-    /// free, as [`Store::try_lock`] does.
+    /// By default the call has no timeout. [`Store::try_lock`] does not wait for another holder.
     ///
     /// **Errors**: `Timeout`, `QuotaExceeded`. The call then leaves the queue. If the grant of its
     /// lease was still under way, that lease expires: it has no key, and delays no one.
@@ -375,7 +373,9 @@ impl Store {
         Store { owner: Arc::new(owner) }
     }
 
-    pub(super) fn scheduler(&self) -> Scheduler {
+    /// For bindings: `close` waits for the calls that are made through it.
+    #[doc(hidden)]
+    pub fn scheduler(&self) -> Scheduler {
         self.owner.client(false).scheduler.clone()
     }
 
@@ -394,7 +394,7 @@ impl Store {
                     return Err(closed());
                 }
                 let call = call(client, limits.timeout());
-                unless(limits.ended(), call).await?
+                limits.unless_ended(call).await
             })
         })
     }

@@ -100,11 +100,8 @@ impl Lease {
     /// call has no timeout.
     pub fn lost(&self) -> Pending<'static, ()> {
         let holder = self.holder.clone();
-        let waiting = Pending::with_limits(move |limits| {
-            let scheduler = holder.client.scheduler.clone();
-            scheduler.spawn(async move { unless(limits.ended(), holder.lost.wait()).await })
-        });
-        waiting.without_effect().waiting_for(|| "the lease is still valid".to_string())
+        let lost = async move { holder.lost.wait().await };
+        self.holder.client.scheduler.spawn_wait("the lease is still valid", lost)
     }
 
     /// Runs a call as a task, which gets its timeout. It continues after a cancellation.

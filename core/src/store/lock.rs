@@ -25,6 +25,7 @@ const NAME_BYTES_MAX: usize = KEY_BYTES_MAX - 17;
 const CONTENDED: &str = "it has another holder";
 const INTERRUPTED: &str =
     "the lock's lease expired or was revoked during the attempt to take it: try again";
+const NO_TIME: &str = "the timeout is zero: to take a lock only if it is free, use `try_lock`";
 const UNANSWERED: &str = "the group has not answered, and may have no quorum: check its health";
 
 /// How to take a lock.
@@ -145,17 +146,12 @@ impl Contender {
     /// Waits through outages, and takes a new place in the queue if it loses its own.
     pub async fn lock(&self, timeout: Duration) -> Result<Lock> {
         self.check()?;
+        if timeout.is_zero() {
+            return Err(Error::rejected(Code::Timeout, NO_TIME));
+        }
         let mut obstacle = UNANSWERED.to_string();
-        let acquired = match timeout {
-            Duration::ZERO => {
-                CONTENDED.clone_into(&mut obstacle);
-                Box::pin(self.try_lock(None)).await.transpose()
-            }
-            timeout => {
-                let attempts = Box::pin(self.queue_until_acquired(&mut obstacle));
-                Deadline::after(&self.client.scheduler, timeout).limit(attempts).await?
-            }
-        };
+        let end = Deadline::after(&self.client.scheduler, timeout);
+        let acquired = end.limit(Box::pin(self.queue_until_acquired(end, &mut obstacle))).await?;
         acquired.unwrap_or_else(|| {
             let (name, ms) = (quoted(&self.name), timeout.as_millis());
             let message = format!("the lock {name} was not acquired within {ms} ms: {obstacle}");
@@ -190,10 +186,10 @@ impl Contender {
     }
 
     /// Notes in `obstacle` what it waits for, or why the last attempt failed.
-    async fn queue_until_acquired(&self, obstacle: &mut String) -> Result<Lock> {
+    async fn queue_until_acquired(&self, end: Deadline<'_>, obstacle: &mut String) -> Result<Lock> {
         let mut pauses = Pauses::new(&self.client.scheduler);
         loop {
-            match self.queue(obstacle).await {
+            match self.queue(end, obstacle).await {
                 Err(error) if is_passing(&error) => *obstacle = error.message,
                 queued => return queued,
             }
@@ -203,8 +199,8 @@ impl Contender {
         }
     }
 
-    async fn queue(&self, obstacle: &mut String) -> Result<Lock> {
-        let lock = self.enqueue(self.client.deadline()).await?;
+    async fn queue(&self, end: Deadline<'_>, obstacle: &mut String) -> Result<Lock> {
+        let lock = self.enqueue(end.at_most(self.client.timeout)).await?;
         let holder = &lock.claim.lease.holder;
         let waiting = async {
             while let Some((key, revision)) =

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use libraft::store::{Changes, EventKind, KeyRange, Revision};
-use libraft::{Bytes, Code, Canceller};
+use libraft::{Bytes, Canceller, Code};
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 use tokio_stream::wrappers::ReceiverStream;

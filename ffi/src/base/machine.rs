@@ -272,6 +272,10 @@ impl Machine {
         self.user_data.pointer()
     }
 
+    pub fn is_on_disk(&self) -> bool {
+        self.kind == MachineKind::OnDisk
+    }
+
     pub fn restores_asynchronously(&self) -> bool {
         self.table.restores_asynchronously == 1 || self.queue.is_some()
     }

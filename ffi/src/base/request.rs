@@ -107,7 +107,7 @@ unsafe impl Sync for RequestObject {}
 
 struct Answer {
     reply: AnyReply,
-    opened: Opened,
+    opened: Option<Opened>,
     prepared: Option<Prepared>,
     message: Option<String>,
 }
@@ -137,12 +137,7 @@ impl RequestObject {
             entries,
             info: OnceLock::new(),
             cancellation: reply.cancellation().clone(),
-            answer: Mutex::new(Some(Answer {
-                reply,
-                opened: Opened::default(),
-                prepared: None,
-                message: None,
-            })),
+            answer: Mutex::new(Some(Answer { reply, opened: None, prepared: None, message: None })),
         });
         if let Err(error) = request.register(&mut info, argument) {
             revoke(&info);
@@ -222,7 +217,12 @@ impl RequestObject {
 
     fn succeed(&self, answer: Answer) {
         match answer.reply {
-            AnyReply::Opened(reply) => reply.send(Ok(answer.opened)),
+            // Taking it for a new one would apply its entries a second time.
+            AnyReply::Opened(reply) if answer.opened.is_none() && self.machine.is_on_disk() => {
+                let message = "an on-disk state machine must call libraft_request_set_opened";
+                reply.send(Err(MachineError::new(message).synchronous()));
+            }
+            AnyReply::Opened(reply) => reply.send(Ok(answer.opened.unwrap_or_default())),
             AnyReply::Applied(reply) => reply.send(Ok(self.results.finish())),
             AnyReply::Prepared(reply) => {
                 let nothing = || Prepared::new(self.machine.clone(), None);
@@ -374,7 +374,7 @@ impl RequestObject {
     fn set_opened(&self, applied_index: Index) -> Result<()> {
         self.amend(|answer| match answer.reply {
             AnyReply::Opened(_) => {
-                answer.opened = Opened { applied_index };
+                answer.opened = Some(Opened { applied_index });
                 Ok(())
             }
             _ => Err(Error::rejected(Code::Unsupported, "this is not a request to open")),

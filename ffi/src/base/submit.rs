@@ -24,16 +24,17 @@ pub struct libraft_call_options {
     /// for. 0 means the call's default, and LIBRAFT_WAIT_FOREVER no limit. So if you compute the
     /// time that is left, pass at least 1.
     pub timeout_ms: u64,
-    /// Gets the completion, usually on the node's completion thread: while it runs, other callbacks
-    /// wait, and so do their calls' handles. It may run before the function that makes the call
-    /// returns, and even inside it.
+    /// Gets the completion, on the completion thread of the node or the store: while it runs, other
+    /// callbacks wait, and so do their calls' handles. It may run before the function that makes
+    /// the call returns, and even inside it. That of a close, or of a call on an archive, runs on
+    /// another thread, and must not block.
     pub callback: libraft_completion_callback,
     /// Gets the completion, in place of a callback.
     pub queue: *mut libraft_queue,
     /// Passed on with the completion.
     pub user_data: *mut c_void,
-    /// 1 if the callback takes only microseconds and never blocks. The node's event loop then calls
-    /// it directly, which saves a thread switch.
+    /// 1 if the callback takes only microseconds and never blocks. For proposals and
+    /// libraft_group_read_index, the node's event loop then calls it, which saves a thread switch.
     pub quick: i32,
     pub reserved0: i32,
 }
@@ -174,7 +175,8 @@ impl Submission {
                 sanitizer::release();
             }
         }
-        let is_slow = matches!(destination, Destination::Callback { is_quick: false, .. });
+        // Other calls may time out on a thread for which no close waits.
+        let is_slow = matches!(destination, Destination::Callback { is_quick, .. } if has_getter || !is_quick);
         let complete = move |result| {
             let (results, value) = convert(result);
             if let Some(call) = call {

@@ -470,8 +470,7 @@ export abstract class StoreCalls extends Handle {
    * Waits until this call holds the lock `name`, also through elections and outages. Waiters
    * acquire it in the order of their arrival. A lock is not reentrant.
    *
-   * By default the call has no timeout. With a timeout of zero it still takes a lock that is free.
-   * A call that fails or is cancelled leaves the queue.
+   * By default the call has no timeout. A call that fails or is cancelled leaves the queue.
    */
   lock(name: Bytes, options?: LockOptions & CallOptions): Promise<Lock> {
     return submitWithOptions('Store.lock', [this, name], options);

@@ -28,13 +28,21 @@ machines: weakref.WeakValueDictionary[tuple[int, int], object] = weakref.WeakVal
 # The numbers of the nodes whose callbacks an event loop runs.
 _nodes: weakref.WeakKeyDictionary[_Loop, set[int]] = weakref.WeakKeyDictionary()
 # Event loops hold their tasks only weakly.
-_tasks: "dict[asyncio.Task[object], NativeReply]" = {}
+_tasks: "dict[asyncio.Task[object], Deferred]" = {}
 
 
 def run_here(node: int) -> bool:
     """Whether callbacks of a node run on the event loop of this thread."""
     loop = running_loop() if _nodes else None
     return loop is not None and node in _nodes.get(loop, ())
+
+
+async def finish(node: int) -> None:
+    """Waits for the callbacks of a closed node that are suspended on this event loop."""
+    await asyncio.sleep(0)  # those that are queued become tasks
+    of_node = {task for task, deferred in _tasks.copy().items() if deferred.node == node}
+    if suspended := of_node & asyncio.all_tasks():
+        await asyncio.wait(suspended)
 
 
 class _Adapter:
@@ -46,8 +54,8 @@ class _Adapter:
             self._need_loop()
         # A new start would wait for the callbacks that a closed event loop has left suspended.
         for task in [task for task in list(_tasks) if task.get_loop().is_closed()]:
-            if reply := _tasks.pop(task, None):
-                reply.cancel(has_begun=True)
+            if deferred := _tasks.pop(task, None):
+                deferred.reply.cancel(has_begun=True)
 
     def _is_async(self, name: str) -> bool:
         return inspect.iscoroutinefunction(getattr(self._target, name, None))
@@ -68,7 +76,7 @@ class _Adapter:
         stream: _Stream | None = None,
     ) -> object:
         if inspect.isawaitable(returned):
-            return Deferred(self._need_loop(), returned, finish, stream)
+            return Deferred(self._node, self._need_loop(), returned, finish, stream)
         return finish(returned)
 
 
@@ -163,11 +171,13 @@ class Deferred:
 
     def __init__(
         self,
+        node: int,
         loop: _Loop,
         awaitable: Awaitable[object],
         finish: Callable[[Any], object],
         stream: _Stream | None,
     ) -> None:
+        self.node = node
         self._loop = loop
         self._awaitable: Any = awaitable
         self._finish = finish
@@ -176,7 +186,7 @@ class Deferred:
         self._has_begun = not inspect.iscoroutine(awaitable)
 
     def start(self, reply: NativeReply) -> None:
-        self._reply = reply
+        self.reply = reply
         try:
             self._loop.call_soon_threadsafe(self._create_task)
         except RuntimeError:  # the event loop is closed
@@ -184,7 +194,7 @@ class Deferred:
 
     def _create_task(self) -> None:
         task = self._loop.create_task(self._run())
-        _tasks[task] = self._reply
+        _tasks[task] = self
         task.add_done_callback(self._on_done)
 
     async def _run(self) -> object:
@@ -203,14 +213,14 @@ class Deferred:
         if task.cancelled():
             self._cancel()
         elif (error := task.exception()) is not None:
-            self._reply.fail(describe(error))
+            self.reply.fail(describe(error))
         else:
-            self._reply.succeed(task.result())
+            self.reply.succeed(task.result())
 
     def _cancel(self) -> None:
         if not self._has_begun:
             self._awaitable.close()  # or Python warns that it was never awaited
-        self._reply.cancel(self._has_begun)
+        self.reply.cancel(self._has_begun)
 
     # An event loop that is closed drops what it has not run.
     __del__ = _cancel

@@ -105,8 +105,12 @@ class NodeIdioms(Handle):
         return self
 
     async def __aexit__(self, raised: object, *_: object) -> None:
-        with _closing(raised):
-            await self.aclose()
+        """Closes the node, and waits for its suspended callbacks."""
+        try:
+            with _closing(raised):
+                await self.aclose()
+        finally:
+            await _callbacks.finish(self._node_number)
 
 
 class GroupIdioms(NativeGroup):

@@ -1281,8 +1281,7 @@ class Store(idioms.StoreIdioms):
         """Waits until this call holds the lock `name`, also through elections and outages.
         Waiters acquire it in the order of their arrival. A lock is not reentrant.
 
-        By default the call has no timeout. With a timeout of zero it still takes a lock that is
-        free. A call that fails or is cancelled leaves the queue.
+        By default the call has no timeout. A call that fails or is cancelled leaves the queue.
 
         Args:
             ttl: How long the lock outlives a holder that has crashed or is cut off. 10 seconds by
@@ -1678,8 +1677,7 @@ class AsyncStore(idioms.AsyncStoreIdioms):
         """Waits until this call holds the lock `name`, also through elections and outages.
         Waiters acquire it in the order of their arrival. A lock is not reentrant.
 
-        By default the call has no timeout. With a timeout of zero it still takes a lock that is
-        free. A call that fails or is cancelled leaves the queue.
+        By default the call has no timeout. A call that fails or is cancelled leaves the queue.
 
         Use it with `await` or `async with`: it begins only then.
 

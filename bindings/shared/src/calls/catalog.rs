@@ -9,8 +9,8 @@ use super::{Group, WAIT_TIMEOUT};
 /// deletes groups while the cluster runs. See `docs/groups.md`.
 ///
 /// Any node can make any call, if a majority of the catalog's voters runs. A call fails if it makes
-/// no progress for `proposal_timeout_ms`; by default it has no other timeout. After an error with an
-/// unknown outcome, the decision may be recorded, and the nodes then carry it out.
+/// no progress for `proposal_timeout_ms`; by default it has no other timeout. After an error with
+/// an unknown outcome, the decision may be recorded, and the nodes then carry it out.
 #[derive(Clone)]
 pub struct Catalog {
     group: Group,
@@ -31,8 +31,8 @@ impl Catalog {
         self.inner.wait_ready(WAIT_TIMEOUT)
     }
 
-    /// Creates a group, which begins empty. Completes when it has a leader, and runs on this node if
-    /// that is a member. Members that are down start it when they return.
+    /// Creates a group, which begins empty. Completes when it has a leader, and runs on this node
+    /// if that is a member. Members that are down start it when they return.
     ///
     /// Fails with [`Code::GroupExists`]; [`Code::UnknownMember`] for a node outside the catalog;
     /// [`Code::Unreachable`] if no majority of the members runs; [`Code::NoSpace`].

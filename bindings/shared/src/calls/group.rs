@@ -7,7 +7,7 @@ use libraft::{Member, NodeId, Pending, Result, Uuid};
 
 use super::{Storage, WAIT_TIMEOUT};
 use crate::open::Open;
-use crate::reader::Reader;
+use crate::reader::{Reader, NO_EVENT};
 
 /// A group that was started on this node.
 ///
@@ -33,32 +33,32 @@ impl Group {
         self.reporting(self.inner.wait_ready(WAIT_TIMEOUT), drop)
     }
 
-    /// Makes a read of the program's own state linearizable. Completes once this replica has applied
-    /// every entry that was committed before the call: read the state after that. Returns the index
-    /// up to which it has applied the log.
+    /// Makes a read of the program's own state linearizable. Completes once this replica has
+    /// applied every entry that was committed before the call: read the state after that. Returns
+    /// the index up to which it has applied the log.
     pub fn read_index(&self) -> Pending<'_, Index> {
         self.reporting(self.inner.read_index(), index)
     }
 
-    /// Completes when it is worth proposing again after [`Code::Busy`] or [`Code::NoSpace`]. The room
-    /// is the group's, so others may propose first. The default timeout is 30 seconds.
+    /// Completes when it is worth proposing again after [`Code::Busy`] or [`Code::NoSpace`]. The
+    /// room is the group's, so others may propose first. The default timeout is 30 seconds.
     pub fn wait_for_room(&self) -> Pending<'_, ()> {
         self.reporting(self.inner.wait_for_room(WAIT_TIMEOUT), drop)
     }
 
-    /// Changes the membership, from any member. All steps take effect together. Returns the index of
-    /// the change. A node that is added must run the group, started without `initial_members`.
+    /// Changes the membership, from any member. All steps take effect together. Returns the index
+    /// of the change. A node that is added must run the group, started without `initial_members`.
     ///
     /// The leader waits until the change is safe: until the new voters have caught up, and a
     /// majority of the future voters responds. If that makes no progress for `proposal_timeout_ms`,
-    /// the call fails with [`Code::Timeout`]; by default it has no other timeout. It also fails with
-    /// [`Code::MembershipInvalid`], [`Code::Unreachable`] or [`Code::NotLeader`].
+    /// the call fails with [`Code::Timeout`]; by default it has no other timeout. It also fails
+    /// with [`Code::MembershipInvalid`], [`Code::Unreachable`] or [`Code::NotLeader`].
     pub fn change_membership(&self, changes: Vec<Change>) -> Pending<'_, Index> {
         self.reporting(self.inner.change_membership(changes.into_iter().map(|it| it.0)), index)
     }
 
-    /// Transfers the leadership to another voter, which keeps it whatever its `priority`. Fails with
-    /// [`Code::NotLeader`] on a follower. The default timeout is two election timeouts.
+    /// Transfers the leadership to another voter, which keeps it whatever its `priority`. Fails
+    /// with [`Code::NotLeader`] on a follower. The default timeout is two election timeouts.
     pub fn transfer_leadership(&self, to: NodeId) -> Pending<'_, ()> {
         self.reporting(self.inner.transfer_leadership(to), drop)
     }
@@ -89,16 +89,16 @@ impl Group {
         self.inner.members()
     }
 
-    /// The group's events from now on, until it stops. To track the leader, call this first and then
-    /// read the status: no change is missed in between.
+    /// The group's events from now on, until it stops. To track the leader, call this first and
+    /// then read the status: no change is missed in between.
     pub fn events(&self) -> Result<Events> {
         let reader = Arc::new(Reader::new(self.inner.events()?.into_stream()));
         Ok(Events { reader, group: self.clone() })
     }
 
     /// Stops the group on this node. A leader first transfers the leadership. Pending calls fail
-    /// with [`Code::Stopped`]. The data stays, so the group can be started again. By default the call
-    /// has no timeout. Stopping a stopped group does nothing.
+    /// with [`Code::Stopped`]. The data stays, so the group can be started again. By default the
+    /// call has no timeout. Stopping a stopped group does nothing.
     pub fn stop(&self) -> Pending<'_, ()> {
         self.inner.stop()
     }
@@ -170,7 +170,7 @@ impl Events {
     /// Completes when `take` is worth calling again.
     #[doc(hidden)]
     pub fn ready(&self) -> Pending<'_, ()> {
-        self.reader.ready()
+        self.group.inner.scheduler().spawn_wait(NO_EVENT, self.reader.ready())
     }
 
     /// Whether no more events will come.

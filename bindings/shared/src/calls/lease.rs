@@ -33,14 +33,15 @@ impl Lease {
         self.inner.ttl()
     }
 
-    /// How much longer the lease is certain to exist, unless it is revoked, or the group is restored
-    /// or recovered. Zero once it is lost, and from then on.
+    /// How much longer the lease is certain to exist, unless it is revoked, or the group is
+    /// restored or recovered. Zero once it is lost, and from then on.
     #[doc(alias = "property")]
     pub fn valid_for(&self) -> Duration {
         self.inner.valid_for()
     }
 
-    /// Renews the lease. Fails with [`Code::LeaseLost`] if it has ended, or the renewal came too late.
+    /// Renews the lease. Fails with [`Code::LeaseLost`] if it has ended, or the renewal came too
+    /// late.
     pub fn renew(&self) -> Pending<'_, ()> {
         self.inner.renew()
     }
@@ -108,8 +109,8 @@ impl Lock {
         self.inner.valid_for()
     }
 
-    /// Releases the lock; never that of a later holder. Returns whether it was still valid. The call
-    /// waits no longer than that lasts. If it fails, the lock expires.
+    /// Releases the lock; never that of a later holder. Returns whether it was still valid. The
+    /// call waits no longer than that lasts. If it fails, the lock expires.
     pub fn unlock(&self) -> Pending<'_, bool> {
         self.inner.unlock()
     }

@@ -95,7 +95,8 @@ impl Node {
     /// Replaces the cluster keys or the certificate while the node runs, without an election. Nodes
     /// that are no longer accepted are disconnected.
     ///
-    /// Fails with [`Code::InvalidArgument`] if they are invalid, or the node was opened without any.
+    /// Fails with [`Code::InvalidArgument`] if they are invalid, or the node was opened without
+    /// any.
     pub fn set_credentials(&self, credentials: Credentials) -> Result<()> {
         let options = NodeOptions {
             cluster_key: credentials.cluster_key,

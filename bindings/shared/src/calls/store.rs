@@ -11,14 +11,14 @@ use libraft::{Bytes, Code, Error, Health, Pending, Result};
 use super::txn::query;
 use super::{AnyLease, Group, Lease, Lock, Operation, RangeOptions, Txn, TxnResult, WAIT_TIMEOUT};
 use crate::open::Open;
-use crate::reader::Reader;
+use crate::reader::{Reader, NO_EVENT};
 
 /// A replicated key-value store with revisions, transactions, watches, leases and locks. Keys and
 /// values are bytes, and text is stored as UTF-8. See `docs/store.md`.
 ///
 /// A call waits through elections, and retries where that is safe, until its timeout: by default
-/// `proposal_timeout_ms`. A write may then have an unknown outcome. One with an `idempotency_key` can
-/// be repeated safely. Calls that are in flight together take effect in any order.
+/// `proposal_timeout_ms`. A write may then have an unknown outcome. One with an `idempotency_key`
+/// can be repeated safely. Calls that are in flight together take effect in any order.
 #[derive(Clone)]
 pub struct Store {
     inner: libraft::Store,
@@ -131,9 +131,9 @@ impl Store {
     /// Atomically executes `then` if all comparisons hold, and `otherwise` if not. All changes get
     /// the same revision.
     ///
-    /// Fails with [`Code::TooLarge`] if a key exceeds 8 KiB, a value 2 MiB or the transaction 4 MiB;
-    /// [`Code::LeaseLost`] if a put names a lease that has ended; [`Code::IdempotencyConflict`]; or
-    /// [`Code::QuotaExceeded`]. Nothing has changed then.
+    /// Fails with [`Code::TooLarge`] if a key exceeds 8 KiB, a value 2 MiB or the transaction 4
+    /// MiB; [`Code::LeaseLost`] if a put names a lease that has ended;
+    /// [`Code::IdempotencyConflict`]; or [`Code::QuotaExceeded`]. Nothing has changed then.
     pub fn txn(&self, txn: Txn) -> Pending<'_, TxnResult> {
         let whole = store::Txn::new()
             .when(txn.compares.into_iter().map(|compare| compare.0))
@@ -151,13 +151,16 @@ impl Store {
     pub fn watch(&self, range: KeyRange, options: WatchOptions) -> Pending<'_, Watch> {
         let starting = match options.after {
             Some(after) => {
-                Pending::of_future(std::future::ready(Ok(self.inner.watch_after(range, after))))
+                let watch = self.inner.watch_after(range, after);
+                self.inner.scheduler().spawn(async { Ok(watch) })
             }
             None => self.inner.watch(range),
         };
-        self.holding(starting, |watch, _open| {
+        let store = self.clone();
+        starting.map(|watch| {
+            let watch = watch?;
             let revision = Arc::new(watch.revision().into());
-            Watch { reader: Arc::new(Reader::new(watch)), revision, _open }
+            Ok(Watch { reader: Arc::new(Reader::new(watch)), revision, store })
         })
     }
 
@@ -214,8 +217,7 @@ impl Store {
     /// Waits until this call holds the lock `name`, also through elections and outages. Waiters
     /// acquire it in the order of their arrival. A lock is not reentrant.
     ///
-    /// By default the call has no timeout. With a timeout of zero it still takes a lock that is
-    /// free. A call that fails or is cancelled leaves the queue.
+    /// By default the call has no timeout. A call that fails or is cancelled leaves the queue.
     pub fn lock(&self, name: Bytes, options: LockOptions) -> Pending<'_, Lock> {
         self.holding(self.inner.lock(name, options), |it, _open| Lock { inner: it.into(), _open })
     }
@@ -256,14 +258,15 @@ impl Store {
         self.inner.health()
     }
 
-    /// The metrics of the store's node in the Prometheus text format, from whichever process runs it.
+    /// The metrics of the store's node in the Prometheus text format, from whichever process runs
+    /// it.
     pub fn metrics(&self) -> Pending<'_, String> {
         self.inner.metrics()
     }
 
-    /// Closes the store in this process: stops its group, or closes the node that `open` has opened.
-    /// Waits fail with [`Code::Closed`]. Leases and locks that are still held count as lost, and
-    /// expire. By default the call has no timeout. Closing a closed store does nothing.
+    /// Closes the store in this process: stops its group, or closes the node that `open` has
+    /// opened. Waits fail with [`Code::Closed`]. Leases and locks that are still held count as
+    /// lost, and expire. By default the call has no timeout. Closing a closed store does nothing.
     #[doc(hidden)]
     pub fn close(&self) -> Pending<'_, ()> {
         self.inner.close()
@@ -304,13 +307,13 @@ fn unexpected_result() -> Error {
 /// The changes of a range, in order, each exactly once.
 ///
 /// After a timeout, a cancellation or an error that is retriable, such as [`Code::NoLeader`], the
-/// same watch continues without a gap. After any other error it ends. [`Code::Compacted`] means that
-/// it fell too far behind: read the range, and watch after the revision of that read.
+/// same watch continues without a gap. After any other error it ends. [`Code::Compacted`] means
+/// that it fell too far behind: read the range, and watch after the revision of that read.
 #[derive(Clone)]
 pub struct Watch {
     reader: Arc<Reader<store::Watch>>,
     revision: Arc<AtomicU64>,
-    _open: Arc<Open>,
+    store: Store,
 }
 
 impl Watch {
@@ -332,7 +335,7 @@ impl Watch {
     /// Completes when `take` is worth calling again.
     #[doc(hidden)]
     pub fn ready(&self) -> Pending<'_, ()> {
-        self.reader.ready()
+        self.store.inner.scheduler().spawn_wait(NO_EVENT, self.reader.ready())
     }
 
     /// Whether no more events will come.

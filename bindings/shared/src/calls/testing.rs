@@ -82,8 +82,7 @@ impl Cluster {
             if self.node(node_id).is_ok() {
                 return Err(invalid(format!("node {node_id} is running already")));
             }
-            // Only Linux lets the node listen on a port that another socket is bound to.
-            if !cfg!(target_os = "linux") {
+            if !libraft::os::socket::LISTENS_ON_BOUND_PORT {
                 self.with_slot(node_id, |slot| slot.reservation.take())?;
             }
             let node = self.runtime.open_node_here(NodeOptions {

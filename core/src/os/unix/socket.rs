@@ -12,6 +12,10 @@ use socket2::{Domain, Socket, Type};
 use super::fork::CloseOnFork;
 use crate::os::stream::{self, Stream};
 
+/// Whether a node can listen on a port that another socket is bound to, but does not listen on.
+#[cfg(feature = "internals")]
+pub const LISTENS_ON_BOUND_PORT: bool = cfg!(target_os = "linux");
+
 /// A socket that is closed on drop: `OwnedFd` on Unix, and `OwnedSocket` on Windows.
 pub type OwnedSocket = OwnedFd;
 

@@ -14,6 +14,10 @@ use windows_sys::Win32::Networking::WinSock::{WSAPoll, POLLRDNORM, POLLWRNORM, W
 use super::fork::CloseOnFork;
 use crate::os::stream::{self, Stream};
 
+/// Whether a node can listen on a port that another socket is bound to, but does not listen on.
+#[cfg(feature = "internals")]
+pub const LISTENS_ON_BOUND_PORT: bool = false;
+
 /// A socket that is closed on drop: `OwnedFd` on Unix, and `OwnedSocket` on Windows.
 pub type OwnedSocket = std::os::windows::io::OwnedSocket;
 

@@ -196,8 +196,10 @@ pub(crate) enum Delivered {
     Call(Option<Arc<GroupHandle>>, Delivery),
     GroupEvent(Arc<GroupHandle>, GroupEvent),
     /// Anything else that must not run on the event loop.
-    Run(Box<dyn FnOnce() + Send>),
+    Run(Body),
 }
+
+type Body = Box<dyn FnOnce() + Send>;
 
 impl Delivered {
     /// Invokes the program's code, and catches its panics, including one from dropping a replaced
@@ -256,16 +258,22 @@ impl Completions {
 
     /// Runs `body` on the completion thread, or on this one if that is about to exit.
     pub(crate) fn run_soon(&self, body: impl FnOnce() + Send + 'static) {
-        let delivered = Delivered::Run(Box::new(body));
+        if let Err(body) = self.try_run(Box::new(body)) {
+            Delivered::Run(body).call();
+        }
+    }
+
+    /// Returns `body` if the completion thread is about to exit.
+    pub(crate) fn try_run(&self, body: Body) -> Result<(), Body> {
         let mut state = self.state.lock();
         if state.stopped {
-            drop(state);
-            return delivered.call();
+            return Err(body);
         }
-        state.waiting.push_back(delivered);
+        state.waiting.push_back(Delivered::Run(body));
         if std::mem::take(&mut state.sleeping) {
             self.arrived.notify_one();
         }
+        Ok(())
     }
 
     /// Lets the thread exit once the queue is empty.

@@ -98,8 +98,7 @@ impl EventLoop {
             let group = state.group_id;
             let end = if lingering::is_barred(state) { "process" } else { "last callback" };
             tracing::info!(group, "the directory stays locked until the {end} has ended");
-            let kept = directory.keep_locked();
-            lingering::wait(state, move || drop(kept));
+            lingering::keep(state, directory.keep_locked());
         }
         self.close_log().and(directory.release())
     }

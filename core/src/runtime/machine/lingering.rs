@@ -75,6 +75,11 @@ fn entries(table: &mut Table, state: StateId) -> impl Iterator<Item = &mut Guard
         .map(|(_, guarded)| guarded)
 }
 
+/// An entry whose guards will be dropped.
+fn awaited(table: &mut Table, state: StateId) -> Option<&mut Guarded> {
+    entries(table, state).find(|it| !it.is_barred)
+}
+
 struct Guard(StateId);
 
 /// A request that changes the files of this state.
@@ -84,8 +89,10 @@ impl Caller for StateId {
         let guarded = table.entry(*self).or_default();
         guarded.guards += 1;
         (guarded.is_barred, guarded.is_on_disk) = (true, true);
+        let waiters = std::mem::take(&mut guarded.waiters);
         drop(table);
         tracing::warn!(group = self.group_id, "{}", describe_bar(*self));
+        waiters.into_iter().for_each(|(_, waiter)| waiter());
     }
 }
 
@@ -98,7 +105,7 @@ impl Drop for Guard {
         let released = if guarded.guards == 0 { table.remove(&self.0) } else { None };
         let mut ready = Vec::new();
         for (state, waiter) in released.into_iter().flat_map(|it| it.waiters) {
-            match entries(&mut table, state).next() {
+            match awaited(&mut table, state) {
                 Some(other) => other.waiters.push((state, waiter)),
                 None => ready.push(waiter),
             }
@@ -147,10 +154,20 @@ pub(in crate::runtime) fn on_disk(owner: Owner) -> Vec<StateId> {
     owned.filter(|(_, it)| it.is_on_disk).map(|(state, _)| *state).collect()
 }
 
-/// Returns whether the state is guarded. If so, `waiter` is called when it no longer is.
+/// Calls `waiter` when the state is free or barred. Returns `false` instead if it is so already.
 pub(in crate::runtime) fn wait(state: StateId, waiter: impl FnOnce() + Send + 'static) -> bool {
     let mut table = GUARDED.get().lock();
-    let Some(guarded) = entries(&mut table, state).next() else { return false };
+    let Some(guarded) = awaited(&mut table, state) else { return false };
     guarded.waiters.push((state, Box::new(waiter)));
     true
+}
+
+/// Drops `kept` when the state is free, and so never if it is barred.
+pub(in crate::runtime) fn keep(state: StateId, kept: impl Send + 'static) {
+    let mut table = GUARDED.get().lock();
+    if entries(&mut table, state).any(|it| it.is_barred) {
+        std::mem::forget(kept);
+    } else if let Some(guarded) = awaited(&mut table, state) {
+        guarded.waiters.push((state, Box::new(move || keep(state, kept))));
+    }
 }

@@ -366,15 +366,15 @@ impl MachineQueue {
     }
 
     fn open(self: &Arc<MachineQueue>) {
-        let queue = self.clone();
-        if self.kind == MachineKind::OnDisk
-            && lingering::wait(self.state_id, move || queue.resume_with(Work::Open))
-        {
+        let (queue, is_on_disk) = (self.clone(), self.kind == MachineKind::OnDisk);
+        if is_on_disk && lingering::wait(self.state_id, move || queue.resume_with(Work::Open)) {
             tracing::warn!(
                 group = self.group_id,
                 "the group waits for a callback of its previous state machine, which still runs: \
                  if this lasts, restart the process"
             );
+        } else if let (true, Err(bar)) = (is_on_disk, lingering::check_not_barred(self.state_id)) {
+            self.answered(Some(MachineAnswer::Opened(Err(MachineError::new(bar.message)))));
         } else {
             self.call(Request::Open(self.reply(MachineAnswer::Opened)));
         }

@@ -56,10 +56,9 @@ fn a_lock_is_an_election_and_its_name_does_not_nest() {
 fn a_call_that_times_out_or_is_cancelled_leaves_the_queue() {
     let folder = Folder::new();
     let store = alone(&folder);
-    let at_once = || store.lock("job", options()).timeout(Duration::ZERO).wait();
-    let _held = at_once().unwrap();
-    let refusal = at_once().unwrap_err();
-    assert!(refusal.code == Code::Timeout && refusal.message.contains("another holder"));
+    let _held = store.lock("job", options()).wait().unwrap();
+    let refusal = store.lock("job", options()).timeout(Duration::ZERO).wait().unwrap_err();
+    assert!(refusal.code == Code::Timeout && refusal.message.contains("try_lock"));
     let (cancellable, canceller) = store.lock("job", options()).cancellable();
     let cancelled = cancellable.submit().unwrap();
     wait_for_keys(&store, 2);
@@ -157,7 +156,7 @@ fn a_wait_that_times_out_without_a_quorum_does_not_blame_a_holder() {
     let store = open(&folder, 1, 3);
     let brief = Duration::from_millis(50);
     let error = store.lock("job", options()).timeout(brief).wait().unwrap_err();
-    assert!(error.code == Code::Timeout && error.message.contains("quorum"), "{error}");
+    assert!(error.code == Code::Timeout && !error.message.contains("holder"), "{error}");
 }
 
 #[test]
@@ -188,4 +187,39 @@ fn the_value_of_a_lock_changes_only_with_its_lease() {
     store.put_with_lease(lock.key(), "moved", lock.lease_id()).wait().unwrap();
     assert_eq!(store.holder("job").wait().unwrap().unwrap().value, "moved");
     assert!(store.try_lock("job", options()).wait().unwrap().is_none());
+}
+
+#[test]
+fn a_wait_that_times_out_says_that_no_process_runs_the_node() {
+    let folder = Folder::new();
+    let owner = alone(&folder);
+    let attached = Store::attach(folder.node(1), 1).unwrap();
+    owner.close().wait().unwrap();
+    let lock = || attached.lock("job", options()).timeout(Duration::from_millis(300)).wait();
+    eventually("the cause", || lock().unwrap_err().message.contains("no process").then_some(()));
+}
+
+#[test]
+fn the_callback_of_a_call_that_ends_early_runs_on_the_thread_that_a_close_waits_for() {
+    let folder = Folder::new();
+    let store = alone(&folder);
+    let (lock, unformed) = (store.lock("job", options()).wait().unwrap(), open(&folder, 2, 3));
+    let (group, (sender, threads)) = (unformed.group().unwrap(), std::sync::mpsc::channel());
+    for code in [Code::Timeout, Code::Cancelled] {
+        let calls = [
+            lock.lost(),
+            unformed.put("key", "").map(|it| it.map(drop)),
+            group.take_snapshot().map(|it| it.map(drop)),
+            group.wait_ready(Duration::MAX),
+        ];
+        for call in calls {
+            let timeout = if code == Code::Timeout { Duration::ZERO } else { Duration::MAX };
+            let ((call, canceller), sender) = (call.timeout(timeout).cancellable(), sender.clone());
+            call.on_complete(move |_| sender.send(std::thread::current()).unwrap()).unwrap();
+            if code == Code::Cancelled {
+                canceller.cancel();
+            }
+            assert_eq!(threads.recv().unwrap().name(), Some("libraft-notify"));
+        }
+    }
 }

@@ -230,7 +230,8 @@ static int32_t open_machine(void *user_data, libraft_request *request) {
   snprintf(path, sizeof path, "%s/state", machine->folder);
   FILE *file = fopen(path, "rb");
   if (file == NULL) {
-    return errno == ENOENT ? LIBRAFT_OK : fail_errno(request, LIBRAFT_ERR_OPEN_FAILED, path);
+    return errno == ENOENT ? libraft_request_set_opened(request, 0, NULL)
+                           : fail_errno(request, LIBRAFT_ERR_OPEN_FAILED, path);
   }
   struct bytes state = {NULL, 0};
   size_t got = 0;

@@ -567,8 +567,8 @@ abstract class StoreCalls extends NativeObject {
      * Waits until this call holds the lock {@code name}, also through elections and outages.
      * Waiters acquire it in the order of their arrival. A lock is not reentrant.
      *
-     * <p>By default the call has no timeout. With a timeout of zero it still takes a lock that
-     * is free. A call that fails or is cancelled leaves the queue.
+     * <p>By default the call has no timeout. A call that fails or is cancelled leaves the
+     * queue.
      *
      * @param name text, stored as UTF-8
      * @return the call, which has begun
@@ -581,8 +581,8 @@ abstract class StoreCalls extends NativeObject {
      * Waits until this call holds the lock {@code name}, also through elections and outages.
      * Waiters acquire it in the order of their arrival. A lock is not reentrant.
      *
-     * <p>By default the call has no timeout. With a timeout of zero it still takes a lock that
-     * is free. A call that fails or is cancelled leaves the queue.
+     * <p>By default the call has no timeout. A call that fails or is cancelled leaves the
+     * queue.
      *
      * @param name bytes, which are copied
      * @return the call, which has begun
@@ -595,8 +595,8 @@ abstract class StoreCalls extends NativeObject {
      * Waits until this call holds the lock {@code name}, also through elections and outages.
      * Waiters acquire it in the order of their arrival. A lock is not reentrant.
      *
-     * <p>By default the call has no timeout. With a timeout of zero it still takes a lock that
-     * is free. A call that fails or is cancelled leaves the queue.
+     * <p>By default the call has no timeout. A call that fails or is cancelled leaves the
+     * queue.
      *
      * @param name text, stored as UTF-8
      * @param options the options
@@ -610,8 +610,8 @@ abstract class StoreCalls extends NativeObject {
      * Waits until this call holds the lock {@code name}, also through elections and outages.
      * Waiters acquire it in the order of their arrival. A lock is not reentrant.
      *
-     * <p>By default the call has no timeout. With a timeout of zero it still takes a lock that
-     * is free. A call that fails or is cancelled leaves the queue.
+     * <p>By default the call has no timeout. A call that fails or is cancelled leaves the
+     * queue.
      *
      * @param name bytes, which are copied
      * @param options the options
