@@ -10,7 +10,6 @@ use crate::snapshot::block::BlockHash;
 use crate::snapshot::{Block, SnapshotPoint};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{GroupId, Index, Uuid};
-use crate::types::order::{tree_of, Order};
 use crate::types::storage::Storage;
 
 const BLOCKS: &str = "backup-blocks/";
@@ -121,7 +120,7 @@ impl<'a> Archive<'a> {
     pub(crate) fn all_places(&self) -> Result<Vec<Place>> {
         let names = self.storage.list(MANIFESTS)?;
         let mut places: Vec<Place> = names.iter().filter_map(|name| Place::parse(name)).collect();
-        places.order_by_key(|place| (place.group_id, place.number, place.index, place.snapshot));
+        places.sort_by_key(|place| (place.group_id, place.number, place.index, place.snapshot));
         Ok(places)
     }
 
@@ -366,6 +365,6 @@ impl<'a> Archive<'a> {
     pub(crate) fn blocks(&self) -> Result<BTreeSet<BlockHash>> {
         let names = self.storage.list(BLOCKS)?;
         let hash = |name: &String| BlockHash::parse(name.strip_prefix(BLOCKS)?);
-        Ok(tree_of(names.iter().filter_map(hash)))
+        Ok(names.iter().filter_map(hash).collect())
     }
 }

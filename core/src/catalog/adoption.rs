@@ -19,7 +19,6 @@ use std::sync::Arc;
 use super::agent::{Agent, Duty, Standing};
 use super::state::{Challenge, Command, Objection, Record};
 use crate::types::charter::{Lineage, Position, Site};
-use crate::types::order::Order;
 use crate::{
     Code, Error, Group, GroupId, Index, Member, MemberRole, NodeId, Outcome, Result, Uuid,
 };
@@ -199,7 +198,7 @@ impl Adoption<'_> {
         let mut members = group.members()?;
         members.retain(|it| it.role != MemberRole::Learner);
         // Of two members on one node, the newer one is about to replace the other.
-        members.order_by_key(|it| (it.node_id, Reverse(it.raft_id)));
+        members.sort_by_key(|it| (it.node_id, Reverse(it.raft_id)));
         members.dedup_by_key(|it| it.node_id);
         let mut unlisted: Vec<NodeId> = members.iter().map(|it| it.node_id).collect();
         unlisted.retain(|node_id| !self.is_hosted(*node_id));

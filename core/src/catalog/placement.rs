@@ -20,7 +20,6 @@ use crate::os::lock::Mutex;
 use crate::runtime::Asker;
 use crate::store::waiting::{join_all, unless, Deadline};
 use crate::types::charter::{Position, Site};
-use crate::types::order::tree_of;
 use crate::{
     Cancellation, Change, Code, Group, GroupId, Index, Member, MemberRole, NodeId, Result, Role,
     Term, Uuid,
@@ -106,7 +105,7 @@ impl Wanted {
     /// Those for which steps remain.
     fn purposes(&self, members: &[Member]) -> BTreeSet<Purpose> {
         let returns = self.sites.iter().map(|site| self.purpose_for(site.node_id, members));
-        tree_of(returns.chain([Purpose::Move]).filter(|it| !self.steps(*it, members).is_empty()))
+        returns.chain([Purpose::Move]).filter(|it| !self.steps(*it, members).is_empty()).collect()
     }
 
     fn steps(&self, purpose: Purpose, members: &[Member]) -> Vec<Change> {

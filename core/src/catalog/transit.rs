@@ -11,7 +11,6 @@ use std::time::{Duration, Instant};
 use super::state::State;
 use crate::runtime::{GroupHandle, NodeHandle};
 use crate::types::charter::Generation;
-use crate::types::order::tree_of;
 use crate::{GroupId, NodeId, Role};
 
 /// A start or a deletion that has taken this long fails the health of its node.
@@ -84,6 +83,6 @@ impl Transit {
         };
         let arriving = self.0.iter().filter(is_arriving).map(|(group_id, _)| *group_id);
         let deleted = state.evictions_of(node_id).filter(is_deleted);
-        tree_of(arriving.chain(deleted.map(|(group_id, _)| group_id)))
+        arriving.chain(deleted.map(|(group_id, _)| group_id)).collect()
     }
 }

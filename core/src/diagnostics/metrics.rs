@@ -15,7 +15,6 @@ use super::overview::{GroupCounts, GroupView, Overview};
 use crate::os::lock::Mutex;
 use crate::types::error::{Code, Error, Outcome};
 use crate::types::ids::NodeId;
-use crate::types::order::Order;
 use crate::types::status::{Member, NodeStatus};
 
 /// One in this many calls is timed.
@@ -177,7 +176,7 @@ impl Metric {
 
 /// Renders the program's metrics. The format requires that those of one name are adjacent.
 pub fn text_of_program(mut metrics: Vec<Metric>) -> String {
-    metrics.order_by_key(|metric| metric.name);
+    metrics.sort_by_key(|metric| metric.name);
     let mut text = Text::default();
     for Metric { name, kind, help, labels, value } in metrics {
         if text.name != name {

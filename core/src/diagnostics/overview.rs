@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 
 use super::metrics::GroupMetrics;
-use crate::types::order::Order;
 use crate::types::status::{GroupStatus, Member, MemberRole, Role};
 
 /// How many groups are reported one by one.
@@ -80,7 +79,7 @@ impl<'a> Overview<'a> {
             .flat_map(|turn| by_problem.iter().filter_map(move |found| found.get(turn)));
         let distinct = in_turns.filter(|group| seen.insert(group.status.group_id));
         let mut listed: Vec<GroupView<'a>> = distinct.take(LISTED_GROUPS_MAX).cloned().collect();
-        listed.order_by_key(|group| group.status.group_id);
+        listed.sort_by_key(|group| group.status.group_id);
         Overview { counts, listed }
     }
 }

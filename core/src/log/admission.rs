@@ -1,13 +1,11 @@
 //! Decides whether there is room for more entries.
 
-use serde::{Deserialize, Serialize};
-
 use super::batch::BLOCK_BYTES;
 use super::Log;
 use crate::types::error::{Code, Error};
 
 /// Whether a log currently accepts entries.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Admission {
     #[default]
     Admitted,

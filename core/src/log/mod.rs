@@ -521,18 +521,6 @@ impl Log {
         self.is_sealed
     }
 
-    /// Allocates the indexes anew that no reader shares, such as those of tombstones.
-    pub fn defragment(&mut self) {
-        let (mut kept, mut bare) = (Vec::new(), Vec::new());
-        for (log_id, group) in std::mem::take(&mut self.groups) {
-            match Arc::try_unwrap(group) {
-                Ok(group) => bare.push(group),
-                Err(group) => kept.push((log_id, group)),
-            }
-        }
-        self.groups = bare.into_iter().map(|it| (it.log_id, Arc::new(it))).chain(kept).collect();
-    }
-
     /// Whether a pending record must be synced, and a barrier can start now.
     pub fn wants_barrier(&self) -> bool {
         let is_ready = self.writer.is_some() && !self.is_deferred && self.failed.is_none();

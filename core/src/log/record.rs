@@ -2,7 +2,6 @@
 
 use bytes::Bytes;
 use raft::eraftpb::Entry;
-use serde::{Deserialize, Serialize};
 
 use crate::types::ids::{GroupId, Index, RaftId, Term, Uuid};
 
@@ -12,7 +11,7 @@ pub type LogId = u64;
 
 /// The term and the vote, which a replica must never forget (section 5.1 of the Raft paper), and
 /// the commit index as a hint.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct HardState {
     pub term: Term,
     /// The replica voted for in `term`, or [`RaftId::NONE`].
@@ -67,7 +66,7 @@ pub enum Record {
 }
 
 /// A group as the log holds it after recovery.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug)]
 pub struct RecoveredGroup {
     pub log_id: LogId,
     pub group_id: GroupId,

@@ -24,7 +24,6 @@ use crate::deliberate::{is_on, Bug};
 use crate::disk::Disk;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::Index;
-use crate::types::order::Order;
 
 /// Everything that was recovered.
 pub(super) struct Recovered {
@@ -72,7 +71,7 @@ pub(super) fn recover(
             Found::Unreadable(damaged) => unreadable.push(damaged),
         }
     }
-    segments.order_by_key(|segment| segment.header.sequence);
+    segments.sort_by_key(|segment| segment.header.sequence);
     let named = files.read_newest()?;
     let is_end_known = named.is_some();
     let named = match (named, unreadable.first()) {

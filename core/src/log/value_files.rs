@@ -14,7 +14,6 @@ use super::checkpoint::KeyValueStore;
 use super::codec::Fields;
 use crate::disk::{is_missing, Disk, OpenMode};
 use crate::types::error::{Code, Error, Result};
-use crate::types::order::Order;
 
 const FOLDER: &str = "values";
 const SUFFIX: &str = ".values";
@@ -269,7 +268,7 @@ impl ValueFiles {
         }
         let is_sparse = |(_, usage): &(&u64, &Usage)| 2 * usage.live_bytes < usage.disk_bytes;
         let mut sparse: Vec<_> = self.files.iter().filter(is_sparse).collect();
-        sparse.order_by_key(|(_, usage)| usage.live_bytes * 1024 / usage.disk_bytes);
+        sparse.sort_by_key(|(_, usage)| usage.live_bytes * 1024 / usage.disk_bytes);
         sparse.into_iter().map(|(number, usage)| (*number, usage.live_bytes)).collect()
     }
 

@@ -12,7 +12,6 @@ use crate::diagnostics::printable::printable;
 use crate::disk::sync_folder;
 use crate::os::file::{private_folders, private_options, RESERVED_CHARACTERS};
 use crate::os::process::with_signals_blocked;
-use crate::types::order::Order;
 
 /// The first bytes, with the version of the format.
 const MAGIC: &[u8; 8] = b"lrfold\0\x01";
@@ -50,7 +49,7 @@ fn write_entries(
         });
         names.push(name?);
     }
-    names.order();
+    names.sort();
     for name in names {
         let (name, path) = (format!("{prefix}{name}"), folder.join(&name));
         let metadata = at(&path, "read", fs::symlink_metadata(&path))?;

@@ -1,4 +1,4 @@
-//! Memory beside the allocator, and the allocator's own.
+//! Memory beside the allocator.
 
 use memmap2::MmapMut;
 
@@ -31,15 +31,5 @@ impl Pages {
     pub fn as_mut_slice(&mut self) -> &mut [u8] {
         let (address, bytes) = (self.mapping.as_ptr().addr(), self.bytes());
         &mut self.mapping[address.next_multiple_of(bytes) - address..][..bytes]
-    }
-}
-
-/// Returns the pages of freed memory to the system. glibc keeps those that lie between allocations
-/// until it is asked. This takes milliseconds for each 100 MiB, and blocks allocations meanwhile.
-pub fn trim_heap() {
-    #[cfg(all(target_os = "linux", target_env = "gnu"))]
-    // SAFETY: the function takes no pointer, and any thread may call it.
-    unsafe {
-        libc::malloc_trim(0);
     }
 }

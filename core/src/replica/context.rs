@@ -1,7 +1,5 @@
 //! The context that all parts of a replica share: options, clock, identity and outbox.
 
-use serde::Serialize;
-
 use super::data::clock::{Clock, Tick};
 use super::data::memory::MemoryShares;
 use super::data::meta::Meta;
@@ -24,22 +22,7 @@ pub struct Context<C> {
     refusals_sent: u64,
 }
 
-/// Everything but the options: see `core/packed.rs`.
-pub type ContextState<C> = (Clock, Meta, Outbox<C>, MemoryShares, u64, u64);
-
 impl<C> Context<C> {
-    /// Serializes as a [`ContextState`].
-    pub fn state(&self) -> impl Serialize + '_ {
-        let Context { options: _, clock, meta, outbox, shares, dropped_messages, refusals_sent } =
-            self;
-        (clock, meta, outbox, shares, dropped_messages, refusals_sent)
-    }
-
-    pub fn from_state(options: ReplicaOptions, state: ContextState<C>) -> Context<C> {
-        let (clock, meta, outbox, shares, dropped_messages, refusals_sent) = state;
-        Context { options, clock, meta, outbox, shares, dropped_messages, refusals_sent }
-    }
-
     pub fn new(options: ReplicaOptions) -> Context<C> {
         Context {
             clock: Clock::new(&options),

@@ -1,8 +1,6 @@
 //! Collects a replica's effects until its next drain, and tracks which of its records are durable
 //! and whether the log has room for more.
 
-use serde::{Deserialize, Serialize};
-
 use super::data::clock::Tick;
 use super::data::effect::{Effects, MachineWork, SendSnapshot};
 use crate::log::{Admission, Record};
@@ -10,19 +8,15 @@ use crate::types::error::{Error, Result};
 use crate::types::event::GroupEvent;
 use crate::types::ids::{Index, NodeId};
 use crate::types::message::{Completion, Envelope, PeerIdentity};
-use crate::types::packed::vacant;
 
 /// Identifies the records of one drain: see [`Outbox::is_durable`]. The default is always durable.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Ticket(u64);
 
 /// Calls with their results.
 pub type Done<C> = Vec<(C, Result<Completion>)>;
 
-#[derive(Serialize, Deserialize)]
-#[serde(bound = "")]
 pub struct Outbox<C> {
-    #[serde(with = "vacant")]
     effects: Effects<C>,
     /// The last drain that had records.
     issued: Ticket,
@@ -33,7 +27,7 @@ pub struct Outbox<C> {
 }
 
 /// Whether the log has room for entries: see [`super::Event::Space`].
-#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default)]
 pub struct Space {
     /// Whether the log admits any entry.
     pub admission: Admission,

@@ -13,7 +13,6 @@ use super::block::BlockHash;
 use super::chunks::{self, Chunk, ChunkHash};
 use super::store::{SnapshotPin, SnapshotStore};
 use crate::types::ids::GroupId;
-use crate::types::order::{tree_of, Order};
 
 /// The number of hashes in a sketch. A block that shares a tenth of its chunks is found four times
 /// out of five.
@@ -78,7 +77,7 @@ impl Base {
         (!blocks.is_empty()).then(|| Base {
             store: store.clone(),
             _pin: pin,
-            unsketched: tree_of(0..blocks.len()),
+            unsketched: (0..blocks.len()).collect(),
             blocks,
             positions,
             sketches: BTreeMap::new(),
@@ -138,7 +137,7 @@ impl Base {
             }
         }
         // So that each source is read once.
-        copies.order();
+        copies.sort();
         for ((position, offset), at, bytes) in copies {
             content[at..][..bytes]
                 .copy_from_slice(self.read(position)?.get(offset..offset + bytes)?);
@@ -167,7 +166,7 @@ impl Base {
             }
         }
         let mut positions: Vec<usize> = counts.keys().copied().collect();
-        positions.order_by_key(|position| Reverse(counts.get(position).copied()));
+        positions.sort_by_key(|position| Reverse(counts.get(position).copied()));
         positions.truncate(SOURCES_MAX);
         self.cursor = positions.first().copied().unwrap_or(self.cursor);
         positions

@@ -11,7 +11,6 @@ use super::manifest::{Manifest, SnapshotPoint};
 use super::running_calls::RunningCalls;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{GroupId, Index, Uuid};
-use crate::types::order::Order;
 
 /// The snapshots of all groups, and their blocks.
 #[derive(Default)]
@@ -261,7 +260,7 @@ impl Catalog {
         let slots = self.groups.get(&group_id).into_iter().flat_map(BTreeMap::values);
         let mut manifests: Vec<_> =
             slots.filter_map(|slot| slot.state.manifest().cloned()).collect();
-        manifests.order_by_key(|manifest| (manifest.point.index, manifest.point.snapshot));
+        manifests.sort_by_key(|manifest| (manifest.point.index, manifest.point.snapshot));
         manifests
     }
 

@@ -11,7 +11,6 @@ use super::store::FOLDERS;
 use crate::disk::{Disk, File, FileSystem, OpenMode};
 use crate::os::lock::Mutex;
 use crate::types::error::{Code, Error, Result};
-use crate::types::order::Order;
 use crate::types::storage::{Storage, OBJECT_BYTES_MAX};
 
 /// The suffix of a file that is being written.
@@ -391,7 +390,7 @@ impl Storage for DirectoryStorage {
             }
         }
         (self.check_owner)()?;
-        names.order();
+        names.sort();
         names.dedup();
         Ok(names)
     }

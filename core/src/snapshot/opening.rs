@@ -15,7 +15,6 @@ use crate::log::RecoveredGroup;
 use crate::replica::{has_forgotten, has_released_log, is_tombstone, HeldGroup, Trust};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{GroupId, Index, Uuid};
-use crate::types::order::Order;
 use crate::types::storage::Storage;
 
 /// After this many failed attempts, an unreadable manifest is treated as damaged.
@@ -173,7 +172,7 @@ impl SnapshotStore {
                 found => self.catalog().found(group_id, snapshot, found),
             }
         }
-        last_resorts.order_by_key(|manifest| Reverse(manifest.point.index));
+        last_resorts.sort_by_key(|manifest| Reverse(manifest.point.index));
         for manifest in last_resorts {
             let has_other = self.has_intact_snapshot(manifest.point.group_id);
             self.add_intact(manifest, !has_other);

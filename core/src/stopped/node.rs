@@ -16,7 +16,6 @@ use crate::replica::{
 use crate::snapshot::{BlockSizes, DirectoryStorage, SnapshotStore};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{GroupId, Index, RawRaftId, Term, Uuid};
-use crate::types::order::Order;
 use crate::types::status::Member;
 
 /// The id under which the log keeps the node's own records. No group has this id.
@@ -101,7 +100,7 @@ impl StoppedNode {
         let storage = Arc::new(DirectoryStorage::open_exclusively(disk, 0)?);
         let snapshots = SnapshotStore::open(storage, &groups, BlockSizes::default())?;
         groups.retain(|group| group.group_id != OWN_RECORDS);
-        groups.order_by_key(|group| group.group_id);
+        groups.sort_by_key(|group| group.group_id);
         let undeleted = groups.iter().filter(|it| undeleted_state(it).is_some()).cloned().collect();
         groups.retain(|group| !is_tombstone(group));
         let identity = directory.identity().clone();

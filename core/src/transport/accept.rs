@@ -7,7 +7,6 @@ use std::net::{IpAddr, SocketAddr};
 use super::connection::{Connection, Phase};
 use super::{Socket, SuppliedSocket, Transport};
 use crate::types::error::Error;
-use crate::types::order::Order;
 use crate::wire::handshake::HANDSHAKE_BYTES_MAX;
 
 /// Limit on accepted connections that await the peer's hello. Beyond it, one is evicted: see
@@ -112,7 +111,7 @@ impl Transport {
         let most = by_host.values().map(Vec::len).max()?;
         let mut candidates: Vec<_> =
             by_host.into_values().filter(|all| all.len() == most).flatten().collect();
-        candidates.order_by_key(|(_, connection)| connection.serial);
+        candidates.sort_by_key(|(_, connection)| connection.serial);
         let unheard = || candidates.iter().filter(|(_, connection)| !connection.has_received);
         let older = unheard().count().saturating_sub(SILENT_SPARED);
         // Data may have arrived without having been read yet.

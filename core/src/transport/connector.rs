@@ -25,7 +25,6 @@ use crate::os::stream::Stream;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::NodeId;
 use crate::types::message::PeerIdentity;
-use crate::types::order::Order;
 use crate::wire::handshake::HANDSHAKE_BYTES_MAX;
 use crate::wire::{Hello, Intent};
 
@@ -365,7 +364,7 @@ impl Transport {
             match result.clone() {
                 Ok(mut remotes) => {
                     let reached = self.peers.get(&dial.node_id).and_then(|peer| peer.reached_at);
-                    remotes.order_by_key(|remote| Some(*remote) != reached);
+                    remotes.sort_by_key(|remote| Some(*remote) != reached);
                     dial.remotes = remotes.into();
                 }
                 Err(error) => dial.note(error.into()),

@@ -43,7 +43,6 @@ use crate::log::Lsn;
 use crate::os::stream::Stream;
 use crate::types::ids::{NodeId, FEATURE_LEVEL};
 use crate::types::message::{Envelope, PeerIdentity};
-use crate::types::order::Order;
 use crate::wire::PeerInfo;
 
 mod accept;
@@ -428,7 +427,7 @@ impl Transport {
         let listed = self.peers.iter().filter(|(_, peer)| peer.is_listed());
         let mut dial_errors: Vec<(NodeId, String)> =
             listed.filter_map(|(id, peer)| Some((*id, peer.why_unreachable(*id)?))).collect();
-        dial_errors.order();
+        dial_errors.sort();
         TransportStatus { dial_errors, ..self.status.clone() }
     }
 

@@ -10,8 +10,6 @@ pub mod error;
 pub mod event;
 pub mod ids;
 pub mod message;
-pub mod order;
-pub(crate) mod packed;
 pub(crate) mod shortage;
 pub mod status;
 pub mod storage;

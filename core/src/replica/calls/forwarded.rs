@@ -7,16 +7,13 @@ use std::collections::{BTreeMap, VecDeque};
 use std::ops::RangeInclusive;
 
 use bytes::Bytes;
-use serde::{Deserialize, Serialize};
 
 use crate::deliberate::{is_on, Bug};
 use crate::replica::data::entry::ProposalId;
 use crate::types::ids::{Index, RaftId, Term};
-use crate::types::packed::vacant;
 
-#[derive(Default, Serialize, Deserialize)]
+#[derive(Default)]
 pub struct Forwarded {
-    #[serde(with = "vacant")]
     queue: VecDeque<(ProposalId, Bytes)>,
     bytes: u64,
     /// How far the proposals of each follower have got in `term`.
@@ -26,7 +23,7 @@ pub struct Forwarded {
 }
 
 /// Sequence numbers in one boot of a follower. Those after `accepted`, up to `seen`, are refused.
-#[derive(Default, Serialize, Deserialize)]
+#[derive(Default)]
 struct Progress {
     boot: u64,
     accepted: u64,
@@ -44,7 +41,7 @@ pub enum Arrival {
 
 /// The leader appends once although its backlog exceeds the group's share. That is not repeated
 /// until those entries are applied, so the backlog stays bounded.
-#[derive(Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
 enum Exemption {
     #[default]
     Unused,

@@ -8,7 +8,6 @@ mod reads;
 mod room;
 
 use bytes::Bytes;
-use serde::{Deserialize, Serialize};
 
 use self::forwarded::Forwarded;
 use self::pending::Proposals;
@@ -29,8 +28,6 @@ use crate::types::error::{Code, Error, Outcome};
 use crate::types::ids::{Index, Term};
 use crate::types::message::{Completion, Envelope, PeerMessage};
 
-#[derive(Serialize, Deserialize)]
-#[serde(bound = "")]
 pub struct Calls<C> {
     /// The boot counter in the ids of this replica's proposals.
     boot: u64,

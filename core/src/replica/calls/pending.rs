@@ -16,7 +16,6 @@ use std::collections::VecDeque;
 use std::ops::RangeInclusive;
 
 use bytes::{Bytes, BytesMut};
-use serde::{Deserialize, Serialize};
 
 use crate::deliberate::{is_on, Bug};
 use crate::replica::data::entry::{Payload, ProposalId, BLOCK_BYTES, PROPOSAL_ID_BYTES_MAX};
@@ -24,7 +23,6 @@ use crate::replica::outbox::Done;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{RaftId, Term};
 use crate::types::message::Completion;
-use crate::types::packed::vacant;
 
 /// A proposal counts as long-waiting after this many sampling intervals.
 pub const WAIT_SAMPLES: usize = 3;
@@ -70,14 +68,10 @@ struct Slot<C> {
     deadline: u64,
 }
 
-#[derive(Serialize, Deserialize)]
-#[serde(bound = "")]
 pub struct Proposals<C> {
-    #[serde(with = "vacant")]
     queue: VecDeque<Queued<C>>,
     queue_bytes: u64,
     queue_deadline_min: u64,
-    #[serde(with = "vacant")]
     runs: VecDeque<Run<C>>,
     /// The run of the last completed proposal. The next one is usually in the same run, since
     /// entries are applied in dispatch order.

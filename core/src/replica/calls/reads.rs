@@ -5,15 +5,12 @@
 
 use std::collections::VecDeque;
 
-use serde::{Deserialize, Serialize};
-
 use crate::deliberate::{is_on, Bug};
 use crate::replica::data::options::ReplicaOptions;
 use crate::replica::outbox::Done;
 use crate::types::error::{Code, Error};
 use crate::types::ids::{Index, RaftId};
 use crate::types::message::Completion;
-use crate::types::packed::vacant;
 
 /// How many batches may wait for a read index at the same time. Later reads share the next batch.
 const ASKED_MAX: usize = 4;
@@ -41,18 +38,13 @@ enum State {
     Known { index: Index },
 }
 
-#[derive(Serialize, Deserialize)]
-#[serde(bound = "")]
 pub struct Reads<C> {
     /// The boot counter in the ids of this replica's reads.
     boot: u64,
     /// Reads that wait until this replica's formation is the current one.
-    #[serde(with = "vacant")]
     held: Vec<Read<C>>,
     /// Reads that are not part of a batch yet.
-    #[serde(with = "vacant")]
     fresh: Vec<Read<C>>,
-    #[serde(with = "vacant")]
     batches: VecDeque<Batch<C>>,
     next_sequence: u64,
     /// How many contexts this replica has given to raft-rs.

@@ -1,7 +1,5 @@
 //! Backpressure: calls that wait until there is room for more proposals.
 
-use serde::{Deserialize, Serialize};
-
 use crate::replica::data::clock::{Clock, Tick};
 use crate::replica::data::event::Wanted;
 use crate::replica::data::memory::GROUP_BYTES_MIN;
@@ -9,7 +7,6 @@ use crate::replica::outbox::Done;
 use crate::types::error::{Code, Error};
 use crate::types::ids::Index;
 use crate::types::message::Completion;
-use crate::types::packed::vacant;
 
 /// Whether a waiter has room under a limit. Half of it must be free, so that callers resume in
 /// batches.
@@ -23,10 +20,7 @@ struct Waiter<C> {
     wanted: Wanted,
 }
 
-#[derive(Serialize, Deserialize)]
-#[serde(bound = "")]
 pub struct RoomWaiters<C> {
-    #[serde(with = "vacant")]
     waiting: Vec<Waiter<C>>,
     /// The most that one of them wants.
     wanted_bytes_max: u64,

@@ -3,7 +3,6 @@
 //! [`Consensus`] exists from the moment the group has formed, or has added this replica. Each
 //! method that reaches into the internals of raft-rs says which behaviour it works around.
 
-mod dormant;
 mod entry_cache;
 mod flow;
 mod logger;
@@ -15,9 +14,7 @@ mod validation;
 use bytes::Bytes;
 use raft::eraftpb::{self, Entry, EntryType, Message, MessageType};
 use raft::{Config, ProgressState, RawNode, ReadState, SnapshotStatus, StateRole};
-use serde::{Deserialize, Serialize};
 
-pub use self::dormant::DormantFollower;
 use self::flow::Flow;
 use self::read_failures::ReadFailures;
 pub use self::ready::Output;
@@ -54,7 +51,7 @@ pub struct Consensus {
 }
 
 /// A replica's role, its term, and the leader that it knows in that term.
-#[derive(Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub struct Leadership {
     pub role: Role,
     pub term: Term,

@@ -4,7 +4,6 @@
 //! the order in which the parts then run.
 
 mod drain;
-mod packed;
 mod step;
 
 use std::panic::{catch_unwind, AssertUnwindSafe};

@@ -1,13 +1,11 @@
 //! A replica's time and randomness. Both come only from [`Event::Tick`](super::event::Event::Tick).
 
-use serde::{Deserialize, Serialize};
-
 use super::options::ReplicaOptions;
 
 /// Ticks since the replica was opened.
 pub type Tick = u64;
 
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug)]
 pub struct Clock {
     now: Tick,
     jitter: u64,

@@ -5,12 +5,10 @@
 //! The effect then belongs to the state of the group, and the states that lack it are distrusted
 //! instead. See `machine/skipping.rs`.
 
-use serde::{Deserialize, Serialize};
-
 use crate::types::ids::Index;
 
 /// The indexes from `start` up to before `end`.
-#[derive(Clone, Copy, PartialEq, Eq, prost::Message, Serialize, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
 pub struct IndexRange {
     #[prost(uint64, tag = "1")]
     pub(super) start: Index,
@@ -28,7 +26,7 @@ pub enum Distrust {
 }
 
 /// A part of the replica's persistent metadata.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct DistrustedStates {
     /// One for each skip, and at most two for a recovery. Only those of a recovery start at 0.
     ranges: Vec<IndexRange>,

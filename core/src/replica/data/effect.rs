@@ -7,7 +7,6 @@ use crate::types::error::Result;
 use crate::types::event::GroupEvent;
 use crate::types::ids::{Index, NodeId, RaftId, Term, Uuid};
 use crate::types::message::{AppliedEntry, Completion, Envelope, PeerIdentity};
-use crate::types::packed::Vacant;
 
 /// The effects of a batch of events. Carry them out in the order of the fields. The caller drains
 /// the buffers and reuses them for the next batch.
@@ -92,12 +91,6 @@ impl<C> Effects<C> {
 impl<C> Default for Effects<C> {
     fn default() -> Effects<C> {
         Effects::new()
-    }
-}
-
-impl<C> Vacant for Effects<C> {
-    fn is_vacant(&self) -> bool {
-        self.is_empty() && !self.must_sync
     }
 }
 

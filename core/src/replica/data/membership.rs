@@ -9,20 +9,18 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 use prost::Message as _;
 use raft::eraftpb::ConfState;
-use serde::{Deserialize, Serialize};
 
 use crate::diagnostics::printable::printable;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{Index, NodeId, RaftId, Uuid, ADDRESS_BYTES_MAX, NUMBER_LIMIT};
 use crate::types::message::PeerIdentity;
-use crate::types::order::Order;
 use crate::types::status::Member as PublicMember;
 use crate::types::status::MemberRole;
 
 /// Limit on the members of a group. Each costs a connection and a copy of the log.
 pub const MEMBERS_MAX: usize = 64;
 
-#[derive(Clone, PartialEq, prost::Message, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, prost::Message)]
 pub struct Membership {
     #[prost(uint64, tag = "1")]
     next_raft_id: u64,
@@ -59,7 +57,7 @@ pub struct Membership {
 }
 
 /// The entries after `since` have this version.
-#[derive(Clone, Copy, PartialEq, prost::Message, Serialize, Deserialize)]
+#[derive(Clone, Copy, PartialEq, prost::Message)]
 pub struct MachineVersion {
     #[prost(uint64, tag = "1")]
     pub since: Index,
@@ -67,7 +65,7 @@ pub struct MachineVersion {
     pub version: u64,
 }
 
-#[derive(Clone, PartialEq, prost::Message, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, prost::Message)]
 pub struct Member {
     #[prost(uint64, tag = "1")]
     raft_id: u64,
@@ -365,7 +363,7 @@ impl Membership {
     pub fn peers(&self, own_node_id: NodeId) -> Vec<(PeerIdentity, String)> {
         let others = self.members.iter().rev().filter(|member| member.node_id != own_node_id);
         let mut peers: Vec<_> = others.map(|m| (m.identity(), m.address.clone())).collect();
-        peers.order_by_key(|(peer, _)| peer.node_id);
+        peers.sort_by_key(|(peer, _)| peer.node_id);
         peers.shrink_to_fit();
         peers
     }

@@ -1,7 +1,5 @@
 //! What a replica holds of its node's memory, and what it may hold.
 
-use serde::{Deserialize, Serialize};
-
 use crate::types::ids::Index;
 
 /// What a group may always hold of each kind but the cache: enough to renew a store's leases. It is
@@ -24,7 +22,7 @@ pub struct Memory {
 }
 
 /// The state machine's next entry, which alone exceeds [`MemoryShares::batch_bytes`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OversizedEntry {
     /// It stays in the log until the node admits it.
     Wanted { bytes: u64 },
@@ -33,7 +31,7 @@ pub enum OversizedEntry {
 }
 
 /// The limits of a replica's [`Memory`]. The group's own limits apply too.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct MemoryShares {
     pub cache_bytes: u64,
     pub pending_bytes: u64,

@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use prost::Message as _;
-use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
 use super::distrust::{DistrustedStates, IndexRange};
@@ -14,7 +13,6 @@ use crate::options::InitialMember;
 use crate::types::charter::{with_generation, Charter, Generation, UndeletedState};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{GroupId, Index, NodeId, RaftId, Uuid};
-use crate::types::order::tree_of;
 
 #[derive(Clone, PartialEq, prost::Message)]
 struct MetaRecord {
@@ -78,7 +76,7 @@ struct MetaRecord {
 }
 
 /// A committed entry, and a running total of the bytes of log up to it.
-#[derive(Clone, Copy, PartialEq, Eq, prost::Message, Serialize, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, prost::Message)]
 pub struct LogMark {
     #[prost(uint64, tag = "1")]
     pub index: Index,
@@ -105,7 +103,7 @@ struct StoredIncarnation {
 }
 
 /// A replica's persistent metadata.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Meta {
     /// [`RaftId::NONE`] while the replica waits to be added.
     pub raft_id: RaftId,
@@ -253,13 +251,13 @@ impl Meta {
         }
         let versions =
             record.stored.iter().map(|one| (RaftId::new(one.raft_id), one.machine_version));
-        let versions = tree_of(versions.filter(|(_, version)| *version != 0));
+        let versions = versions.filter(|(_, version)| *version != 0).collect();
         let former = record.former_formations.iter().map(uuid).collect::<Result<Vec<Uuid>>>()?;
         let forgotten = record
             .forgotten
             .iter()
             .map(|one| Ok((uuid(&one.formation)?, RaftId::new(one.raft_id))));
-        let forgotten: BTreeMap<Uuid, RaftId> = tree_of(forgotten.collect::<Result<Vec<_>>>()?);
+        let forgotten: BTreeMap<Uuid, RaftId> = forgotten.collect::<Result<_>>()?;
         let ascends =
             |a: &LogMark, b: &LogMark| a.index < b.index && a.total_bytes <= b.total_bytes;
         let is_tombstone = !forgotten.is_empty() || record.undeleted_state.is_some();

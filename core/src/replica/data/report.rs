@@ -2,13 +2,12 @@
 //! heartbeats and their responses, so a member with an older libraft ignores them and sends zeros.
 
 use raft::eraftpb::Message;
-use serde::{Deserialize, Serialize};
 
 use crate::types::ids::{Index, RaftId, FEATURE_LEVEL_SNAPSHOT_TURNS, NUMBER_LIMIT};
 
 /// Why a member should not lead. If there are several reasons, it reports the first. The numbers
 /// are those on the wire.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Impairment {
     MachineFailed = 1,
     /// It waits for the state of another member.
@@ -123,7 +122,7 @@ const IS_UNAVAILABLE: u64 = 1 << (IMPAIRMENT_BITS - 1);
 
 /// A set of raft ids, with one bit for each id modulo 53. It may have false positives in a group
 /// with both an old and a very new member.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct MemberSet(u64);
 
 impl MemberSet {
@@ -142,7 +141,7 @@ impl MemberSet {
 
 /// How long a snapshot keeps a state machine from applying entries. The numbers are those on the
 /// wire.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum PauseLength {
     #[default]
     Unknown = 0,
@@ -151,7 +150,7 @@ pub enum PauseLength {
 }
 
 /// What a member reports about its next snapshot.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct SnapshotOutlook {
     /// The snapshot is due, and has not begun.
     pub wants_turn: bool,
@@ -192,7 +191,7 @@ impl SnapshotOutlook {
 }
 
 /// What a member reports about itself in each heartbeat response.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct MemberReport {
     /// Its state machine has applied everything up to here.
     pub applied_index: Index,
@@ -266,7 +265,7 @@ impl MemberReport {
 }
 
 /// What a leader reports to a member in each heartbeat.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct LeaderReport {
     pub feature_level: u32,
     /// The leader's commit index. The one in the Raft message is capped at the end of the member's

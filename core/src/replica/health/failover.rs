@@ -13,7 +13,6 @@
 //! every tick, since the others may start a little later.
 
 use raft::eraftpb::{Message, MessageType};
-use serde::{Deserialize, Serialize};
 
 use super::HealthHandler;
 use crate::deliberate::{is_on, Bug};
@@ -28,7 +27,6 @@ type Rank = (Term, Index, u64);
 const REPEATED_TICKS: u64 = 3;
 
 /// The contest for the place of a leader that is gone. It lasts for at most an election timeout.
-#[derive(Serialize, Deserialize)]
 pub struct Contest {
     /// The term of that leader.
     term: Term,

@@ -26,7 +26,6 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use raft::eraftpb::Message;
-use serde::{Deserialize, Serialize};
 
 use super::diagnosis::Diagnosis;
 use super::links;
@@ -40,7 +39,6 @@ use crate::replica::members::Roster;
 use crate::types::error::{Code, Error, Outcome, Result};
 use crate::types::ids::{Index, NodeId, RaftId, Term};
 use crate::types::message::Completion;
-use crate::types::packed::vacant;
 
 /// The longest pause between two offers to a member, in election timeouts: for a leader that cannot
 /// serve, and for one that can.
@@ -53,15 +51,12 @@ const RELAPSE_PAUSE_ELECTIONS_MAX: u64 = 64;
 const DRAINED: i64 = i64::MIN;
 const CHOSEN: i64 = i64::MAX;
 
-#[derive(Serialize, Deserialize)]
-#[serde(bound = "")]
 pub struct Handover<C> {
     /// The group is about to stop on this node.
     is_stopping: bool,
     is_drained: bool,
     /// The term in which this replica leads because a caller has asked for that.
     chosen_in: Option<Term>,
-    #[serde(with = "vacant")]
     requested: Option<Requested<C>>,
     /// The members to which leadership was offered, and which were not seen to lead since.
     offers: BTreeMap<RaftId, Offers>,
@@ -90,7 +85,7 @@ struct Requested<C> {
     report_count: u64,
 }
 
-#[derive(Clone, Copy, Default, Serialize, Deserialize)]
+#[derive(Clone, Copy, Default)]
 struct Offers {
     count: u32,
     last_at: Tick,
@@ -98,7 +93,7 @@ struct Offers {
 
 /// How often a member has had an impairment that [`may_recur`], counted once for each term in which
 /// this replica led.
-#[derive(Clone, Copy, Default, Serialize, Deserialize)]
+#[derive(Clone, Copy, Default)]
 struct Relapses {
     count: u32,
     last_term: Term,

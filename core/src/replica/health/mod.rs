@@ -15,8 +15,6 @@ mod sleep;
 mod status;
 mod turns;
 
-use serde::{Deserialize, Serialize};
-
 pub use self::diagnosis::Diagnosis;
 use self::failover::Contest;
 use self::handover::Handover;
@@ -37,8 +35,6 @@ use crate::types::event::GroupEvent;
 use crate::types::ids::{Index, NodeId, RaftId, Term};
 use crate::types::status::Role;
 
-#[derive(Serialize, Deserialize)]
-#[serde(bound = "")]
 pub struct Health<C> {
     symptoms: Symptoms,
     announced: Announced,
@@ -52,7 +48,7 @@ pub struct Health<C> {
 }
 
 /// What was observed at the last tick.
-#[derive(Default, Serialize, Deserialize)]
+#[derive(Default)]
 struct Symptoms {
     applied: Index,
     /// Since when the state machine has had work, and has applied nothing.
@@ -73,7 +69,7 @@ struct Symptoms {
 }
 
 /// What was last reported to the listener and the log.
-#[derive(Default, Serialize, Deserialize)]
+#[derive(Default)]
 struct Announced {
     leadership: Leadership,
     warning: Option<Code>,

@@ -1,8 +1,6 @@
 //! What is wrong with a replica. The status, the metrics, `health` in every language and the errors
 //! of calls that time out all come from here.
 
-use serde::{Deserialize, Serialize};
-
 use super::diagnosis::Diagnosis;
 use super::links;
 use crate::log::Admission;
@@ -109,7 +107,7 @@ impl Problem {
 }
 
 /// The health of a replica, and that of its group as far as the replica knows it.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Condition {
     /// Human-readable descriptions; empty if the replica is healthy.
     pub problems: Vec<String>,

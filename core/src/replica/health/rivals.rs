@@ -15,7 +15,6 @@
 //! mistake, since the second one may have been restored from a backup.
 
 use raft::eraftpb::MessageType;
-use serde::{Deserialize, Serialize};
 
 use super::HealthHandler;
 use crate::deliberate::{is_on, Bug};
@@ -42,7 +41,7 @@ const ADVICE_WITH_CATALOG: &str =
     majority\" in docs/operations.md";
 
 /// The grounds for a warning.
-#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Rivalry {
     /// Some replica has another history. A recovery stops this formation as usual.
     #[default]
@@ -61,7 +60,7 @@ impl Rivalry {
     }
 }
 
-#[derive(Default, Serialize, Deserialize)]
+#[derive(Default)]
 pub struct Rivals {
     /// The last tick at which this replica led, or had recently heard from its leader.
     leader_seen_at: Option<Tick>,

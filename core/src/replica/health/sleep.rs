@@ -10,7 +10,6 @@
 //! To Raft, a sleeping replica is one whose clock is slow. So only liveness depends on any of this.
 
 use raft::eraftpb::{Message, MessageType};
-use serde::{Deserialize, Serialize};
 
 use super::diagnosis::Diagnosis;
 use super::HealthHandler;
@@ -26,14 +25,14 @@ use crate::types::ids::{Index, NodeId, RaftId, Term};
 /// about one heartbeat each.
 const QUIET_HEARTBEATS: u64 = 2;
 
-#[derive(Default, Serialize, Deserialize)]
+#[derive(Default)]
 pub struct Rest {
     state: State,
     /// The last term in which this replica has told its followers to sleep.
     announced_in: Term,
 }
 
-#[derive(Clone, Copy, Default, Serialize, Deserialize)]
+#[derive(Clone, Copy, Default)]
 enum State {
     #[default]
     Busy,

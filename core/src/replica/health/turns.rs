@@ -13,8 +13,6 @@
 
 use std::collections::BTreeMap;
 
-use serde::{Deserialize, Serialize};
-
 use super::diagnosis::Diagnosis;
 use super::HealthHandler;
 use crate::deliberate::{is_on, Bug};
@@ -34,7 +32,7 @@ const SAVING_ELECTIONS_MAX: u64 = 600;
 /// A good successor is at most this far on the way to its next snapshot.
 const RECENT_PERCENT_MAX: u8 = 50;
 
-#[derive(Default, Serialize, Deserialize)]
+#[derive(Default)]
 pub struct Turns {
     waiting: Option<Waiting>,
     /// On a leader, the voters that save or may begin to, and since when.
@@ -44,7 +42,7 @@ pub struct Turns {
 }
 
 /// The snapshot of this replica that is due, and has not begun.
-#[derive(Clone, Copy, Serialize, Deserialize)]
+#[derive(Clone, Copy)]
 struct Waiting {
     need: Need,
     /// When that need arose, and the last entry that the state machine had been given then.

@@ -7,8 +7,6 @@
 
 use std::collections::BTreeMap;
 
-use serde::{Deserialize, Serialize};
-
 use crate::replica::context::Context;
 use crate::replica::data::effect::MachineWork;
 use crate::replica::data::event::StateHash;
@@ -24,7 +22,7 @@ const KEPT_MAX: usize = 4;
 /// hash therefore back off exponentially, up to this many intervals.
 const RETRY_INTERVALS_MAX: u64 = 64;
 
-#[derive(Debug, Default, Serialize, Deserialize)]
+#[derive(Debug, Default)]
 pub struct Comparisons {
     /// The leader begins no comparison before this tick.
     not_before: u64,
@@ -48,13 +46,13 @@ pub struct Comparisons {
     equal_index: Index,
 }
 
-#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default)]
 struct Verdict {
     index: Index,
     standing: Standing,
 }
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum Standing {
     #[default]
     Agrees,

@@ -14,7 +14,6 @@ mod state;
 
 use bytes::Bytes;
 use raft::eraftpb::Entry;
-use serde::{Deserialize, Serialize};
 
 pub use self::comparison::Comparisons;
 use self::queue::ApplyQueue;
@@ -32,12 +31,10 @@ use super::outbox::{Outbox, Ticket};
 use crate::machine::MachineKind;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{Index, Uuid};
-use crate::types::packed::vacant;
 
-#[derive(Default, Serialize, Deserialize)]
+#[derive(Default)]
 pub struct Machine {
     status: Status,
-    #[serde(with = "vacant")]
     restore: Restore,
     /// Why the snapshot being restored is temporarily unreadable.
     restore_delay: Option<Error>,
@@ -47,7 +44,6 @@ pub struct Machine {
     queue: ApplyQueue,
     /// An entry that was read, and is larger than the room that was counted for the read. The next
     /// drain submits it or drops it.
-    #[serde(with = "vacant")]
     unadmitted: Option<Box<Entry>>,
     /// No entry is applied until this metadata record is durable.
     gated_by: Ticket,
@@ -56,7 +52,6 @@ pub struct Machine {
     comparisons: Comparisons,
 }
 
-#[derive(Serialize, Deserialize)]
 enum Status {
     /// It has not reported its applied index yet. On disk, that cannot be above `index_max`.
     Opening {

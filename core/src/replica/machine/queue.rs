@@ -7,14 +7,12 @@
 use std::collections::VecDeque;
 
 use raft::eraftpb::{Entry, EntryType};
-use serde::{Deserialize, Serialize};
 
 use crate::replica::data::entry::{asks_for_comparison, entry_bytes, ProposalId};
 use crate::replica::data::membership::Membership;
 use crate::replica::data::memory::{MemoryShares, OversizedEntry};
 use crate::types::ids::{Index, RaftId, Term};
 use crate::types::message::AppliedEntry;
-use crate::types::packed::vacant;
 
 /// Limit on batches outstanding at the state machine.
 const OUTSTANDING_MAX: usize = 4;
@@ -44,7 +42,7 @@ pub struct Batch {
     held_bytes: u64,
 }
 
-#[derive(Debug, Default, Serialize, Deserialize)]
+#[derive(Debug, Default)]
 pub struct ApplyQueue {
     /// The state machine has applied everything up to here.
     applied: Index,
@@ -54,7 +52,6 @@ pub struct ApplyQueue {
     last_user_index: Index,
     /// raft-rs has handed out all committed entries up to here.
     applying: Index,
-    #[serde(with = "vacant")]
     outstanding: VecDeque<Batch>,
     /// Bytes that raft-rs has handed out and the state machine has not applied. Entries up to
     /// `counted_from` do not count.

@@ -15,7 +15,6 @@ use crate::replica::data::meta::Meta;
 use crate::replica::data::report::Impairment;
 use crate::replica::members::Reports;
 use crate::types::ids::{Index, RaftId};
-use crate::types::order::Order;
 
 /// Whether the log begins where it was dropped without a snapshot, so that this node never had one
 /// that fits.
@@ -58,7 +57,7 @@ fn kept_by_majority(meta: &Meta, reports: &Reports<'_>) -> Index {
         (is_repaired && !report.impairment.is_some_and(is_useless)).then_some(report.applied_index)
     };
     let mut applied: Vec<Index> = membership.voters().filter_map(applied_by).collect();
-    applied.order_by(|left, right| right.cmp(left));
+    applied.sort_by(|left, right| right.cmp(left));
     let by_majority = applied.get(membership.voters().count() / 2).copied().unwrap_or(0);
     by_majority.min(reports.consensus.log().compacted_index())
 }

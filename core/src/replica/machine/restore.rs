@@ -11,7 +11,6 @@ use crate::replica::data::snapshot::SnapshotMeta;
 use crate::replica::outbox::Ticket;
 use crate::types::error::Error;
 use crate::types::ids::{Index, Uuid};
-use crate::types::packed::Vacant;
 
 /// `loss` says why the state machine has no state, if it had none before the snapshot arrived.
 #[derive(Default)]
@@ -64,11 +63,5 @@ impl Restore {
             }
             _ => None,
         }
-    }
-}
-
-impl Vacant for Restore {
-    fn is_vacant(&self) -> bool {
-        matches!(self, Restore::Idle)
     }
 }

@@ -5,15 +5,12 @@
 //! from there. raft-rs would replace the log by the leader's snapshot instead, and acknowledge
 //! nothing before that has arrived: with one more member away, the group would stop.
 
-use serde::{Deserialize, Serialize};
-
 use crate::replica::context::Context;
 use crate::replica::data::clock::{Clock, Tick};
 use crate::replica::data::snapshot::SnapshotMeta;
 use crate::replica::members::Roster;
 use crate::types::ids::{Index, RaftId};
 use crate::types::message::PeerMessage;
-use crate::types::packed::vacant;
 
 /// A silent member may be busy sending. The next one is asked after this many election timeouts,
 /// doubling each time, so that a long transfer is not duplicated repeatedly.
@@ -25,7 +22,7 @@ const UNUSABLE_PAUSE_ELECTIONS: [u64; 3] = [2, 8, 32];
 const PAUSE_PER_ATTEMPT: u64 = 3;
 const PAUSE_ELECTIONS_MAX: u64 = 600;
 
-#[derive(Debug, Default, Serialize, Deserialize)]
+#[derive(Debug, Default)]
 pub struct StateSearch {
     /// The member that was asked last, and since when.
     asked: RaftId,
@@ -40,7 +37,6 @@ pub struct StateSearch {
     /// How many states in a row could not be restored, and the end of the pause after the last.
     unusable: Option<(usize, Tick)>,
     /// A snapshot that has arrived, and waits until the log is known to be committed up to it.
-    #[serde(with = "vacant")]
     offer: Option<SnapshotMeta>,
 }
 

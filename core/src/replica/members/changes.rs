@@ -2,8 +2,6 @@
 //!
 //! [`Changes`] holds them and follows the log. [`ChangeHandler`] decides when to propose them.
 
-use serde::{Deserialize, Serialize};
-
 use super::initial_members;
 use super::readiness::{needs_snapshot, Progress, Readiness, SnapshotActivity};
 use super::removal::Removal;
@@ -22,7 +20,6 @@ use crate::types::change::{Change, ChangeKind};
 use crate::types::error::{Code, Error, Outcome, Result};
 use crate::types::ids::{Index, NodeId, RaftId, Term};
 use crate::types::message::{Completion, PeerIdentity};
-use crate::types::packed::vacant;
 
 /// The timeout of an automatic change, in election timeouts.
 const CHANGE_ELECTIONS: u64 = 10;
@@ -34,10 +31,7 @@ const IN_PROGRESS: &str = "another change of the membership is in progress; wait
 
 const LEARNERS_REMAIN: &str = ". The voters did not change, and new ones remain learners";
 
-#[derive(Serialize, Deserialize)]
-#[serde(bound = "")]
 pub struct Changes<C> {
-    #[serde(with = "vacant")]
     pending: Vec<PendingChange<C>>,
 }
 

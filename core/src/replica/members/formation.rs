@@ -26,7 +26,6 @@ use crate::types::ids::{
     NodeId, RaftId, Uuid, FEATURE_LEVEL_MIN, FEATURE_LEVEL_SKIPS_AND_VERSIONS,
 };
 use crate::types::message::{Envelope, PeerIdentity, PeerMessage};
-use crate::types::order::{tree_of, Order};
 
 const WAITS: &str = "this node was not started as an initial member: it waits to be added";
 const FORGOTTEN: &str = "the group had formed on this node, and was forgotten there (`raftctl \
@@ -75,7 +74,7 @@ pub struct Forming {
 /// Begins to form the group, or continues where the node stopped.
 pub fn start<C>(cx: &mut Context<C>) -> Unformed {
     let mut members = cx.options.group.initial_members.clone();
-    members.order_by_key(|member| member.node_id);
+    members.sort_by_key(|member| member.node_id);
     let Some(own) = members.iter().position(|member| member.node_id == cx.node_id()) else {
         // A node that joins later may well be started with the same options as the initial members.
         let Meta { incarnation, expects_empty_machine, .. } = cx.meta;
@@ -213,7 +212,7 @@ impl Forming {
             self.complete.remove(&from);
         }
         // Their number is not enough: all members must have stored the same incarnations.
-        let theirs: Incarnations = tree_of(stored.iter().copied());
+        let theirs: Incarnations = stored.iter().copied().collect();
         let is_known = theirs.get(&cx.raft_id()) == Some(&cx.options.incarnation);
         if is_known {
             self.refusals.remove(&peer.node_id);

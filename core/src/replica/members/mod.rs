@@ -23,7 +23,6 @@ pub mod tombstone;
 use std::collections::VecDeque;
 
 use bytes::Bytes;
-use serde::{Deserialize, Serialize};
 
 pub use self::changes::{ChangeHandler, Changes};
 pub use self::peers::Peers;
@@ -50,7 +49,7 @@ const REFRESH_ENTRIES: u64 = 65_536;
 /// Limit on remembered senders that are not in the membership yet.
 const CONTACTS_MAX: usize = 16;
 
-#[derive(Default, Serialize, Deserialize)]
+#[derive(Default)]
 pub struct Members {
     membership: Membership,
     /// Each membership since the last entry that was handed to the state machine, with the index

@@ -4,7 +4,6 @@
 //! The other members learn the group's health from its heartbeats.
 
 use raft::eraftpb::{Message, MessageType};
-use serde::{Deserialize, Serialize};
 
 use crate::replica::consensus::Consensus;
 use crate::replica::data::clock::{Clock, Tick};
@@ -16,7 +15,7 @@ use crate::types::ids::{Index, NodeId, RaftId, Term};
 pub(super) const UNPROMPTED: &[u8] = b"?";
 
 /// What is known of another member.
-#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default)]
 pub struct Peer {
     /// When its last message arrived.
     pub heard_at: Tick,
@@ -35,7 +34,7 @@ pub struct Peer {
 }
 
 /// The last heartbeat of a leader.
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug)]
 struct Heartbeat {
     term: Term,
     heard_at: Tick,
@@ -43,7 +42,7 @@ struct Heartbeat {
 }
 
 /// A recent commit index, which a healthy member has reached however fast the log grows.
-#[derive(Debug, Default, Serialize, Deserialize)]
+#[derive(Debug, Default)]
 struct PastCommit {
     /// Up to two election timeouts old.
     index: Index,
@@ -53,7 +52,7 @@ struct PastCommit {
     heard_at: Option<Tick>,
 }
 
-#[derive(Debug, Default, Serialize, Deserialize)]
+#[derive(Debug, Default)]
 pub struct Peers {
     /// Not a `BTreeMap`, whose first node would have room for eleven.
     peers: Vec<(RaftId, Peer)>,

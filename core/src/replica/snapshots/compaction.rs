@@ -1,7 +1,5 @@
 //! How much of the log is retained before the newest snapshot.
 
-use serde::{Deserialize, Serialize};
-
 use super::log_size::LogSize;
 use super::transfers::Transfers;
 use super::RETRY_ELECTIONS;
@@ -17,7 +15,7 @@ use crate::types::ids::{Index, RaftId};
 /// size.
 const PINNED_BYTES_MAX: u64 = 1 << 30;
 
-#[derive(Default, Serialize, Deserialize)]
+#[derive(Default)]
 pub struct Compaction {
     pins: Vec<Pin>,
     /// A compaction is due, but could not be carried out yet.
@@ -25,7 +23,6 @@ pub struct Compaction {
 }
 
 /// Keeps the log that a member needs after its snapshot, until it has caught up.
-#[derive(Serialize, Deserialize)]
 struct Pin {
     member: RaftId,
     index: Index,

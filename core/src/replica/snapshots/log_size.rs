@@ -5,7 +5,6 @@
 //! entries after the last recorded one.
 
 use raft::eraftpb::Entry;
-use serde::{Deserialize, Serialize};
 
 use crate::deliberate::{is_on, Bug};
 use crate::replica::consensus::ReplicaStorage;
@@ -22,7 +21,7 @@ const MARKS_MAX: usize = 128;
 /// Limit on the bytes of log that a start must read to measure them.
 const UNRECORDED_BYTES_MAX: u64 = 1 << 20;
 
-#[derive(Default, Serialize, Deserialize)]
+#[derive(Default)]
 pub struct LogSize {
     /// Ascending. The first one is at or before the start of the log.
     marks: Vec<LogMark>,

@@ -14,7 +14,6 @@ mod schedule;
 mod transfers;
 
 use raft::eraftpb::Entry;
-use serde::{Deserialize, Serialize};
 
 use self::compaction::Compaction;
 pub use self::handler::SnapshotHandler;
@@ -33,7 +32,6 @@ use super::data::snapshot::{SnapshotMeta, SnapshotTaken};
 use super::members::SnapshotActivity;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{Index, RaftId, Term, Uuid};
-use crate::types::packed::vacant;
 
 /// The pause after a failed snapshot, and the longest one after a failed transfer, in election
 /// timeouts.
@@ -43,8 +41,6 @@ const SNAPSHOT_LOST: &str =
     "the stored snapshot of this node is damaged or gone, so its state may exist only in memory: \
      do not stop it until it has taken a new one";
 
-#[derive(Serialize, Deserialize)]
-#[serde(bound = "")]
 pub struct Snapshots<C> {
     schedule: Schedule<C>,
     pause: Pause,
@@ -53,7 +49,6 @@ pub struct Snapshots<C> {
     compaction: Compaction,
     transfers: Transfers,
     /// The snapshot with which a new member begins, until raft-rs can be restarted with it.
-    #[serde(with = "vacant")]
     first: Option<SnapshotMeta>,
     /// The index of the last snapshot that did not fit into the store, and the warning about it.
     refused: Option<(Index, Error)>,

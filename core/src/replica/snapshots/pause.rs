@@ -3,8 +3,6 @@
 //! That is the whole of `save_snapshot` for an in-memory state machine, `prepare_snapshot` for a
 //! concurrent one, and `sync` for one on disk. The last pause predicts the next.
 
-use serde::{Deserialize, Serialize};
-
 use crate::machine::MachineKind;
 use crate::replica::context::Context;
 use crate::replica::data::clock::{Clock, Tick};
@@ -13,7 +11,7 @@ use crate::replica::data::report::PauseLength;
 /// Shorter pauses are not worth a turn or a leadership transfer.
 const LONG_PAUSE_MS: u64 = 400;
 
-#[derive(Default, Serialize, Deserialize)]
+#[derive(Default)]
 pub struct Pause {
     /// When the current pause began.
     since: Option<Tick>,

@@ -6,15 +6,13 @@
 //! one that hangs, so a leader whose transfer has not succeeded bears twice as long as its last one
 //! took.
 
-use serde::{Deserialize, Serialize};
-
 use crate::replica::data::clock::{Clock, Tick};
 use crate::replica::data::event::SAVE_WAIT_ELECTIONS_MAX;
 
 /// The last preparation is forgotten after this many times the patience that it has earned.
 const MEMORY: u64 = 16;
 
-#[derive(Default, Serialize, Deserialize)]
+#[derive(Default)]
 pub struct Preparation {
     since: Option<Tick>,
     /// When the last one ended, and how long it took.

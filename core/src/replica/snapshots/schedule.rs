@@ -4,8 +4,6 @@
 
 use std::ops::Range;
 
-use serde::{Deserialize, Serialize};
-
 use super::log_size::LogSize;
 use super::save_progress::SaveProgress;
 use super::{RETRY_ELECTIONS, SNAPSHOT_LOST};
@@ -21,20 +19,15 @@ use crate::types::error::{Code, Error, Result};
 use crate::types::event::GroupEvent;
 use crate::types::ids::{Index, Uuid};
 use crate::types::message::Completion;
-use crate::types::packed::vacant;
 
 /// The least log for which a snapshot is taken at once because a large entry was refused.
 const WORTHWHILE_BYTES: u64 = 1 << 20;
 
-#[derive(Serialize, Deserialize)]
-#[serde(bound = "")]
 pub struct Schedule<C> {
     /// The number of the next snapshot. Its id also contains the raft id and the boot counter.
     next_sequence: u64,
-    #[serde(with = "vacant")]
     taking: Option<Box<Taking<C>>>,
     /// Calls for the next snapshot, and for how many ticks that could not begin.
-    #[serde(with = "vacant")]
     calls: Vec<C>,
     waited_ticks: u64,
     /// The index of the last snapshot, and when that is `snapshot_interval_ms` old.
@@ -62,7 +55,7 @@ pub struct Schedule<C> {
 }
 
 /// How long a snapshot can be put off.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Need {
     /// It may wait for other members.
     Routine,

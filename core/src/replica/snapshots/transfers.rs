@@ -2,8 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde::{Deserialize, Serialize};
-
 use super::RETRY_ELECTIONS;
 use crate::replica::context::Context;
 use crate::replica::data::clock::{Clock, Tick};
@@ -20,7 +18,7 @@ const STREAM_FAILURES_MIN: u32 = 3;
 /// finishes, and any that hangs is given up.
 const WAIT_BACKOFF: u32 = 4;
 
-#[derive(Default, Serialize, Deserialize)]
+#[derive(Default)]
 pub struct Transfers {
     sending: BTreeSet<RaftId>,
     /// Without pauses, a member whose disk is full would be offered a snapshot at every heartbeat.
@@ -31,7 +29,6 @@ pub struct Transfers {
 }
 
 /// The last report that the transfer to a member waits for this node.
-#[derive(Serialize, Deserialize)]
 struct Wait {
     error: Error,
     at: Tick,
@@ -40,14 +37,14 @@ struct Wait {
 
 /// How often a waiting transfer has held up the group at one commit index, counted once for each
 /// term in which this replica led.
-#[derive(Clone, Copy, Serialize, Deserialize)]
+#[derive(Clone, Copy)]
 struct Stall {
     commit_index: Index,
     last_term: Term,
     count: u32,
 }
 
-#[derive(Default, Serialize, Deserialize)]
+#[derive(Default)]
 struct Pause {
     until: Tick,
     /// Its length, if it follows a failure; else 0.
@@ -57,7 +54,6 @@ struct Pause {
 }
 
 /// The transfers that have failed on this node's side since it last sent its state.
-#[derive(Serialize, Deserialize)]
 struct StreamFailures {
     count: u32,
     first_at: Tick,
@@ -66,7 +62,7 @@ struct StreamFailures {
     warning: Option<Error>,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Failure {
     Error,
     /// The transfer waits for this node, and may still succeed.

@@ -243,7 +243,7 @@ fn run(seed: u64, steps: u64) {
     let mut chance = Chance::new(seed);
     let nodes = 3 + chance.below(3);
     let scarcity = (seed % 7 < 3).then(|| Chance::new(!seed));
-    let mut world = World { jitter: seed, packs: seed % 2 == 0, scarcity, ..World::default() };
+    let mut world = World { jitter: seed, scarcity, ..World::default() };
     let initial: Vec<NodeId> = (1..=nodes).collect();
     for node_id in 1..=nodes {
         // A small cache, so that entries must be read from the disk.

@@ -203,7 +203,7 @@ fn run(world: &mut World, command: &str) {
     match verb {
         "nodes" => *world = World::of_traced(number(0)),
         "formed" => {
-            *world = World { packs: true, ..World::formed(number(0)) };
+            *world = World::formed(number(0));
             world.trace.clear();
         }
         "add" => world.add(options(number(0), &[])).expect("the options are right"),

@@ -17,7 +17,6 @@ use crate::types::change::Change;
 use crate::types::error::{Code, Error, Result};
 use crate::types::event::GroupEvent;
 use crate::types::ids::{Index, NodeId, RaftId, Term, Uuid, FEATURE_LEVEL};
-use crate::types::packed::Pack;
 use crate::types::status::Role;
 
 /// Its first candidate is the first of up to seven initial members.
@@ -184,8 +183,6 @@ pub struct World {
     /// Every effect as a line of text, if `traces` is set.
     pub trace: Vec<String>,
     pub traces: bool,
-    /// Each replica is packed and unpacked after each drain, which must change nothing.
-    pub packs: bool,
     /// Draws the share for batches before each drain, so that many entries exceed it.
     pub scarcity: Option<Chance>,
 }
@@ -291,7 +288,7 @@ impl World {
 
     /// Like `of`, with tracing enabled from the start.
     pub fn of_traced(count: u64) -> World {
-        let mut world = World { traces: true, packs: true, ..World::default() };
+        let mut world = World { traces: true, ..World::default() };
         let initial: Vec<NodeId> = (1..=count).collect();
         for node_id in 1..=count {
             world.add(options(node_id, &initial)).unwrap();
@@ -373,12 +370,6 @@ impl World {
         match &mut self.scarcity {
             Some(chance) => drain_with_little_memory(replica, chance, &mut effects),
             None => replica.drain(&mut effects),
-        }
-        if self.packs {
-            node.replica = node.replica.take().map(|replica| match Box::new(replica).pack() {
-                Ok(packed) => *Replica::unpack(packed),
-                Err(replica) => *replica,
-            });
         }
         let (lines, traces) = (&mut self.trace, self.traces);
         if traces {

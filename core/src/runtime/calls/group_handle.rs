@@ -5,8 +5,6 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::Arc;
 use std::time::Instant;
 
-use serde::{Deserialize, Serialize};
-
 use super::super::memory::{Budget, PendingBytes, Refusal};
 use super::saving_state::OldStateSave;
 use super::subscriptions::Subscriptions;
@@ -21,7 +19,6 @@ use crate::types::charter::{Charter, Formations, Generation, Mandate};
 use crate::types::error::{Code, Error, Outcome, Result};
 use crate::types::event::GroupEvent;
 use crate::types::ids::{Index, NodeId, Term};
-use crate::types::packed::{self, Pack, Packable};
 use crate::types::status::{GroupStatus, Member, Role};
 
 /// How many events may wait for a group's listener.
@@ -48,7 +45,7 @@ pub(crate) struct GroupHandle {
     refused_count: AtomicUsize,
     refused_bytes: AtomicUsize,
     room_waiters: AtomicUsize,
-    view: Mutex<Packable<View>>,
+    view: Mutex<View>,
     listener: Mutex<ListenerPlace>,
     pub(crate) subscriptions: Subscriptions,
     /// How many events are queued for the listener.
@@ -77,7 +74,7 @@ struct ListenerPlace {
 }
 
 /// The replica's state as last published by the event loop.
-#[derive(Default, Serialize, Deserialize)]
+#[derive(Default)]
 struct View {
     status: GroupStatus,
     members: Vec<Member>,
@@ -91,7 +88,7 @@ struct View {
 }
 
 /// The state of a group's backup schedule.
-#[derive(Debug, Default, Serialize, Deserialize)]
+#[derive(Debug, Default)]
 pub(crate) struct BackupReport {
     /// The term in which this replica leads the group, and so runs the schedule.
     pub(crate) term: Term,
@@ -100,18 +97,6 @@ pub(crate) struct BackupReport {
     pub(crate) failure: Option<Error>,
     /// Whether that failure is a problem for the group's health.
     pub(crate) is_lasting: bool,
-}
-
-impl Pack for View {
-    type Packed = Box<[u8]>;
-
-    fn pack(self: Box<View>) -> std::result::Result<Box<[u8]>, Box<View>> {
-        packed::to_bytes(&self).ok_or(self)
-    }
-
-    fn unpack(bytes: Box<[u8]>) -> Box<View> {
-        packed::from_bytes(&bytes)
-    }
 }
 
 impl View {
@@ -152,7 +137,7 @@ impl View {
 }
 
 /// The progress of a snapshot transfer.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Moved {
     pub(crate) bytes: u64,
     /// 0 if it is not known.
@@ -163,8 +148,7 @@ impl GroupHandle {
     pub(crate) fn new(key: GroupKey, options: GroupOptions, tick_ms: u64) -> GroupHandle {
         let status = GroupStatus { group_id: options.group_id, ..GroupStatus::default() };
         // It may wait long for its turn to start.
-        let mut view = Packable::new(Box::new(View { status, ..View::default() }));
-        view.pack();
+        let view = View { status, ..View::default() };
         let unlimited = Arc::new(Budget::new(u64::MAX, Arc::new(drop)));
         GroupHandle {
             key,
@@ -567,12 +551,7 @@ impl GroupHandle {
         }
     }
 
-    /// The group sleeps. The next use of its status unpacks that.
-    pub(crate) fn pack(&self) {
-        self.view().pack();
-    }
-
-    fn view(&self) -> MutexGuard<'_, Packable<View>> {
+    fn view(&self) -> MutexGuard<'_, View> {
         self.view.lock()
     }
 }

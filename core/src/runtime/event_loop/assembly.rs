@@ -17,7 +17,6 @@ use crate::security::Security;
 use crate::transport::{Transport, TransportOptions};
 use crate::types::charter::Lineage;
 use crate::types::message::PeerIdentity;
-use crate::types::order::tree_of;
 
 /// What connects an event loop to the rest of the world.
 pub(in crate::runtime) struct Connected {
@@ -51,7 +50,7 @@ pub(in crate::runtime) fn make_event_loop(
         program_storages,
         storage_calls,
         checkpoint_store,
-        recovered_groups: tree_of(recovered.iter().map(|it| (it.group_id, live_lineage(it)))),
+        recovered_groups: recovered.iter().map(|it| (it.group_id, live_lineage(it))).collect(),
         predecessors: (recovered.iter().flat_map(HeldGroup::of))
             .filter(|held| !held.predecessors.is_empty())
             .map(|held| (held.formation, held.predecessors))

@@ -488,9 +488,6 @@ impl EventLoop {
             self.log.shrink();
         }
         let Some(job) = self.log.begin_maintenance(idle_length >= IDLE) else {
-            if idle_length >= LONG_IDLE && !self.log.wants_barrier() {
-                self.on_log_at_rest();
-            }
             return;
         };
         self.disk.maintenance_runs = true;

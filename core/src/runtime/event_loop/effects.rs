@@ -67,7 +67,6 @@ impl EventLoop {
             replica.drain(&mut effects);
             if hosted.asleep.is_some() {
                 replica.shrink();
-                self.heap_use.pack_soon(key, self.ticks.count());
             }
             self.node.budget.count(&mut hosted.memory, replica.memory());
             self.execute(key, &mut effects);

@@ -79,7 +79,6 @@ impl EventLoop {
             return self.call_done(done, Err(error));
         }
         self.node.note_forgotten(group_id);
-        self.heap_use.count_forgotten();
         self.missed_groups.started(group_id);
         let status = self.log.status();
         self.deletions.0.insert(group_id, Deletion::Log(status.appended_lsn, done));

@@ -4,7 +4,6 @@ use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use raft::eraftpb::Entry;
-use serde::{Deserialize, Serialize};
 
 use super::super::background::catch_panic;
 use super::super::calls::completions::{Call, Delivered};
@@ -31,7 +30,6 @@ use crate::snapshot::SnapshotPoint;
 use crate::types::error::{Code, Error, Result};
 use crate::types::event::GroupEvent;
 use crate::types::ids::{GroupId, Index, NodeId, Uuid, FEATURE_LEVEL};
-use crate::types::packed::Packable;
 use crate::types::storage::Storage;
 
 /// A group that runs on this node, from its start until its state machine is dropped.
@@ -65,7 +63,6 @@ pub(super) struct HostedGroup {
 }
 
 /// A group that is in the log but not running.
-#[derive(Serialize, Deserialize)]
 pub(super) struct StoppedGroup {
     pub(super) held: RecoveredGroup,
     must_be_durable: Lsn,
@@ -84,7 +81,7 @@ pub(super) enum Stage {
     WaitingForDisk,
     /// A background job opens the replica. Calls wait.
     Opening,
-    Running(Packable<Replica<Call>>),
+    Running(Box<Replica<Call>>),
     /// The group could not start, or is stopping. Every call fails with the reason.
     Failed,
 }
@@ -398,7 +395,7 @@ impl EventLoop {
     fn run_replica(&mut self, key: GroupKey, replica: Box<Replica<Call>>, held: RecoveredGroup) {
         let Some(hosted) = self.groups.get_mut(&key) else { return };
         let awaits_backup = replica.awaits_backup();
-        (hosted.held, hosted.stage) = (Some(held), Stage::Running(Packable::new(replica)));
+        (hosted.held, hosted.stage) = (Some(held), Stage::Running(replica));
         hosted.queue.push(Work::Open);
         hosted.mark_dirty(&mut self.dirty);
         // They may have changed while the replica was being opened.

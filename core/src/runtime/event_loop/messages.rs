@@ -22,7 +22,6 @@ use crate::transport::Inbound;
 use crate::types::error::Error;
 use crate::types::ids::{NodeId, Uuid};
 use crate::types::message::{Envelope, PeerIdentity, PeerMessage};
-use crate::types::order::Order;
 use crate::wire::handshake::wrong_incarnation;
 
 /// The other members of a group, with their addresses.
@@ -97,10 +96,6 @@ pub(super) struct CommitUpdates {
 }
 
 impl CommitUpdates {
-    pub(super) fn shrink(&mut self) {
-        self.waiting.shrink_to_fit();
-    }
-
     /// Defers a commit update, and adds any other message to `leaving`. A deferred update for the
     /// same replica is sent first, because a replica that is asked to campaign drops messages of
     /// the old term. An append with entries replaces the update, since its commit index is at least
@@ -300,7 +295,7 @@ impl EventLoop {
                 }
             }
         }
-        emptied.order();
+        emptied.sort();
         emptied.dedup();
         self.peers.changed |= emptied != self.peers.emptied;
         self.peers.emptied = emptied;

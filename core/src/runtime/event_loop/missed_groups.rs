@@ -9,7 +9,6 @@ use raft::eraftpb::MessageType;
 
 use crate::types::ids::{GroupId, NodeId};
 use crate::types::message::{Envelope, PeerIdentity, PeerMessage};
-use crate::types::order::Order;
 
 /// Limit on tracked groups. One is enough to fail the health check, and others take the place of
 /// those that start.
@@ -30,7 +29,7 @@ pub(super) struct MissedGroups {
 impl MissedGroups {
     pub(super) fn set_members(&mut self, members: impl Iterator<Item = PeerIdentity>) {
         self.members = members.collect();
-        self.members.order_by_key(|member| member.node_id);
+        self.members.sort_by_key(|member| member.node_id);
     }
 
     /// Records a message for a group that is not running.

@@ -12,7 +12,6 @@ mod dropped_transfers;
 mod effects;
 mod forget;
 mod groups;
-mod heap;
 mod identify;
 mod liveness;
 pub(super) mod lock;
@@ -58,7 +57,6 @@ use call_spin::CallSpin;
 use disk::{Disk, Space};
 use forget::Deletions;
 use groups::{HostedGroup, StoppedGroup};
-use heap::HeapUse;
 use identify::Identifications;
 use messages::Peers;
 use missed_groups::MissedGroups;
@@ -114,7 +112,6 @@ pub(super) struct EventLoop {
     sleepers: Sleepers,
     shares: Shares,
     starts: Starts,
-    heap_use: HeapUse,
     unclaimed_reads: UnclaimedReads,
     /// Groups whose replicas may have effects.
     dirty: Vec<GroupKey>,
@@ -178,7 +175,6 @@ impl EventLoop {
             stopped_groups: recovered.into_iter().map(StoppedGroup::of_log).collect(),
             shares: Shares::default(),
             starts: Starts::default(),
-            heap_use: HeapUse::default(),
             unclaimed_reads: UnclaimedReads::default(),
             deletions: Deletions::default(),
             identifications: Identifications::default(),

@@ -154,11 +154,7 @@ impl EventLoop {
             return true;
         };
         match event {
-            Event::Message { envelope, .. } if replica.sleeps_through(envelope) => {
-                // The question has unpacked it, if the message is late.
-                self.heap_use.pack_soon(key, self.ticks.count());
-                return false;
-            }
+            Event::Message { envelope, .. } if replica.sleeps_through(envelope) => return false,
             // The last heartbeat could not be sent to a member that is known to be absent.
             Event::Unreachable { node_id } if !asleep.terms.partners.contains(node_id) => {
                 return false

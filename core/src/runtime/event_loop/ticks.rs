@@ -122,7 +122,6 @@ impl EventLoop {
         self.check_receptions(now);
         self.check_dropped_transfers(now);
         self.tick_starts();
-        self.tick_heap();
         self.tick_groups(now);
         if self.sleepers.awake.is_empty() {
             self.shrink_buffers();

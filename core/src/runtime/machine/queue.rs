@@ -461,11 +461,6 @@ impl MachineQueue {
         self.cancellation.is_cancelled()
     }
 
-    /// Frees the buffer of a group that sleeps.
-    pub(in crate::runtime) fn shrink(&self) {
-        self.state.lock().waiting.shrink_to_fit();
-    }
-
     /// The event loop has taken an answer out of the inbox.
     pub(in crate::runtime) fn answer_taken(&self) {
         self.state.lock().answers_in_inbox -= 1;

@@ -22,7 +22,6 @@ use crate::backup::{Place, Work};
 use crate::directory::Identity;
 use crate::os::lock::Mutex;
 use crate::types::ids::{GroupId, NodeId, Uuid};
-use crate::types::order::Order;
 use crate::types::storage::Storage;
 use job::{Findings, Job};
 use timetable::{Task, Timetable};
@@ -229,7 +228,7 @@ impl BackupSchedule {
                 due.extend(tasks.map(|(task, due_ms)| (task, due_ms, *key)));
             }
         }
-        due.order();
+        due.sort();
         let mut jobs = Vec::new();
         for (task, _, key) in due {
             let Some(scheduled) = state.groups.get_mut(&key) else { continue };
