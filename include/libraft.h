@@ -197,7 +197,7 @@
 // Callbacks run on the library's threads, so guard a state that other threads read. Completion
 // callbacks, the log callback, `destroy`, `release_snapshot` and the callbacks of a storage may
 // also run inside a function that the program calls. No exception or longjmp may leave a callback.
-// Closing waits for the callbacks that are running.
+// Closing waits for the callbacks that are running, except for that of a close.
 //
 // Threads that run callbacks take the signal mask of the thread that opened the node, except that
 // they always block SIGPIPE and SIGXFSZ, and never a fault signal such as SIGSEGV. The library
@@ -619,14 +619,15 @@ typedef struct libraft_call_options {
   // Gets the completion, on the completion thread of the node or the store: while it runs, other
   // callbacks wait, and so do their calls' handles. It may run before the function that makes
   // the call returns, and even inside it. That of a close, or of a call on an archive, runs on
-  // another thread, and must not block.
+  // another thread, must not block, and may outlast a close.
   libraft_completion_callback callback;
   // Gets the completion, in place of a callback.
   struct libraft_queue *queue;
   // Passed on with the completion.
   void *user_data;
   // 1 if the callback takes only microseconds and never blocks. For proposals and
-  // libraft_group_read_index, the node's event loop then calls it, which saves a thread switch.
+  // libraft_group_read_index without a handle, the node's event loop then calls it, which saves a
+  // thread switch.
   int32_t quick;
   int32_t reserved0;
 } libraft_call_options;

@@ -27,14 +27,15 @@ pub struct libraft_call_options {
     /// Gets the completion, on the completion thread of the node or the store: while it runs, other
     /// callbacks wait, and so do their calls' handles. It may run before the function that makes
     /// the call returns, and even inside it. That of a close, or of a call on an archive, runs on
-    /// another thread, and must not block.
+    /// another thread, must not block, and may outlast a close.
     pub callback: libraft_completion_callback,
     /// Gets the completion, in place of a callback.
     pub queue: *mut libraft_queue,
     /// Passed on with the completion.
     pub user_data: *mut c_void,
     /// 1 if the callback takes only microseconds and never blocks. For proposals and
-    /// libraft_group_read_index, the node's event loop then calls it, which saves a thread switch.
+    /// libraft_group_read_index without a handle, the node's event loop then calls it, which saves a
+    /// thread switch.
     pub quick: i32,
     pub reserved0: i32,
 }
@@ -175,8 +176,8 @@ impl Submission {
                 sanitizer::release();
             }
         }
-        // Other calls may time out on a thread for which no close waits.
-        let is_slow = matches!(destination, Destination::Callback { is_quick, .. } if has_getter || !is_quick);
+        // A call with a handle may be ended on a thread for which no close waits.
+        let is_slow = matches!(destination, Destination::Callback { is_quick, .. } if call.is_some() || !is_quick);
         let complete = move |result| {
             let (results, value) = convert(result);
             if let Some(call) = call {
