@@ -626,8 +626,8 @@ typedef struct libraft_call_options {
   // Passed on with the completion.
   void *user_data;
   // 1 if the callback takes only microseconds and never blocks. For proposals and
-  // libraft_group_read_index without a handle, the node's event loop then calls it, which saves a
-  // thread switch.
+  // libraft_group_read_index without a handle, the node's event loop then calls it, which saves
+  // a thread switch.
   int32_t quick;
   int32_t reserved0;
 } libraft_call_options;

@@ -34,8 +34,8 @@ pub struct libraft_call_options {
     /// Passed on with the completion.
     pub user_data: *mut c_void,
     /// 1 if the callback takes only microseconds and never blocks. For proposals and
-    /// libraft_group_read_index without a handle, the node's event loop then calls it, which saves a
-    /// thread switch.
+    /// libraft_group_read_index without a handle, the node's event loop then calls it, which saves
+    /// a thread switch.
     pub quick: i32,
     pub reserved0: i32,
 }
