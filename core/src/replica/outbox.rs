@@ -95,7 +95,7 @@ impl<C> Outbox<C> {
 
     /// The records of all drains up to `number` are durable.
     pub fn on_persisted(&mut self, number: u64) {
-        debug_assert!(Ticket(number) <= self.issued, "only drained records can be durable");
+        assert!(Ticket(number) <= self.issued, "only drained records can be durable");
         self.durable = self.durable.max(Ticket(number));
     }
 

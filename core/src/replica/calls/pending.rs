@@ -154,11 +154,8 @@ impl<C> Proposals<C> {
         to: RaftId,
         bytes_max: u64,
     ) -> Vec<Bytes> {
-        debug_assert!(
-            !self.has_terms_below(term),
-            "proposals are applied in the order of the calls"
-        );
-        debug_assert!(self.runs.back().is_none_or(|run| run.term <= term), "terms ascend");
+        assert!(!self.has_terms_below(term), "proposals are applied in the order of the calls");
+        assert!(self.runs.back().is_none_or(|run| run.term <= term), "terms ascend");
         let mut count = 0;
         let (mut bytes, mut short_bytes) = (0, 0);
         for queued in &self.queue {
@@ -226,7 +223,7 @@ impl<C> Proposals<C> {
     /// applied.
     pub fn take_back_terms(&mut self, term: Term) {
         if self.has_terms_below(term) {
-            debug_assert!(self.runs.iter().all(|run| run.term < term), "one term at a time");
+            assert!(self.runs.iter().all(|run| run.term < term), "one term at a time");
             self.take_back_from(0);
         }
     }

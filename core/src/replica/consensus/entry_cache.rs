@@ -81,7 +81,7 @@ impl EntryCache {
                 self.largest_bytes = self.largest_bytes.max(bytes);
             }
             let follows = |last: &Entry| last.index + 1 == entry.index;
-            debug_assert!(self.entries.back().is_none_or(follows), "a gap before {}", entry.index);
+            assert!(self.entries.back().is_none_or(follows), "a gap before {}", entry.index);
             self.entries.push_back(entry.clone());
         }
     }

@@ -88,7 +88,7 @@ impl Consensus {
     ///
     /// **Errors**: `Corrupted`; this part must then be dropped.
     pub fn restart<C>(&mut self, cx: &Context<C>, start: Start<'_>) -> Result<()> {
-        debug_assert!(self.readies.is_empty(), "the new node starts from what is on the disk");
+        assert!(self.readies.is_empty(), "the new node starts from what is on the disk");
         self.flow = Flow::new(&cx.options);
         self.node = new_node(cx, self.node.mut_store().take(), &self.flow, start)?;
         Ok(())
@@ -372,7 +372,7 @@ impl Consensus {
 
     /// Appends a configuration entry. Returns its index and term, or `None` if raft-rs refuses it.
     pub fn propose_configuration(&mut self, change: &ConfChange) -> Option<(Index, Term)> {
-        debug_assert!(Membership::from_bytes(change.membership()).is_ok(), "all members refuse it");
+        assert!(Membership::from_bytes(change.membership()).is_ok(), "all members refuse it");
         // raft-rs would silently append an empty entry instead of a second configuration.
         if self.has_pending_configuration() {
             return None;

@@ -186,7 +186,7 @@ impl ReadyQueue {
         let precedes = |last: &PendingReady| {
             last.number < ready.number && last.durable_with <= ready.durable_with
         };
-        debug_assert!(self.queue.back().is_none_or(precedes), "readies become durable in order");
+        assert!(self.queue.back().is_none_or(precedes), "readies become durable in order");
         self.entry_bytes += ready.entry_bytes;
         self.term = self.term.max(ready.term);
         self.queue.push_back(ready);
@@ -215,7 +215,7 @@ impl ReadyQueue {
             return messages;
         }
         let pending = self.queue.iter_mut().find(|pending| pending.term == self.term);
-        debug_assert!(pending.is_some(), "a term is durable, or on its way to the disk");
+        assert!(pending.is_some(), "a term is durable, or on its way to the disk");
         let Some(pending) = pending else { return messages };
         pending.messages.extend(messages);
         Vec::new()

@@ -143,8 +143,8 @@ impl ReplicaStorage {
     /// entries were truncated.
     pub(super) fn append(&mut self, entries: &[Entry]) -> bool {
         let Some(first) = entries.first().map(|entry| entry.index) else { return false };
-        debug_assert!(first > self.compacted_index, "compacted entries are committed");
-        debug_assert!(first <= self.last_index + 1, "a gap in the log");
+        assert!(first > self.compacted_index, "compacted entries are committed");
+        assert!(first <= self.last_index + 1, "a gap in the log");
         let truncated = first <= self.last_index;
         self.cache.append(entries);
         while self.terms.last().is_some_and(|(_, start)| *start >= first) {
@@ -152,7 +152,7 @@ impl ReplicaStorage {
         }
         for entry in entries {
             let last_term = || self.terms.last().map_or(self.compacted_term, |(term, _)| *term);
-            debug_assert!(last_term() <= entry.term, "terms never decrease along a log");
+            assert!(last_term() <= entry.term, "terms never decrease along a log");
             if self.terms.last().is_none_or(|(term, _)| *term != entry.term) {
                 self.terms.push((entry.term, entry.index));
             }

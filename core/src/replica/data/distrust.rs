@@ -92,7 +92,7 @@ impl DistrustedStates {
         (index_min, index_max): (Index, Index),
         recovered_at: Index,
     ) {
-        debug_assert!(self.allows_last_resort, "only a recovery accepts a distrusted state");
+        assert!(self.allows_last_resort, "only a recovery accepts a distrusted state");
         let before = IndexRange { start: 0, end: index_min };
         let after = IndexRange { start: index_max + 1, end: recovered_at };
         *self = DistrustedStates::from_parts(vec![before, after], false);

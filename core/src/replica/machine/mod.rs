@@ -77,7 +77,7 @@ impl Status {
     fn enter(&mut self, next: Status) {
         use Status::*;
         let is_legal = matches!((&*self, &next), (Opening { .. }, _) | (_, Failed { .. }));
-        debug_assert!(is_legal, "a state machine opens once, and its failure is final");
+        assert!(is_legal, "a state machine opens once, and its failure is final");
         *self = next;
     }
 }
@@ -339,7 +339,7 @@ impl Machine {
     /// between two drains.
     pub fn assert_order(&self, commit_index: Index) {
         let order = [self.applied(), self.submitted(), self.applying(), commit_index];
-        debug_assert!(
+        assert!(
             order.is_sorted() || self.restore.is_pending() || self.is_state_given_up(),
             "applied, submitted, applying, committed: {order:?}"
         );

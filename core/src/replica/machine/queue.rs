@@ -200,11 +200,7 @@ impl ApplyQueue {
         membership: &Membership,
     ) -> (Vec<AppliedEntry>, Vec<u64>) {
         let first = entries.first().map(|entry| entry.index);
-        debug_assert_eq!(
-            first,
-            Some(self.submitted + 1),
-            "the state machine must not miss an entry"
-        );
+        assert_eq!(first, Some(self.submitted + 1), "the state machine must not miss an entry");
         let (mut visible, mut skipped) = (Vec::with_capacity(entries.len()), Vec::new());
         let mut batch = Batch { entries: Vec::with_capacity(entries.len()), ..Batch::default() };
         for entry in entries {
@@ -264,7 +260,7 @@ impl ApplyQueue {
 
     /// A snapshot at `index` has replaced the log.
     pub fn jump(&mut self, index: Index) {
-        debug_assert!(index >= self.applying, "a snapshot must not take committed entries back");
+        assert!(index >= self.applying, "a snapshot must not take committed entries back");
         self.applying = index;
         self.resume_from(index);
     }

@@ -38,7 +38,7 @@ impl Restore {
             Running { .. } => matches!(self, Interrupted { .. } | Recording { .. }),
             Idle => matches!(self, Interrupted { .. } | Running { .. }),
         };
-        debug_assert!(is_legal, "a restore runs only after its record is durable");
+        assert!(is_legal, "a restore runs only after its record is durable");
         *self = next;
     }
 

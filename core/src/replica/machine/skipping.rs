@@ -237,7 +237,7 @@ impl Machine {
         index: Index,
     ) -> Option<Index> {
         let (is_on_disk, before) = (cx.has_on_disk_machine(), cx.meta.distrusted.clone());
-        debug_assert!(!before.contains(index), "the state is distrusted");
+        assert!(!before.contains(index), "the state is distrusted");
         cx.meta.distrusted.on_trusted_state(is_on_disk);
         if cx.meta.distrusted != before {
             self.gated_by = cx.sync_meta();

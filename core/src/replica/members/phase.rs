@@ -32,13 +32,13 @@ impl Phase {
             Removed(..) => has_started,
             Running(_) | Stopped(_) => true,
         };
-        debug_assert!(is_legal && !is_stopped, "a replica never goes back to an earlier phase");
+        assert!(is_legal && !is_stopped, "a replica never goes back to an earlier phase");
     }
 
     /// Enters a phase that takes nothing over from the current one.
     pub fn enter(&mut self, next: Phase) {
         let restarts = self.consensus().is_some() && next.consensus().is_some();
-        debug_assert!(!restarts, "a second node of raft-rs would forget its votes");
+        assert!(!restarts, "a second node of raft-rs would forget its votes");
         self.transition(|_| next);
     }
 

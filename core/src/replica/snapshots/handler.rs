@@ -173,8 +173,8 @@ impl<C> SnapshotHandler<'_, C> {
             index = self.machine.applying();
         }
         let snapshot_index = self.consensus.log().snapshot_index();
-        debug_assert!(index <= snapshot_index, "a start needs the entries after the snapshot");
-        debug_assert!(index <= self.machine.submitted(), "the state machine needs the entries");
+        assert!(index <= snapshot_index, "a start needs the entries after the snapshot");
+        assert!(index <= self.machine.submitted(), "the state machine needs the entries");
         self.compact_to(index);
     }
 
