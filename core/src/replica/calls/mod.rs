@@ -215,10 +215,6 @@ impl<C> Calls<C> {
         self.reads.expire(cx.now(), why, cx.outbox.completions());
     }
 
-    pub fn has_waiters(&self) -> bool {
-        !self.room.is_empty()
-    }
-
     pub fn are_waiters_late(&self, now: Tick) -> bool {
         self.room.is_late(now)
     }

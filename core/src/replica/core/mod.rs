@@ -194,14 +194,9 @@ impl<C> Replica<C> {
         }
     }
 
-    /// The size of an oversized call for which a caller waits for room.
+    /// The size of an oversized call for which a caller waits, unless the group cannot progress.
     pub(crate) fn oversized_call_bytes(&self) -> Option<u64> {
-        self.calls.oversized_bytes(&self.cx)
-    }
-
-    /// Whether a caller waits for room for a call that would then stay pending for long.
-    pub(crate) fn has_stalled_waiter(&self) -> bool {
-        self.calls.has_waiters() && !self.diagnosis().can_progress()
+        self.calls.oversized_bytes(&self.cx).filter(|_| self.diagnosis().can_progress())
     }
 
     /// Limits that from the next drain on. There is no limit at first.

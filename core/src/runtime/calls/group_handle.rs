@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::Arc;
 use std::time::Instant;
 
-use super::super::memory::{Budget, PendingBytes, Refusal};
+use super::super::memory::{Account, Budget, PendingBytes, Refusal};
 use super::saving_state::OldStateSave;
 use super::subscriptions::Subscriptions;
 use super::{Done, GroupKey};
@@ -40,7 +40,7 @@ pub(crate) struct GroupHandle {
     /// If set, calls are refused with the failure in `view`.
     out_of_service: AtomicBool,
     pending_count: AtomicUsize,
-    pending_bytes: PendingBytes,
+    pending_bytes: Arc<PendingBytes>,
     /// The size of the last call that was refused because the limits were reached.
     refused_count: AtomicUsize,
     refused_bytes: AtomicUsize,
@@ -147,7 +147,6 @@ pub(crate) struct Moved {
 impl GroupHandle {
     pub(crate) fn new(key: GroupKey, options: GroupOptions, tick_ms: u64) -> GroupHandle {
         let status = GroupStatus { group_id: options.group_id, ..GroupStatus::default() };
-        // It may wait long for its turn to start.
         let view = View { status, ..View::default() };
         let unlimited = Arc::new(Budget::new(u64::MAX, Arc::new(drop)));
         GroupHandle {
@@ -158,7 +157,7 @@ impl GroupHandle {
             formations: Mutex::default(),
             out_of_service: AtomicBool::new(false),
             pending_count: AtomicUsize::new(0),
-            pending_bytes: PendingBytes::new(key, ThreadPool::Common, unlimited),
+            pending_bytes: PendingBytes::new(key, ThreadPool::Common, unlimited).into(),
             refused_count: AtomicUsize::new(0),
             refused_bytes: AtomicUsize::new(0),
             room_waiters: AtomicUsize::new(0),
@@ -181,7 +180,7 @@ impl GroupHandle {
     ) -> GroupHandle {
         let (charter, formations) = mandate.map(|it| (it.charter, it.formations)).unzip();
         let formations = Mutex::new(formations.unwrap_or_default());
-        let pending_bytes = PendingBytes::new(self.key, threads, budget);
+        let pending_bytes = PendingBytes::new(self.key, threads, budget).into();
         GroupHandle { pending_bytes, charter, formations, ..self }
     }
 
@@ -271,11 +270,6 @@ impl GroupHandle {
                 "group {group_id} has {pending_bytes} bytes pending, and no room for {bytes} more \
                  in its share of this node's `memory_bytes_max`: wait for room"
             ),
-            Refusal::Turn => format!(
-                "a call of {bytes} bytes exceeds what is left of the share of group {group_id} in \
-                 this node's `memory_bytes_max`, and no turn for such a call is free: wait for \
-                 room; if that takes long, look for stalled groups in `health`, or raise the limit"
-            ),
         };
         Err(Error::rejected(Code::Busy, message))
     }
@@ -318,9 +312,8 @@ impl GroupHandle {
         self.pending_bytes.remove(bytes as u64);
     }
 
-    /// The group has stopped, and holds nothing of the node's budget any more.
-    pub(crate) fn leave_budget(&self) {
-        self.pending_bytes.close();
+    pub(in crate::runtime) fn memory_account(&self) -> Account {
+        Account::new(self.pending_bytes.clone())
     }
 
     pub(crate) fn status(&self) -> GroupStatus {

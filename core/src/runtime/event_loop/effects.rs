@@ -63,12 +63,12 @@ impl EventLoop {
             let Some(hosted) = self.groups.get_mut(&key) else { continue };
             hosted.dirty = false;
             let Stage::Running(replica) = &mut hosted.stage else { continue };
-            self.node.budget.prepare(&mut hosted.memory, replica);
+            hosted.memory.prepare(replica);
             replica.drain(&mut effects);
             if hosted.asleep.is_some() {
                 replica.shrink();
             }
-            self.node.budget.count(&mut hosted.memory, replica.memory());
+            hosted.memory.count(replica.memory());
             self.execute(key, &mut effects);
             self.drop_unused_snapshot(key);
             self.publish(key);

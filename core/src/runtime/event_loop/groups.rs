@@ -23,9 +23,7 @@ use super::waiting_calls::WaitingCalls;
 use super::EventLoop;
 use crate::log::{EntryReader, Lsn, RecoveredGroup};
 use crate::machine::{MachineKind, MachineResult, Opened};
-use crate::replica::{
-    ConditionKey, Event, InitialState, Memory, Replica, ReplicaOptions, SnapshotMeta,
-};
+use crate::replica::{ConditionKey, Event, InitialState, Replica, ReplicaOptions, SnapshotMeta};
 use crate::snapshot::SnapshotPoint;
 use crate::types::error::{Code, Error, Result};
 use crate::types::event::GroupEvent;
@@ -169,7 +167,7 @@ impl EventLoop {
         self.keys.insert(group.options.group_id, key);
         self.missed_groups.started(group.options.group_id);
         let hosted = HostedGroup {
-            memory: Account::new(key, queue.pool),
+            memory: group.memory_account(),
             group,
             queue,
             stage: Stage::Queued,
@@ -464,8 +462,7 @@ impl EventLoop {
         hosted.stage = Stage::Failed;
         self.starts.finish(key);
         self.shares.count(&mut hosted.leads, false);
-        self.node.budget.count(&mut hosted.memory, Memory::default());
-        hosted.group.leave_budget();
+        hosted.memory.close();
         self.refuse_waiting(key, &error);
     }
 

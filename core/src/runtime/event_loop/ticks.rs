@@ -103,13 +103,13 @@ impl EventLoop {
                 late.as_secs_f64()
             );
         }
+        self.node.budget.tick();
         if let Some(security) = &self.node.security {
             security.warn_of_expiry(self.node.system.unix_seconds());
         }
         if self.ticks.count % self.node.options.election_ticks == 0 {
             self.detect_returned_nodes();
             self.balance_leaders();
-            self.node.budget.expire_turns();
             let mut histograms = self.node.round_trips.lock();
             for (node_id, length) in self.network.round_trips() {
                 histograms.entry(node_id).or_default().observe(length);
@@ -174,9 +174,9 @@ impl EventLoop {
             if hosted.dirty {
                 continue;
             }
-            self.node.budget.prepare(&mut hosted.memory, replica);
+            hosted.memory.prepare(replica);
             replica.drain(&mut effects);
-            self.node.budget.count(&mut hosted.memory, replica.memory());
+            hosted.memory.count(replica.memory());
             // Health can change without any event, and its descriptions include durations.
             let is_current = |(at, published): (u64, ConditionKey)| {
                 let is_old = self.ticks.count - at >= self.node.options.election_ticks;

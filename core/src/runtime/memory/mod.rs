@@ -1,54 +1,31 @@
-//! Divides `memory_bytes_max` among the groups of a node.
+//! A group may hold half of the memory that the other groups leave, and one more call and entry
+//! when its turn has come.
 //!
-//! Each kind of memory has a pool, and a group may hold half of what the other groups leave of it.
 //! So n busy groups get a share of 1/(n + 1) each, and as much stays free for a quiet one. This is
-//! the dynamic threshold of Choudhury and Hahne, with which switches share their buffers. Each
-//! group also has room for a few small calls, whatever the others do.
+//! the dynamic threshold of Choudhury and Hahne, with which switches share their buffers. It holds
+//! for each kind of memory by itself: a call is freed only when its entry is applied, so calls must
+//! not take the room or the turns of entries.
 //!
 //! A call or an entry cannot be divided. A large one that does not fit into its group's share is
-//! *oversized*, and waits for a turn in a pool of its own: see [`Turns`].
+//! *oversized*, and needs the turn. Stores and the catalog always have theirs, since they must not
+//! wait for the program's state machines.
 
 mod pending;
 mod turns;
 
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::Arc;
 
 pub(crate) use self::pending::{PendingBytes, Refusal};
 use self::turns::{Notify, Turns};
-use crate::machine::ThreadPool;
 use crate::replica::{Memory, MemoryShares, OversizedEntry, Replica, GROUP_BYTES_MIN};
-use crate::types::ids::GroupKey;
 
-/// An entry cache only spares reads of the log, so the caches get the least.
-const CACHE_PARTS: u64 = 1;
-const PENDING_PARTS: u64 = 8;
-const BACKLOG_PARTS: u64 = 16;
-const BATCH_PARTS: u64 = 2;
-const COMMON_CALL_PARTS: u64 = 1;
-const COMMON_ENTRY_PARTS: u64 = 2;
-const RESERVED_CALL_PARTS: u64 = 1;
-const RESERVED_ENTRY_PARTS: u64 = 1;
-const PARTS: u64 = CACHE_PARTS
-    + PENDING_PARTS
-    + BACKLOG_PARTS
-    + BATCH_PARTS
-    + COMMON_CALL_PARTS
-    + COMMON_ENTRY_PARTS
-    + RESERVED_CALL_PARTS
-    + RESERVED_ENTRY_PARTS;
-
-/// The pools of a node. Callers' threads count what is pending, and the event loop the rest.
+/// `memory_bytes_max`. Callers' threads count what is pending, and the event loop the rest.
 pub(crate) struct Budget {
     pending: Pool,
     cache: Pool,
     backlog: Pool,
     batches: Pool,
-    common: Oversized,
-    /// For the library's own state machines, which must not wait for those of the program.
-    reserved: Oversized,
-}
-
-struct Oversized {
     calls: Turns,
     entries: Turns,
 }
@@ -60,115 +37,88 @@ struct Pool {
 
 /// What the budget counts for a replica.
 pub(super) struct Account {
-    key: GroupKey,
-    threads: ThreadPool,
+    calls: Arc<PendingBytes>,
     counted: Memory,
     /// Whether a caller waited for a turn at the last drain.
     has_waiter: bool,
 }
 
-impl Account {
-    pub(super) fn new(key: GroupKey, threads: ThreadPool) -> Account {
-        Account { key, threads, counted: Memory::default(), has_waiter: false }
-    }
-}
-
 impl Budget {
     /// `notify` is called, on any thread, for a group that may have got room. It must not block.
     pub(crate) fn new(bytes_max: u64, notify: Notify) -> Budget {
-        let part_bytes = bytes_max / PARTS;
-        let pool = |parts| Pool { bytes_max: part_bytes * parts, used_bytes: 0.into() };
-        let turns = |parts| Turns::new(part_bytes * parts, notify.clone());
+        let pool = |parts| Pool { bytes_max: bytes_max / 32 * parts, used_bytes: 0.into() };
+        let turns = |parts| Turns::new(bytes_max / 32 * parts, notify.clone());
         Budget {
-            pending: pool(PENDING_PARTS),
-            cache: pool(CACHE_PARTS),
-            backlog: pool(BACKLOG_PARTS),
-            batches: pool(BATCH_PARTS),
-            common: Oversized {
-                calls: turns(COMMON_CALL_PARTS),
-                entries: turns(COMMON_ENTRY_PARTS),
-            },
-            reserved: Oversized {
-                calls: turns(RESERVED_CALL_PARTS),
-                entries: turns(RESERVED_ENTRY_PARTS),
-            },
+            pending: pool(8),
+            cache: pool(1),
+            backlog: pool(16),
+            batches: pool(2),
+            calls: turns(2),
+            entries: turns(3),
         }
     }
 
-    /// Gives a replica the limits of its next drain, which [`Budget::count`] must follow.
-    ///
-    /// Its group is queued while a caller waits for room for an oversized call, and no longer: a
-    /// turn that nobody takes delays the others. A turn that is free is thus reserved before the
-    /// drain tells the caller of it. A group that cannot progress is not queued.
-    pub(super) fn prepare<C>(&self, account: &mut Account, replica: &mut Replica<C>) {
-        let can_progress = !replica.has_stalled_waiter();
-        replica.set_shares(self.shares(account, can_progress));
-        let (turns, bytes) = (
-            &self.oversized(account.threads).calls,
-            replica.oversized_call_bytes().filter(|_| can_progress),
-        );
-        match (std::mem::replace(&mut account.has_waiter, bytes.is_some()), bytes) {
-            (_, Some(bytes)) => turns.ask(account.key, bytes),
-            (true, None) => turns.stop_waiting(account.key),
-            (false, None) => {}
+    /// A caller may never take its turn, so that lasts only until the next tick.
+    pub(super) fn tick(&self) {
+        self.calls.expire();
+    }
+}
+
+impl Account {
+    pub(super) fn new(calls: Arc<PendingBytes>) -> Account {
+        Account { calls, counted: Memory::default(), has_waiter: false }
+    }
+
+    /// Gives a replica the limits of its next drain, which [`Account::count`] must follow.
+    pub(super) fn prepare<C>(&mut self, replica: &mut Replica<C>) {
+        let PendingBytes { key, needs_turns, ref budget, .. } = *self.calls;
+        let mut shares = MemoryShares {
+            cache_bytes: budget.cache.share(self.counted.cache_bytes),
+            pending_bytes: budget.pending.assured_share(self.counted.pending_bytes),
+            backlog_bytes: budget.backlog.assured_share(self.counted.backlog_bytes),
+            batch_bytes: budget.batches.assured_share(self.counted.batch_bytes),
+            admits_oversized_call: false,
+            admits_oversized_entry: !needs_turns || budget.entries.admits(key),
+        };
+        replica.set_shares(shares);
+        let wanted = replica.oversized_call_bytes().filter(|_| !self.calls.has_oversized());
+        let had_waiter = std::mem::replace(&mut self.has_waiter, wanted.is_some());
+        if let Some(bytes) = wanted {
+            if needs_turns {
+                budget.calls.ask(key, bytes);
+            }
+            shares.admits_oversized_call = !needs_turns || budget.calls.admits(key);
+            replica.set_shares(shares);
+        } else if had_waiter {
+            budget.calls.stop_waiting(key);
         }
     }
 
-    fn shares(&self, account: &Account, can_progress: bool) -> MemoryShares {
-        let (own, Oversized { calls, entries }) =
-            (account.counted, self.oversized(account.threads));
-        MemoryShares {
-            cache_bytes: self.cache.share(own.cache_bytes),
-            pending_bytes: self.pending.assured_share(own.pending_bytes),
-            backlog_bytes: self.backlog.assured_share(own.backlog_bytes),
-            batch_bytes: self.batches.assured_share(own.batch_bytes),
-            admits_oversized_call: calls.admits(account.key, can_progress),
-            admits_oversized_entry: match own.oversized_entry {
-                // The turn ends with its entry, and the next entry may need another.
-                Some(OversizedEntry::Held { .. }) => entries.is_free(),
-                _ => entries.admits(account.key, true),
-            },
-        }
-    }
-
-    /// Replaces what a replica is counted with.
-    pub(super) fn count(&self, account: &mut Account, used: Memory) {
-        let counted = std::mem::replace(&mut account.counted, used);
-        self.cache.replace(counted.cache_bytes, used.cache_bytes);
-        self.backlog.replace(counted.backlog_bytes, used.backlog_bytes);
-        self.batches.replace(counted.batch_bytes, used.batch_bytes);
-        if counted.oversized_entry == used.oversized_entry {
+    /// Replaces what the replica is counted with.
+    pub(super) fn count(&mut self, used: Memory) {
+        let PendingBytes { key, needs_turns, ref budget, .. } = *self.calls;
+        let counted = std::mem::replace(&mut self.counted, used);
+        budget.cache.replace(counted.cache_bytes, used.cache_bytes);
+        budget.backlog.replace(counted.backlog_bytes, used.backlog_bytes);
+        budget.batches.replace(counted.batch_bytes, used.batch_bytes);
+        if !needs_turns || counted.oversized_entry == used.oversized_entry {
             return;
         }
-        let (key, turns) = (account.key, &self.oversized(account.threads).entries);
-        let was_held = matches!(counted.oversized_entry, Some(OversizedEntry::Held { .. }));
-        if was_held || used.oversized_entry.is_none() {
-            turns.leave(key);
+        if let Some(OversizedEntry::Held { bytes, .. }) = used.oversized_entry {
+            let has_turn = budget.entries.take(key, bytes);
+            return debug_assert!(has_turn, "a replica takes an entry only if it is admitted");
         }
-        match used.oversized_entry {
-            Some(OversizedEntry::Wanted { bytes }) => turns.ask(key, bytes),
-            Some(OversizedEntry::Held { bytes, .. }) => {
-                let has_turn = turns.take(key, bytes, true);
-                debug_assert!(
-                    has_turn,
-                    "a replica takes an oversized entry only if it is admitted"
-                );
-            }
-            None => {}
+        budget.entries.stop_waiting(key);
+        budget.entries.release(key);
+        if let Some(OversizedEntry::Wanted { bytes }) = used.oversized_entry {
+            budget.entries.ask(key, bytes);
         }
     }
 
-    /// Frees the turns of calls that were not repeated. Call it once per election timeout.
-    pub(super) fn expire_turns(&self) {
-        self.common.calls.expire();
-        self.reserved.calls.expire();
-    }
-
-    fn oversized(&self, threads: ThreadPool) -> &Oversized {
-        match threads {
-            ThreadPool::Common => &self.common,
-            ThreadPool::Reserved => &self.reserved,
-        }
+    /// The group has stopped.
+    pub(super) fn close(&mut self) {
+        self.count(Memory::default());
+        self.calls.close();
     }
 }
 

@@ -3,8 +3,9 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::Arc;
 
-use super::{Budget, Turns, GROUP_BYTES_MIN};
+use super::{Budget, GROUP_BYTES_MIN};
 use crate::machine::ThreadPool;
+use crate::os::lock::Mutex;
 use crate::types::ids::GroupKey;
 
 /// A bit of [`PendingBytes::shared`]: the budget no longer counts the group.
@@ -12,13 +13,15 @@ const CLOSED: u64 = 1 << 63;
 
 /// Any thread may add and remove calls.
 pub(crate) struct PendingBytes {
-    key: GroupKey,
-    threads: ThreadPool,
-    budget: Arc<Budget>,
+    pub(super) key: GroupKey,
+    pub(super) needs_turns: bool,
+    pub(super) budget: Arc<Budget>,
     /// The calls that are counted in the group's share.
     shared: AtomicU64,
     /// The call that holds the group's turn, or 0.
     oversized: AtomicU64,
+    /// Held while the turn is taken or released.
+    turn: Mutex<()>,
 }
 
 /// Why a call does not fit.
@@ -26,15 +29,21 @@ pub(crate) struct PendingBytes {
 pub(crate) enum Refusal {
     /// The group's own limit is reached.
     Limit,
-    /// The group's share is full, and the call is too small to take a turn.
+    /// The group's share is full, and the call has no turn.
     Budget,
-    /// The call is oversized, and gets no turn.
-    Turn,
 }
 
 impl PendingBytes {
     pub(crate) fn new(key: GroupKey, threads: ThreadPool, budget: Arc<Budget>) -> PendingBytes {
-        PendingBytes { key, threads, budget, shared: 0.into(), oversized: 0.into() }
+        let needs_turns = threads == ThreadPool::Common;
+        PendingBytes {
+            key,
+            needs_turns,
+            budget,
+            shared: 0.into(),
+            oversized: 0.into(),
+            turn: Mutex::default(),
+        }
     }
 
     pub(crate) fn get(&self) -> u64 {
@@ -62,12 +71,9 @@ impl PendingBytes {
         let result = if own_bytes + self.oversized.load(Ordering::Relaxed) > bytes_max {
             Err(Refusal::Limit)
         } else if own_bytes <= share_bytes {
-            if bytes > GROUP_BYTES_MIN {
-                self.turns().withdraw(self.key, bytes);
-            }
             return Ok(());
-        } else if bytes > GROUP_BYTES_MIN {
-            self.take_turn(bytes, can_progress())
+        } else if bytes > GROUP_BYTES_MIN && self.take_turn(bytes, can_progress()) {
+            Ok(())
         } else {
             Err(Refusal::Budget)
         };
@@ -75,32 +81,32 @@ impl PendingBytes {
         result
     }
 
-    fn turns(&self) -> &Turns {
-        &self.budget.oversized(self.threads).calls
+    pub(super) fn has_oversized(&self) -> bool {
+        self.oversized.load(Ordering::Relaxed) != 0
     }
 
-    fn take_turn(&self, bytes: u64, can_progress: bool) -> Result<(), Refusal> {
-        let turns = self.turns();
-        if !turns.take(self.key, bytes, can_progress) {
-            return Err(Refusal::Turn);
+    /// A group that cannot progress gets no turn, which it would hold until the call's timeout.
+    fn take_turn(&self, bytes: u64, can_progress: bool) -> bool {
+        let _changing = self.turn.lock();
+        let is_free = !self.has_oversized() && self.shared.load(Ordering::Relaxed) & CLOSED == 0;
+        let has_turn = is_free
+            && (!self.needs_turns || can_progress && self.budget.calls.take(self.key, bytes));
+        if has_turn {
+            self.oversized.store(bytes, Ordering::Relaxed);
         }
-        self.oversized.store(bytes, Ordering::Relaxed);
-        // The lock of `turns` orders this after a `close` that has not seen the turn.
-        if self.shared.load(Ordering::Relaxed) & CLOSED != 0 {
-            turns.leave(self.key);
-        }
-        Ok(())
+        has_turn
     }
 
     /// A call has completed. Calls of the same size are interchangeable.
     pub(crate) fn remove(&self, bytes: u64) {
-        let (oversized, order) = (&self.oversized, Ordering::Relaxed);
-        if bytes <= GROUP_BYTES_MIN || oversized.compare_exchange(bytes, 0, order, order).is_err() {
+        let changing = (bytes > GROUP_BYTES_MIN).then(|| self.turn.lock());
+        if changing.is_none() || self.oversized.load(Ordering::Relaxed) != bytes {
             return self.remove_shared(bytes);
         }
-        self.turns().leave(self.key);
+        self.oversized.store(0, Ordering::Relaxed);
+        self.budget.calls.release(self.key);
         // The group's next oversized call may wait for this one.
-        self.turns().notify(self.key);
+        self.budget.calls.notify(self.key);
     }
 
     fn remove_shared(&self, bytes: u64) {
@@ -112,23 +118,24 @@ impl PendingBytes {
 
     /// Returns everything to the budget. A call that races with the stop of its group completes
     /// without the group, and is never removed.
-    pub(crate) fn close(&self) {
+    pub(super) fn close(&self) {
+        let _changing = self.turn.lock();
         let before = self.shared.fetch_or(CLOSED, Ordering::Relaxed);
         if before & CLOSED == 0 {
             self.budget.pending.replace(before, 0);
-            self.turns().leave(self.key);
+            self.budget.calls.stop_waiting(self.key);
+            self.budget.calls.release(self.key);
         }
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::Account;
     use super::*;
 
     const MIB: u64 = 1 << 20;
 
-    /// 16 MiB are for the shares, and 2 MiB for oversized calls.
+    /// 16 MiB are for the shares, and 4 MiB for oversized calls.
     fn groups<const COUNT: usize>() -> [PendingBytes; COUNT] {
         let budget = Arc::new(Budget::new(64 * MIB, Arc::new(drop)));
         std::array::from_fn(|key| {
@@ -145,7 +152,7 @@ mod tests {
         let [quiet, busy @ ..] = groups::<20>();
         busy.iter().for_each(|group| while add(group, 1 << 10).is_ok() {});
         assert_eq!(add(&quiet, 16 * MIB), Ok(()));
-        assert_eq!(add(&quiet, 16 * MIB), Err(Refusal::Turn));
+        assert_eq!(add(&quiet, 16 * MIB), Err(Refusal::Budget));
         assert_eq!(add(&quiet, 4 << 10), Ok(()));
         assert_eq!(add(&quiet, 16 << 10), Err(Refusal::Budget));
         assert_eq!(quiet.add(1, 16 * MIB, || true), Err(Refusal::Limit));
@@ -157,7 +164,7 @@ mod tests {
     fn a_large_call_passes_the_small_ones_that_fill_the_share_of_its_own_group() {
         let [group] = groups();
         while add(&group, 8 << 10).is_ok() {}
-        assert_eq!([MIB, MIB].map(|bytes| add(&group, bytes)), [Ok(()), Err(Refusal::Turn)]);
+        assert_eq!([MIB, MIB].map(|bytes| add(&group, bytes)), [Ok(()), Err(Refusal::Budget)]);
     }
 
     #[test]
@@ -166,19 +173,6 @@ mod tests {
         let admitted = groups.iter().filter(|group| add(group, MIB).is_ok()).count();
         assert_eq!(admitted, 15 + 4);
         assert_eq!(add(&groups[99], 1 << 10), Ok(()));
-    }
-
-    #[test]
-    fn the_replica_is_told_of_room_exactly_when_its_call_would_be_admitted() {
-        for (others, of_each) in [(0, 0), (1, 8 * MIB), (3, 9 * MIB), (4, 9 * MIB), (19, MIB)] {
-            for wanted in [1, MIB, 8 * MIB, 64 * MIB] {
-                let [own, rest @ ..] = groups::<20>();
-                rest[..others].iter().for_each(|group| add(group, of_each).unwrap());
-                let shares = own.budget.shares(&Account::new(own.key, ThreadPool::Common), true);
-                let has_room = wanted <= shares.pending_bytes || shares.admits_oversized_call;
-                assert_eq!(has_room, add(&own, wanted).is_ok(), "{others} and {wanted}");
-            }
-        }
     }
 
     #[test]

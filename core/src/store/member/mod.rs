@@ -256,7 +256,7 @@ impl Member {
         end: Deadline<'_>,
     ) -> Result<Bytes> {
         // A proposal that is refused drops its callback, and must not release the permit.
-        let (permit, mut may_wait) = (permit.map(Arc::new), true);
+        let permit = permit.map(Arc::new);
         let completed = loop {
             let ((sender, completed), permit) = (oneshot::channel(), permit.clone());
             let proposal = self.group.propose(command).timeout(self.timeout.max(end.left()));
@@ -267,8 +267,8 @@ impl Member {
             });
             match proposed {
                 // Other groups have reduced this one's share of the node's memory.
-                Err(error) if error.code == Code::Busy && may_wait && !end.has_passed() => {
-                    may_wait = Box::pin(self.wait_for_room(end)).await?;
+                Err(error) if error.code == Code::Busy && !end.has_passed() => {
+                    self.group.wait_for_room(end.left()).await.map_err(without_effect)?;
                 }
                 proposed => break proposed.map(|()| completed)?,
             }
@@ -283,15 +283,6 @@ impl Member {
                 "the write has not completed in time, but may still be applied",
             )),
             Err(closed) => Err(Error::unknown(closed.code, closed.message)),
-        }
-    }
-
-    /// Returns whether other writes are pending. If a write is refused although none is, it would
-    /// wait for other groups, and hold up the smaller writes behind it.
-    async fn wait_for_room(&self, end: Deadline<'_>) -> Result<bool> {
-        match self.group.wait_for_room(end.at_most(self.election_timeout / 10).left()).await {
-            Err(error) if error.code != Code::Timeout => Err(without_effect(error)),
-            _ => Ok(self.group.status()?.pending_bytes > 0),
         }
     }
 

@@ -38,7 +38,6 @@ fn writes_wait_for_the_share_of_memory_that_a_stuck_neighbour_leaves() {
     let store = Store::start(&node, options(&folder, 1)).unwrap();
     let unformed = GroupOptions { group_id: 2, ..options(&folder, 2) };
     let stuck = node.start_group(unformed, recorder(Behaviour::default()).0).unwrap();
-    stuck.propose(&vec![1; 8 << 20]).on_complete_quick(drop).unwrap();
     while stuck.propose(&[1; 100_000]).on_complete_quick(drop).is_ok() {}
 
     let put = |number| store.put(format!("{number}"), vec![1; 100_000]).submit().unwrap();
