@@ -196,7 +196,8 @@ impl<C> Replica<C> {
 
     /// The size of an oversized call for which a caller waits, unless the group cannot progress.
     pub(crate) fn oversized_call_bytes(&self) -> Option<u64> {
-        self.calls.oversized_bytes(&self.cx).filter(|_| self.diagnosis().can_progress())
+        let bytes = self.calls.oversized_bytes(&self.cx)?;
+        self.diagnosis().can_progress().then_some(bytes)
     }
 
     /// Limits that from the next drain on. There is no limit at first.

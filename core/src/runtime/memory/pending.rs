@@ -85,12 +85,15 @@ impl PendingBytes {
         self.oversized.load(Ordering::Relaxed) != 0
     }
 
-    /// A group that cannot progress gets no turn, which it would hold until the call's timeout.
+    /// A group that cannot progress may hold its turn until the call's timeout, so it gets one only
+    /// while all are free.
     fn take_turn(&self, bytes: u64, can_progress: bool) -> bool {
         let _changing = self.turn.lock();
         let is_free = !self.has_oversized() && self.shared.load(Ordering::Relaxed) & CLOSED == 0;
+        let turns = &self.budget.calls;
         let has_turn = is_free
-            && (!self.needs_turns || can_progress && self.budget.calls.take(self.key, bytes));
+            && (!self.needs_turns
+                || (can_progress || turns.are_all_free()) && turns.take(self.key, bytes));
         if has_turn {
             self.oversized.store(bytes, Ordering::Relaxed);
         }

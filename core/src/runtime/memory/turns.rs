@@ -42,6 +42,10 @@ impl Turns {
         self.is_next(&self.state.lock(), key)
     }
 
+    pub(super) fn are_all_free(&self) -> bool {
+        self.state.lock().turns.is_empty()
+    }
+
     /// Joins the queue, unless the group is in it or has a turn.
     pub(super) fn ask(&self, key: GroupKey, bytes: u64) {
         let mut state = self.state.lock();
