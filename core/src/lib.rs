@@ -108,7 +108,7 @@ pub use {
     machine::folder,
     os::{fork, lock, process_local, stream, thread_exit},
     store::waiting::Latch,
-    types::{cancellation, chain, error, ids, message, storage},
+    types::{cancellation, chain, error, ids, message, report, storage},
 };
 
 /// The program on that page is compiled and run.

@@ -8,8 +8,8 @@ use crate::log::{Lsn, StoreOwner};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{NodeId, Uuid};
 
-/// The version of the directory layout that this library writes, and the newest that it reads.
-pub const FORMAT_VERSION: u32 = 1;
+/// The version of the directory, and of all its files, that this library writes and reads.
+pub const FORMAT_VERSION: u32 = 2;
 /// The maximum length of a cluster name in bytes.
 pub const CLUSTER_BYTES_MAX: usize = 128;
 
@@ -150,6 +150,16 @@ impl Identity {
                 ),
             ));
         }
+        if format_version < FORMAT_VERSION {
+            return Err(Error::rejected(
+                Code::Unsupported,
+                format!(
+                    "{place} has the older format version {format_version}, and this libraft reads \
+                     only {FORMAT_VERSION}: use the libraft that wrote it to copy the data into a \
+                     new cluster"
+                ),
+            ));
+        }
         let cluster_bytes = u16::from_le_bytes(array(body, FIXED_BYTES - 2)) as usize;
         let (cluster, openings) = body[FIXED_BYTES..]
             .split_at_checked(cluster_bytes)
@@ -258,6 +268,6 @@ mod tests {
         bytes.extend_from_slice(&crc.to_le_bytes());
         let error = Identity::decode(&bytes, "/data/identity").unwrap_err();
         assert_eq!(error.code, Code::NewerFormat);
-        assert!(error.message.contains("format version 2"), "{error}");
+        assert!(error.message.contains("format version 3"), "{error}");
     }
 }

@@ -54,8 +54,7 @@ impl DirectoryLock {
             return Ok(DirectoryLock(kept));
         }
         try_lock(&mut file, folder, false)?;
-        // Any user who can read the file can lock it and keep the node from starting, and earlier
-        // versions made it world-readable.
+        // Any user who can read the file can lock it and keep the node from starting.
         os::file::make_private(&path, false);
         // The process id is only used in the error message of a second node. It need not be
         // durable, and writing it may fail on a full disk.

@@ -92,7 +92,8 @@ impl Directory {
     ///
     /// **Errors**: `DirectoryInUse`; `WrongIdentity` if it belongs to another cluster or node, or
     /// the log or snapshot directory to another data directory; `InvalidArgument` for a folder that
-    /// holds something else; `NewerFormat`; `Corrupted`; `PermissionDenied`; `NoSpace`; `Io`.
+    /// holds something else; `NewerFormat`; `Unsupported` for an older format; `Corrupted`;
+    /// `PermissionDenied`; `NoSpace`; `Io`.
     pub fn open(
         path: &Path,
         log_directory: Option<&Path>,
@@ -114,6 +115,13 @@ impl Directory {
     ) -> Result<Directory> {
         claim_by.check()?;
         let (path, mut locks) = (absolute(path)?, Vec::new());
+        // Taking the locks writes, and a directory of another format must stay as it is.
+        match Identity::find(&*access.disk(&path)) {
+            Err(error) if matches!(error.code, Code::NewerFormat | Code::Unsupported) => {
+                return Err(error)
+            }
+            _ => {}
+        }
         let data = access.open(&path, &mut locks)?;
         let chosen = |directory: Option<&Path>, name: &str| match directory {
             Some(directory) => absolute(directory),

@@ -44,6 +44,25 @@ fn error_of(result: Result<Directory>) -> Error {
 }
 
 #[test]
+fn a_directory_of_an_older_format_is_refused_and_left_unchanged() {
+    let scratch = Scratch::new("older");
+    let path = scratch.path("data");
+    let identity = Identity { format_version: 1, ..open(&path).unwrap().identity().clone() };
+    identity.store(&FileSystem::new(path.clone()), Path::new("")).unwrap();
+    fs::write(path.join("lock"), "1\n").unwrap();
+    fs::remove_dir_all(path.join("snapshots")).unwrap();
+    let contents = || {
+        let files = fs::read_dir(&path).unwrap().map(|entry| entry.unwrap().path());
+        std::collections::BTreeMap::from_iter(files.map(|file| (file.clone(), fs::read(file).ok())))
+    };
+    let before = contents();
+    let error = error_of(open(&path));
+    assert_eq!(error.code, Code::Unsupported);
+    assert!(error.message.contains("older format version 1"), "{error}");
+    assert_eq!(contents(), before);
+}
+
+#[test]
 fn a_missing_directory_is_made_and_an_existing_one_keeps_its_incarnation_and_counts_its_boots() {
     let scratch = Scratch::new("made");
     let path = scratch.path("deep/below");

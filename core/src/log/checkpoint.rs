@@ -159,7 +159,7 @@ pub(super) fn space_for(bytes: u64, spare_bytes: u64) -> u64 {
 /// The key of [`CheckpointState`].
 pub(super) const STATE_KEY: &[u8] = &[0];
 
-const STATE_BYTES: usize = 40;
+const STATE_BYTES: usize = 32;
 const GROUP_TAG: u8 = 1;
 const ENTRIES_TAG: u8 = 2;
 
@@ -177,8 +177,7 @@ pub(super) struct CheckpointState {
 impl CheckpointState {
     pub fn encode(&self) -> Vec<u8> {
         let mut row = Vec::with_capacity(STATE_BYTES + 4);
-        // The third number is reserved.
-        let numbers = [self.checkpointed_lsn, self.next_log_id, 0, self.rows, self.rows_crc];
+        let numbers = [self.checkpointed_lsn, self.next_log_id, self.rows, self.rows_crc];
         for number in numbers {
             row.extend_from_slice(&number.to_le_bytes());
         }
@@ -191,7 +190,7 @@ impl CheckpointState {
         let (numbers, crc) = row.split_at_checked(STATE_BYTES)?;
         let mut fields = Fields(numbers);
         let (checkpointed_lsn, next_log_id) = (fields.u64()?, fields.u64()?);
-        let (_reserved, rows, rows_crc) = (fields.u64()?, fields.u64()?, fields.u64()?);
+        let (rows, rows_crc) = (fields.u64()?, fields.u64()?);
         let state = CheckpointState { checkpointed_lsn, next_log_id, rows, rows_crc };
         (crc == crc32c::crc32c(numbers).to_le_bytes()).then_some(state)
     }

@@ -73,7 +73,7 @@
 //!
 //! | part | holds |
 //! |---|---|
-//! | `data/` | plain data: events, effects, entries, memberships, reports |
+//! | `data/` | plain data: events, effects, entries, memberships |
 //! | `outbox.rs` | effects on their way out, and tickets for the records that are durable |
 //! | `context.rs` | what every part needs: options, clock, identity and the outbox |
 //! | `consensus/` | the node of raft-rs, its view of the log, and the validation of its messages |

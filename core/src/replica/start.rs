@@ -18,7 +18,6 @@ use super::members::{founding, initial_members, Members};
 use super::snapshots::Snapshots;
 use crate::deliberate::{is_on, Bug};
 use crate::log::{HardState, Record, RecoveredGroup};
-use crate::types::charter::generation_of;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{Index, RaftId, Uuid};
 
@@ -73,13 +72,6 @@ fn check_identity<C>(cx: &Context<C>) -> Result<()> {
     if cx.meta.incarnation != cx.options.incarnation {
         let message = format!("the log of group {group} belongs to another data directory");
         return Err(Error::rejected(Code::WrongIdentity, message));
-    }
-    if !cx.meta.formation.is_nil() && generation_of(cx.meta.formation) != cx.meta.generation {
-        let message = format!(
-            "the catalog of an earlier build has created group {group}: run it with that build, and \
-             copy its data to a new group"
-        );
-        return Err(Error::rejected(Code::Unsupported, message));
     }
     let (nodes, formed_with) = (formation::listed_nodes(cx), &cx.meta.initial_nodes);
     if nodes.is_empty() || formed_with.is_empty() || nodes == *formed_with {

@@ -2,16 +2,13 @@
 //!
 //! A node dials an unlisted peer back for as long as that peer is connected. After a removal, two
 //! nodes would keep each other connected that way forever. So each says whether it only dials back,
-//! and such a connection is no reason to dial. The hello says it first, and a ping reports changes.
+//! and such a connection is no reason to dial. The hello says it first, and a frame reports changes.
 
 use super::connection::Phase;
 use super::peer::Peer;
 use super::Transport;
 use crate::types::ids::NodeId;
 use crate::wire::frame::{self, FrameKind};
-
-/// The length of that ping's body, which tells it from other pings.
-pub const DIAL_BACK_BYTES: usize = 1;
 
 impl Transport {
     pub(super) fn dials_back(&self, node_id: NodeId) -> bool {
@@ -25,7 +22,9 @@ impl Transport {
         let dials_back = self.dials_back(peer.node_id);
         let Some(connection) = self.slots[slot].as_mut() else { return };
         if std::mem::replace(&mut connection.dials_back, dials_back) != dials_back {
-            connection.outgoing.push_frame(frame::encode(FrameKind::Ping, &[u8::from(dials_back)]));
+            connection
+                .outgoing
+                .push_frame(frame::encode(FrameKind::DialBack, &[u8::from(dials_back)]));
             match connection.write() {
                 Ok(bytes) => self.status.bytes_out += bytes as u64,
                 Err(_) => self.mark_broken(slot),
@@ -33,10 +32,10 @@ impl Transport {
         }
     }
 
-    /// Handles that ping on the accepted connection in `slot`.
-    pub(super) fn on_dial_back(&mut self, slot: usize, node_id: NodeId, body: &[u8]) {
+    /// Handles that frame on the accepted connection in `slot`.
+    pub(super) fn on_dial_back(&mut self, slot: usize, node_id: NodeId, dials_back: bool) {
         if self.receiving.get(&node_id) == Some(&slot) {
-            self.change_peer(node_id, |peer| peer.dials_back = body != [0]);
+            self.change_peer(node_id, |peer| peer.dials_back = dials_back);
         }
     }
 }

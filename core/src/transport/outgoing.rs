@@ -69,24 +69,25 @@ struct Lane {
 
 /// Whether a message may overtake others to the same peer. All other messages keep their order: an
 /// append may carry only a commit index, but a replica ignores it once it has been asked to
-/// campaign (`MsgTimeoutNow`).
+/// campaign (`PeerMessage::Offer`).
 fn may_overtake(message: &PeerMessage) -> bool {
     use MessageType::{
-        MsgAppendResponse, MsgHeartbeat, MsgHeartbeatResponse, MsgRequestPreVote,
-        MsgRequestPreVoteResponse, MsgRequestVote, MsgRequestVoteResponse,
+        MsgAppendResponse, MsgRequestPreVote, MsgRequestPreVoteResponse, MsgRequestVote,
+        MsgRequestVoteResponse,
     };
     match message {
         PeerMessage::Raft(message) => matches!(
             message.get_msg_type(),
             MsgAppendResponse
-                | MsgHeartbeat
-                | MsgHeartbeatResponse
                 | MsgRequestPreVote
                 | MsgRequestPreVoteResponse
                 | MsgRequestVote
                 | MsgRequestVoteResponse
         ),
-        PeerMessage::Read { .. }
+        PeerMessage::Heartbeat { .. }
+        | PeerMessage::HeartbeatResponse { .. }
+        | PeerMessage::Prompt { .. }
+        | PeerMessage::Read { .. }
         | PeerMessage::ReadIndex { .. }
         | PeerMessage::NodeHeartbeat(_)
         | PeerMessage::ReadRefused { .. } => true,

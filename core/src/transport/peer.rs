@@ -32,8 +32,6 @@ pub struct Peer {
     /// Its last welcome, until it is passed to the rollback detector. A node may be dialed before
     /// it is listed.
     pub welcome: Option<PeerInfo>,
-    /// From its last welcome.
-    pub feature_level: u32,
     /// The dial that is in progress.
     pub dial: Option<DialId>,
     /// The address of the last dial.
@@ -89,7 +87,6 @@ impl Peer {
             dials_back: false,
             met: None,
             welcome: None,
-            feature_level: 0,
             dial: None,
             dialed_address: String::new(),
             reached_at: None,
@@ -298,19 +295,18 @@ impl Transport {
         self.peers.get(&node_id).is_some_and(lists)
     }
 
-    /// The listed nodes to which envelopes can be sent, each with its feature level.
-    pub fn connected_nodes(&self) -> impl Iterator<Item = (PeerIdentity, u32)> + '_ {
+    /// The listed nodes to which envelopes can be sent.
+    pub fn connected_nodes(&self) -> impl Iterator<Item = PeerIdentity> + '_ {
         self.peers.iter().filter(|(_, peer)| peer.is_listed()).filter_map(|(node_id, peer)| {
             let connection = self.slots[peer.connection?].as_ref()?;
-            let identity = match connection.phase {
-                Phase::Sending { peer } | Phase::Ending { peer } => peer,
+            match connection.phase {
+                Phase::Sending { peer } | Phase::Ending { peer } => Some(peer),
                 // It is being renewed.
                 _ => {
                     let met = connection.held.as_ref().and(peer.met.as_ref())?;
-                    PeerIdentity { node_id: *node_id, incarnation: met.incarnation }
+                    Some(PeerIdentity { node_id: *node_id, incarnation: met.incarnation })
                 }
-            };
-            Some((identity, peer.feature_level))
+            }
         })
     }
 

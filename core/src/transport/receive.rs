@@ -4,10 +4,8 @@ use std::io;
 
 use super::connection::{Connection, Phase, Read};
 use super::connector::{Failure, Purpose, ABANDONED};
-use super::dial_back::DIAL_BACK_BYTES;
-use super::keepalive::KEEPALIVE_BYTES;
 use super::peer::{Advertised, Loss, Peer};
-use super::rival::{ConnectedOpening, QUESTION_BYTES};
+use super::rival::ConnectedOpening;
 use super::rollback::proves_rollback;
 use super::{Inbound, Intent, Refuser, Transport};
 use crate::deliberate::{is_on, Bug};
@@ -198,12 +196,13 @@ impl Transport {
                     message::decode_frame(frame, visit)?;
                     Ok(Next::GoOn)
                 }
-                FrameKind::Ping if frame.body.len() == DIAL_BACK_BYTES => {
-                    self.on_dial_back(slot, peer.node_id, &frame.body);
+                FrameKind::Ping if frame.body.is_empty() => Ok(Next::GoOn),
+                FrameKind::DialBack => {
+                    self.on_dial_back(slot, peer.node_id, frame.fixed_body()? != [0]);
                     Ok(Next::GoOn)
                 }
-                FrameKind::Ping if frame.body.len() <= QUESTION_BYTES => {
-                    connection.opening.heard(&frame.body);
+                FrameKind::ProbeAnswer => {
+                    connection.opening.on_answer(u64::from_le_bytes(frame.fixed_body()?));
                     Ok(Next::GoOn)
                 }
                 FrameKind::Refuse => match handshake::decode_answer(frame)? {
@@ -233,7 +232,7 @@ impl Transport {
             }
             // The peer asks for our present position. It cannot do so before it has read our hello.
             Phase::AwaitingAnswer { dial, .. }
-                if frame.kind == FrameKind::Ping && connection.has_sent_all() =>
+                if frame.kind == FrameKind::RepeatHello && connection.has_sent_all() =>
             {
                 let Some(hello) = self.hello_for(dial) else {
                     return Ok(Next::Close(ABANDONED.into()));
@@ -257,13 +256,11 @@ impl Transport {
                     }
                 }
             }
-            Phase::Sending { .. } if frame.kind == FrameKind::Ping && frame.body.is_empty() => {
+            Phase::Sending { .. } if frame.kind == FrameKind::Redial => {
                 self.renewal_wanted(connection);
                 Ok(Next::GoOn)
             }
-            Phase::Sending { .. }
-                if frame.kind == FrameKind::Ping && frame.body.len() == KEEPALIVE_BYTES =>
-            {
+            Phase::Sending { .. } if frame.kind == FrameKind::Ping => {
                 connection.keepalives.on_received(&frame.body);
                 Ok(Next::GoOn)
             }
@@ -280,11 +277,10 @@ impl Transport {
             Phase::Ending { .. } => Ok(Next::GoOn),
             // The peer is probing whether this process is alive: see `rival.rs`. If the socket's
             // buffer is full, drop the response instead of queueing it; the peer retries.
-            Phase::Sending { .. }
-                if frame.kind == FrameKind::Ping && frame.body.len() <= QUESTION_BYTES =>
-            {
+            Phase::Sending { .. } if frame.kind == FrameKind::Probe => {
+                let number: [u8; 8] = frame.fixed_body()?;
                 if !connection.write_blocked {
-                    self.send_frame(connection, frame::encode(FrameKind::Ping, &frame.body));
+                    self.send_frame(connection, frame::encode(FrameKind::ProbeAnswer, &number));
                 }
                 Ok(Next::GoOn)
             }
@@ -313,7 +309,7 @@ impl Transport {
         {
             // The hello may merely be old: see `rollback.rs`.
             connection.known_when_asked = Some(known);
-            self.send_frame(connection, frame::encode(FrameKind::Ping, &[]));
+            self.send_frame(connection, frame::encode(FrameKind::RepeatHello, &[]));
             return Next::GoOn;
         }
         let answer = answer.and_then(|welcome| self.admit(hello, connection).map(|()| welcome));
@@ -543,7 +539,6 @@ impl Transport {
                 self.dials.remove(&dial);
             }
             (peer.failures, peer.dial_error, peer.reached_at) = (0, None, Some(remote));
-            peer.feature_level = welcome.peer_info.feature_level;
             (peer.welcome, peer.loss) = (Some(welcome.peer_info), Loss::None);
         }
         self.track_opening(node_id);

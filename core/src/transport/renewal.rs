@@ -3,7 +3,7 @@
 //! A peer that is no longer trusted is disconnected immediately. The other connections are renewed
 //! one at a time, without losing messages: the dialing end shuts down its sending direction, waits
 //! until the peer has read everything and closed the connection, and redials. Outgoing messages are
-//! held in the meantime. The accepting end requests a renewal with an empty ping.
+//! held in the meantime. The accepting end requests a renewal with a `Redial` frame.
 //!
 //! Certificates also expire, so connections are reverified round-robin, one per second.
 
@@ -66,7 +66,7 @@ impl Transport {
         connection.generation = generation;
         match connection.phase {
             Phase::Sending { peer } => connection.phase = Phase::Ending { peer },
-            _ => connection.outgoing.push_frame(frame::encode(FrameKind::Ping, &[])),
+            _ => connection.outgoing.push_frame(frame::encode(FrameKind::Redial, &[])),
         }
         // If writing fails, the next read notices that the connection is lost.
         self.status.bytes_out += connection.write().unwrap_or(0) as u64;

@@ -5,7 +5,7 @@
 //!
 //! Each opening of a data directory has a random number, which is sent in the handshake. When a
 //! newcomer has the identity of a connected peer but a different opening, the existing connection
-//! may be left over from a process that has exited. So the connected peer is sent a ping with the
+//! may be left over from a process that has exited. So the connected peer is sent a probe with the
 //! newcomer's number. Only a live process echoes that number; any other data may have been in
 //! flight when the process exited. If the echo arrives, both copies are running, and the newcomer
 //! must stop.
@@ -18,9 +18,6 @@ use crate::deliberate::{is_on, Bug};
 use crate::types::error::Code;
 use crate::wire::frame::{self, FrameKind};
 use crate::wire::{PeerInfo, Refuse};
-
-/// The longest body of a ping in bytes: it holds the number of an opening.
-pub const QUESTION_BYTES: usize = 8;
 
 /// The peer's opening of its data directory, identified by the random number in its hello.
 #[derive(Clone, Debug, Default)]
@@ -65,18 +62,16 @@ impl ConnectedOpening {
             return Err(Refuse::new(Code::DirectoryInUse, sentence));
         }
         // Probe on every attempt: the peer drops its response when its socket is full.
-        ask(frame::encode(FrameKind::Ping, &number.to_le_bytes()));
+        ask(frame::encode(FrameKind::Probe, &number.to_le_bytes()));
         let sentence = format!(
             "node {node_id} is already connected: checking whether that connection is still alive"
         );
         Err(Refuse::new(Code::Busy, sentence))
     }
 
-    /// Handles a ping from the connected peer. A ping with a body is the response to a probe.
-    pub fn heard(&mut self, ping: &[u8]) {
-        if let Ok(number) = ping.try_into() {
-            self.answered = Some(u64::from_le_bytes(number));
-        }
+    /// The connected peer has answered the probe for the opening `number`.
+    pub fn on_answer(&mut self, number: u64) {
+        self.answered = Some(number);
     }
 }
 
@@ -110,10 +105,9 @@ mod tests {
         let mut connected = ConnectedOpening::of(&opening(5));
         assert_eq!(refusal(&connected, 5), None, "it dials a second time");
         assert_eq!(refusal(&connected, 6), Some(Code::Busy));
-        connected.heard(&[]);
-        connected.heard(&7_u64.to_le_bytes());
+        connected.on_answer(7);
         assert_eq!(refusal(&connected, 6), Some(Code::Busy));
-        connected.heard(&6_u64.to_le_bytes());
+        connected.on_answer(6);
         assert_eq!(refusal(&connected, 6), Some(Code::DirectoryInUse));
         assert_eq!(refusal(&connected, 8), Some(Code::Busy), "the next one is asked for anew");
     }

@@ -31,9 +31,8 @@ use crate::wire::{PeerInfo, Refuse};
 
 /// Limit on tracked peers. No real cluster has more; it guards against forged identities.
 const PEERS_MAX: usize = 4096;
-/// Node id, incarnation, opening number, position. An optional second row of the same size holds
-/// the bitwise complement of the node id and the last receipt.
-const ROW_BYTES: usize = 8 + 16 + 8 + 8;
+/// Node id, incarnation, opening number, position, whether there is a receipt, and the receipt.
+const ROW_BYTES: usize = 8 + 16 + 8 + 8 + 1 + 32;
 
 #[derive(Default)]
 pub struct RollbackDetector {
@@ -86,8 +85,7 @@ fn continues(openings: &[Opening], reached: Opening) -> bool {
 impl RollbackDetector {
     /// Restores the persisted state after a restart. An incomplete row is ignored.
     pub fn restore_peer_records(&mut self, memory: &[u8]) {
-        let mut rows = memory.chunks_exact(ROW_BYTES).peekable();
-        while let Some(row) = rows.next() {
+        for row in memory.chunks_exact(ROW_BYTES) {
             let number = |at: usize| {
                 let mut bytes = [0; 8];
                 bytes.copy_from_slice(&row[at..at + 8]);
@@ -95,8 +93,7 @@ impl RollbackDetector {
             };
             let incarnation = Uuid::from_slice(&row[8..24]).unwrap_or_default();
             let reached = Opening { number: number(24), position: number(32) };
-            let receipt = rows.next_if(|next| next[..8] == (!number(0)).to_le_bytes());
-            let receipt = receipt.and_then(|next| Receipt::from_slice(&next[8..]));
+            let receipt = if row[40] == 1 { Receipt::from_slice(&row[41..]) } else { None };
             self.known.insert((number(0), incarnation), Seen { reached, receipt });
         }
     }
@@ -120,9 +117,10 @@ impl RollbackDetector {
             memory.extend_from_slice(&incarnation.0);
             memory.extend_from_slice(&reached.number.to_le_bytes());
             memory.extend_from_slice(&reached.position.to_le_bytes());
-            if let Some(receipt) = receipt {
-                memory.extend_from_slice(&(!node_id).to_le_bytes());
-                memory.extend_from_slice(receipt.as_bytes());
+            memory.push(receipt.is_some().into());
+            match receipt {
+                Some(receipt) => memory.extend_from_slice(receipt.as_bytes()),
+                None => memory.extend_from_slice(&[0; 32]),
             }
         }
         Some(memory)

@@ -238,7 +238,7 @@ fn a_heartbeat_overtakes_what_waits_before_it() {
     }
     let mut heartbeat = envelope(100, &Bytes::new(), 0);
     let PeerMessage::Raft(message) = &mut heartbeat.body else { unreachable!() };
-    message.set_msg_type(MessageType::MsgHeartbeat);
+    message.set_msg_type(MessageType::MsgAppendResponse);
     assert!(one.transport.send(2, &heartbeat));
     let mut received = Vec::new();
     drive(&mut [&mut one, &mut two], "all messages", |nodes| {
@@ -338,7 +338,11 @@ fn a_peer_that_never_reads_is_bounded_and_the_others_continue() {
         let length = u32::from_le_bytes([hello[8], hello[9], hello[10], hello[11]]);
         stream.read_exact(&mut vec![0; length as usize]).unwrap();
         let peer_info = Node::new(2).transport.peer_info();
-        stream.write_all(&crate::wire::Welcome { protocol: 1, peer_info }.encode()).unwrap();
+        stream
+            .write_all(
+                &crate::wire::Welcome { protocol: crate::wire::PROTOCOL_MAX, peer_info }.encode(),
+            )
+            .unwrap();
         stream
     });
     let peers = [(identity(2), address), (identity(3), three.address())];

@@ -31,18 +31,9 @@ pub const NUMBER_LIMIT: u64 = 1 << 62;
 /// elections stay below this step, even at one every 100 ms for ten years.
 pub const TERM_STEP_MAX: u64 = 1 << 32;
 /// The feature level of this build. Each addition to the log's records or to the messages between
-/// members has a number. A group uses an addition only once all its members understand it: see
+/// members raises it. A group uses an addition only once all its members understand it: see
 /// `docs/format.md`.
-pub const FEATURE_LEVEL: u32 = 4;
-
-/// The feature level of heartbeats between nodes, and of sleeping groups. It adds nothing to the
-/// log, so two nodes use it as soon as both understand it.
-pub const FEATURE_LEVEL_NODE_HEARTBEATS: u32 = 4;
-/// The feature level of turns for snapshots. It adds nothing to the log, so a member and its leader
-/// use it as soon as both understand it.
-pub const FEATURE_LEVEL_SNAPSHOT_TURNS: u32 = 3;
-/// The feature level of skipped entries, versions of the state machine, and texts of members.
-pub const FEATURE_LEVEL_SKIPS_AND_VERSIONS: u32 = 2;
+pub const FEATURE_LEVEL: u32 = 1;
 /// The feature level of the first version, with which every new group starts.
 pub const FEATURE_LEVEL_MIN: u32 = 1;
 /// The longest address of a node in bytes. A host name (253) and a port need fewer; C has 264
@@ -100,12 +91,10 @@ impl Uuid {
         bytes.try_into().ok().map(Uuid)
     }
 
-    /// Whether this incarnation of a node was created before `other`. The random ones of earlier
-    /// builds (version 4) have no timestamp, and precede all others. Nil, and the placeholder for a
-    /// member whose log is lost, precede none.
+    /// Whether this incarnation of a node was created before `other`. Nil, and the placeholder for
+    /// a member whose log is lost, precede none.
     pub(crate) fn precedes(self, other: Uuid) -> bool {
-        let age = |id: Uuid| (id.0[6] >> 4 != 4).then_some(id);
-        self.0[..8] != [0; 8] && age(self) < age(other)
+        self.0[..8] != [0; 8] && self < other
     }
 
     /// What stands for this incarnation in the member `raft_id` once its directory has forgotten

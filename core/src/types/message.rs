@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::types::error::Code;
 use crate::types::ids::{GroupId, Index, NodeId, RaftId, Term, Uuid};
+use crate::types::report::{LeaderReport, MemberReport};
 
 /// The node at the other end of a connection, as identified by the handshake.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -47,10 +48,15 @@ impl Envelope {
         }
     }
 
-    /// The type of the message, if it is one of raft-rs.
+    /// The type under which raft-rs sees the message, if it does.
     pub fn raft_type(&self) -> Option<MessageType> {
         match &self.body {
             PeerMessage::Raft(message) => Some(message.get_msg_type()),
+            PeerMessage::Heartbeat { .. } => Some(MessageType::MsgHeartbeat),
+            PeerMessage::HeartbeatResponse { .. } | PeerMessage::Prompt { .. } => {
+                Some(MessageType::MsgHeartbeatResponse)
+            }
+            PeerMessage::Offer { .. } => Some(MessageType::MsgTimeoutNow),
             _ => None,
         }
     }
@@ -58,9 +64,35 @@ impl Envelope {
 
 #[derive(Clone, Debug)]
 pub enum PeerMessage {
-    /// A message of raft-rs; never one of its local types, never `MsgPropose`, `MsgReadIndex` or
-    /// `MsgSnapshot`.
+    /// An append, a request for a vote or pre-vote, or the response to one of these.
     Raft(Message),
+    /// The heartbeat of the leader of `term`. Reports travel only with heartbeats, so a report has
+    /// their term and their order, and costs no message.
+    Heartbeat {
+        term: Term,
+        /// The commit index, capped at what the receiver has acknowledged.
+        commit: Index,
+        /// Identifies the reads that the response confirms; empty if there are none.
+        read_context: Bytes,
+        report: Box<LeaderReport>,
+    },
+    HeartbeatResponse {
+        term: Term,
+        read_context: Bytes,
+        report: Box<MemberReport>,
+    },
+    /// A report that answers no heartbeat. It wakes the receiver, which refuses it if the sender
+    /// was removed.
+    Prompt {
+        term: Term,
+        report: Box<MemberReport>,
+    },
+    /// The leader of `term` offers its place: the receiver may campaign at once.
+    Offer {
+        term: Term,
+        /// A caller has asked for this leader.
+        is_requested: bool,
+    },
     /// A follower sends proposals to the leader of `term`. Each is the data of an entry, with its
     /// id (see `entry.rs`). They are appended in that term or never. So once an entry of a later
     /// term is applied, their outcome is known. Without proposals, it only asks whether the leader

@@ -131,7 +131,7 @@ pub struct GroupStatus {
     /// The active version of the state machine: see `machine_version`.
     pub machine_version: u64,
     /// The feature level of the group: which extensions of the log and message formats it uses. It
-    /// rises when the group first needs a newer one, and every member's libraft supports it.
+    /// rises once every member's libraft supports a higher one.
     pub feature_level: u64,
     /// How many more voters may fail before the group becomes unavailable, as last reported by the
     /// leader. 0 if there is no leader.

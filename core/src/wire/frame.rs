@@ -16,8 +16,7 @@ use crate::types::chain::{Chain, Place};
 pub const HEADER_BYTES: usize = 24;
 /// How many bytes of the header the checksum covers.
 const CHECKED_BYTES: usize = 20;
-/// The version of the layout of headers and bodies. It changes only together with the protocol
-/// version.
+/// The version of the header's layout. The handshake negotiates that of the bodies.
 pub const FRAME_VERSION: u8 = 1;
 const MAGIC: [u8; 2] = *b"LR";
 /// The first bytes of a TLS connection.
@@ -41,16 +40,22 @@ pub enum FrameKind {
     Refuse = 3,
     /// Envelopes, from the dialing end.
     Messages = 4,
-    /// Without a body: a keepalive from the dialing end when it has nothing else to send.
-    ///
-    /// With an opening number as its body (8 bytes): a liveness probe from the accepting end, which
-    /// the dialing end echoes. Without a body, from the accepting end: a request to redial, because
-    /// its credentials have changed, or before its answer a request to repeat the hello.
+    /// A sign of life, from either end.
     Ping = 5,
     /// A message of the snapshot exchange, from either end of a snapshot connection.
     Snapshot = 6,
     /// A part of a large frame. Other frames may be interleaved with the parts. See `parts.rs`.
     Part = 7,
+    /// The accepting end asks whether the dialing process is alive. The body is an opening number.
+    Probe = 8,
+    /// The answer to a probe, with the same body.
+    ProbeAnswer = 9,
+    /// The dialing end has begun or ceased to list the other. The body is 1 if it only dials back.
+    DialBack = 10,
+    /// The accepting end has new credentials, and asks for a new connection.
+    Redial = 11,
+    /// The accepting end asks for a new hello, because the position in the last one may be old.
+    RepeatHello = 12,
 }
 
 /// The first bytes of a TLS alert (RFC 8446, section 5.1). A node that uses TLS responds to a
@@ -60,7 +65,20 @@ const TLS_ALERT: [u8; 2] = [0x15, 0x03];
 impl FrameKind {
     fn from_byte(byte: u8) -> Option<FrameKind> {
         use FrameKind::*;
-        const KINDS: [FrameKind; 7] = [Hello, Welcome, Refuse, Messages, Ping, Snapshot, Part];
+        const KINDS: [FrameKind; 12] = [
+            Hello,
+            Welcome,
+            Refuse,
+            Messages,
+            Ping,
+            Snapshot,
+            Part,
+            Probe,
+            ProbeAnswer,
+            DialBack,
+            Redial,
+            RepeatHello,
+        ];
         KINDS.into_iter().find(|kind| *kind as u8 == byte)
     }
 }
@@ -74,6 +92,14 @@ pub struct Frame {
     pub body: Bytes,
     /// The size of the allocation that `body`, and every slice of it, keeps alive.
     pub held_bytes: usize,
+}
+
+impl Frame {
+    /// The body of a kind of frame that always has `N` bytes.
+    pub fn fixed_body<const N: usize>(&self) -> Result<[u8; N], WireError> {
+        let wrong = |_| format!("a {:?} frame of the wrong length", self.kind).into();
+        self.body[..].try_into().map_err(wrong)
+    }
 }
 
 /// Begins a frame in an empty chain by reserving room for the header. Then append the body and call

@@ -519,13 +519,13 @@ mod tests {
 
     #[test]
     fn the_dialing_end_checks_who_answers() {
-        let mut welcome = Welcome { protocol: 1, peer_info: peer_info(2) };
+        let mut welcome = Welcome { protocol: PROTOCOL_MAX, peer_info: peer_info(2) };
         assert!(welcome.check(&peer_info(1), any(0)).is_ok());
         assert!(welcome.check(&peer_info(1), any(2)).is_ok());
         assert!(welcome.check(&peer_info(1), any(3)).is_err());
         let other = PeerIdentity { node_id: 2, incarnation: Uuid([5; 16]) };
         assert!(welcome.check(&peer_info(1), other).unwrap_err().sentence.contains("0505"));
-        welcome.protocol = 2;
+        welcome.protocol = PROTOCOL_MAX + 1;
         assert!(welcome.check(&peer_info(1), any(2)).is_err());
         welcome.protocol = 1;
         welcome.peer_info.cluster = "other".to_string();

@@ -2,8 +2,8 @@
 //!
 //! Entries and proposals are most of a cluster's traffic, so their encoding is written by hand: one
 //! or two bytes per entry besides its data, no index (indexes are consecutive), and a term only
-//! where it changes. All other messages are small and rare, and encoded by `prost` (see
-//! `control.rs`). The rust-protobuf that raft-rs depends on is never used on network data.
+//! where it changes. All other messages are small and rare, and encoded by libraries
+//! (`control.rs`). The rust-protobuf that raft-rs depends on is never used on network data.
 //!
 //! **Memory**: an entry's data is a slice of the read buffer if its envelope fills a good part of
 //! that buffer. Otherwise the envelope is copied, and its entries are slices of the copy. So an

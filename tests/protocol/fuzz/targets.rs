@@ -120,7 +120,8 @@ fn peer_info(node_id: u64) -> PeerInfo {
 
 fn handshake_seeds() -> Vec<Vec<u8>> {
     let hello = Hello::new(peer_info(1), Intent::Messages, peer_info(2).identity).encode();
-    let welcome = Welcome { protocol: 1, peer_info: peer_info(1) }.encode();
+    let welcome =
+        Welcome { protocol: libraft::wire::PROTOCOL_MAX, peer_info: peer_info(1) }.encode();
     let bodies = [&hello, &welcome].map(|frame| frame[HEADER_BYTES..].to_vec());
     [vec![hello, welcome], bodies.to_vec()].concat()
 }

@@ -127,22 +127,27 @@ impl<C> Replica<C> {
 
     /// Sends the messages of raft-rs. Heartbeats and their responses carry health reports.
     fn send(&mut self, messages: Vec<Message>) {
-        for mut message in messages {
-            match message.get_msg_type() {
+        for message in messages {
+            let (to, term, commit) = (RaftId::new(message.to), message.term, message.commit);
+            let body = match message.get_msg_type() {
                 MessageType::MsgSnapshot => {
                     self.with_snapshots(|snapshots| snapshots.on_raft_message(&message));
                     continue;
                 }
                 MessageType::MsgHeartbeat => {
-                    self.diagnosis().report_for(RaftId::new(message.to)).write(&mut message)
+                    let report = Box::new(self.diagnosis().report_for(to));
+                    PeerMessage::Heartbeat { term, commit, read_context: message.context, report }
                 }
                 MessageType::MsgHeartbeatResponse => {
-                    self.diagnosis().report_to_leader(message.term).write(&mut message)
+                    let report = Box::new(self.diagnosis().report_to_leader());
+                    PeerMessage::HeartbeatResponse { term, read_context: message.context, report }
                 }
-                MessageType::MsgTimeoutNow => self.diagnosis().mark_offer(&mut message),
-                _ => {}
-            }
-            self.members.send(&mut self.cx, RaftId::new(message.to), PeerMessage::Raft(message));
+                MessageType::MsgTimeoutNow => {
+                    PeerMessage::Offer { term, is_requested: self.diagnosis().is_requested(to) }
+                }
+                _ => PeerMessage::Raft(message),
+            };
+            self.members.send(&mut self.cx, to, body);
         }
     }
 

@@ -33,7 +33,7 @@ use crate::log::{EntryReader, RecoveredGroup};
 use crate::types::error::{Code, Error, Outcome, Result};
 use crate::types::event::GroupEvent;
 use crate::types::ids::{Index, NodeId, RaftId, Term, Uuid};
-use crate::types::message::{Envelope, PeerIdentity, PeerMessage};
+use crate::types::message::{Envelope, PeerIdentity};
 use crate::types::status::{self, GroupStatus};
 
 /// One member of a Raft group, without I/O. The [module](super) says what its driver must do.
@@ -336,8 +336,8 @@ impl<C> Replica<C> {
 
     /// Whether a message to a sleeping replica may be dropped, because it has no news.
     pub fn sleeps_through(&self, envelope: &Envelope) -> bool {
-        let PeerMessage::Raft(message) = &envelope.body else { return false };
-        envelope.formation == self.cx.meta.formation && self.diagnosis().is_echo(message)
+        envelope.formation == self.cx.meta.formation
+            && self.diagnosis().is_echo(envelope.from, &envelope.body)
     }
 
     /// Ends a sleep in which the replica has missed `slept_ticks`. Each partner counts as heard for

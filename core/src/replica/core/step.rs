@@ -12,7 +12,6 @@ use crate::replica::data::conf_change::ConfChange;
 use crate::replica::data::entry::ProposalId;
 use crate::replica::data::event::{Event, StreamWait};
 use crate::replica::data::membership::Membership;
-use crate::replica::data::report::Impairment;
 use crate::replica::data::snapshot::{InitialState, SnapshotMeta};
 use crate::replica::health::Rivalry;
 use crate::replica::machine::{skipping, Opened};
@@ -21,6 +20,7 @@ use crate::replica::members::{formation, founding, Phase, Roster, Sender};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{Index, NodeId, RaftId, Term, Uuid, NUMBER_LIMIT};
 use crate::types::message::{Completion, Envelope, PeerIdentity, PeerMessage};
+use crate::types::report::{Impairment, LeaderReport, MemberReport};
 
 /// How much of the text in a peer's refusal is kept.
 const REFUSAL_CHARS_MAX: usize = 512;
@@ -210,6 +210,7 @@ impl<C> Replica<C> {
         if self.cx.clock.is_election_tick() {
             if !self.phase.is_removed() {
                 self.with_changes(|changes| changes.introduce_self());
+                self.with_changes(|changes| changes.raise_feature_level());
             }
             self.with_changes(|changes| changes.replace_absent_members());
             self.calls.sample();
@@ -614,8 +615,37 @@ impl<C> Replica<C> {
                 .cx
                 .drop_message("its sender is not a member, as far as this replica knows");
         }
+        let to = self.cx.raft_id().raw();
+        let raft = |msg_type, term, context| Message {
+            msg_type,
+            from: from.raw(),
+            to,
+            term,
+            context,
+            ..Message::default()
+        };
         match body {
             Raft(message) => self.on_raft_message(from, message),
+            Heartbeat { term, commit, read_context, report } => {
+                let heartbeat = raft(MessageType::MsgHeartbeat, term, read_context);
+                self.on_heartbeat(from, Message { commit, ..heartbeat }, *report);
+            }
+            HeartbeatResponse { term, read_context, report } => {
+                let response = raft(MessageType::MsgHeartbeatResponse, term, read_context);
+                self.on_report(from, response, *report, true);
+            }
+            Prompt { term, report } => {
+                let response = raft(MessageType::MsgHeartbeatResponse, term, Bytes::new());
+                self.on_report(from, response, *report, false);
+            }
+            Offer { term, is_requested } => {
+                let offer = raft(MessageType::MsgTimeoutNow, term, Bytes::new());
+                if self.receive(from, &offer)
+                    && self.health_handler().accept_offer(term, is_requested)
+                {
+                    self.step_consensus(offer);
+                }
+            }
             Propose { term, boot, previous, proposals } => {
                 let previous = ProposalId { raft_id: from, boot, sequence: previous };
                 self.with_calls(|calls| calls.on_forwarded(term, previous, proposals))
@@ -653,31 +683,78 @@ impl<C> Replica<C> {
         }
     }
 
-    fn on_raft_message(&mut self, from: RaftId, message: Message) {
-        let Some(consensus) = self.phase.consensus() else { return };
-        if let Err(reason) = consensus.validate(from, &message) {
-            return self.cx.drop_message(reason);
+    /// Validates a message for raft-rs, and notes that its sender was heard. Returns whether it is
+    /// valid.
+    fn receive(&mut self, from: RaftId, message: &Message) -> bool {
+        let Some(consensus) = self.phase.consensus() else { return false };
+        if let Err(reason) = consensus.validate(from, message) {
+            self.cx.drop_message(reason);
+            return false;
         }
-        if let Some(index) = consensus.conflict_with_committed(&message) {
+        if let Some(index) = consensus.conflict_with_committed(message) {
             self.health_handler().on_conflict(from, index);
-            return self.cx.drop_message("it conflicts with a committed entry");
+            self.cx.drop_message("it conflicts with a committed entry");
+            return false;
         }
-        let (peers, clock) = (self.members.peers_mut(), &self.cx.clock);
-        let is_redundant =
-            peers.is_redundant(clock, consensus, &message) && !is_on(Bug::HeedEveryAnswer);
-        if let Some(report) = peers.on_message(clock, consensus.term(), &message) {
-            self.health.rest_mut().on_heartbeat(report.is_asleep);
-            self.with_snapshots(|snapshots| snapshots.drop_released_log(report.released_index));
+        self.members.peers_mut().on_message(&self.cx.clock, consensus.term(), message);
+        true
+    }
+
+    fn step_consensus(&mut self, message: Message) {
+        if let Some(consensus) = self.phase.consensus_mut() {
+            consensus.step(message);
+        }
+    }
+
+    fn on_raft_message(&mut self, from: RaftId, message: Message) {
+        use MessageType::{MsgHeartbeat, MsgHeartbeatResponse, MsgTimeoutNow};
+        if matches!(message.msg_type, MsgHeartbeat | MsgHeartbeatResponse | MsgTimeoutNow) {
+            return self.cx.drop_message("its type has a message of its own");
         }
         // raft-rs cannot undo an append. The leader resends it until the log has room.
-        let lacks_room =
-            !message.entries.is_empty() && self.cx.outbox.space().admission != Admission::Admitted;
-        let is_unfit = message.get_msg_type() == MessageType::MsgTimeoutNow
-            && !self.health_handler().accept_offer(&message);
-        let is_outranked = !self.health_handler().admit_pre_vote(&message);
-        let is_withheld = is_redundant || lacks_room || is_unfit || is_outranked;
-        if let Some(consensus) = self.phase.consensus_mut().filter(|_| !is_withheld) {
-            consensus.step(message);
+        let has_room =
+            message.entries.is_empty() || self.cx.outbox.space().admission == Admission::Admitted;
+        if self.receive(from, &message)
+            && has_room
+            && self.health_handler().admit_pre_vote(&message)
+        {
+            self.step_consensus(message);
+        }
+    }
+
+    fn on_heartbeat(&mut self, from: RaftId, heartbeat: Message, report: LeaderReport) {
+        if !self.receive(from, &heartbeat) {
+            return;
+        }
+        if self.phase.consensus().is_some_and(|raft| heartbeat.term >= raft.term()) {
+            let (is_asleep, released_index) = (report.is_asleep, report.released_index);
+            self.members.peers_mut().on_heartbeat(&self.cx.clock, heartbeat.term, report);
+            self.health.rest_mut().on_heartbeat(is_asleep);
+            self.with_snapshots(|snapshots| snapshots.drop_released_log(released_index));
+        }
+        self.step_consensus(heartbeat);
+    }
+
+    /// `is_answer` is false for a prompt, which does not show that its sender hears this replica.
+    fn on_report(
+        &mut self,
+        from: RaftId,
+        response: Message,
+        report: MemberReport,
+        is_answer: bool,
+    ) {
+        if !self.receive(from, &response) {
+            return;
+        }
+        let Some(consensus) = self.phase.consensus_mut() else { return };
+        let (peers, clock) = (self.members.peers_mut(), &self.cx.clock);
+        let is_redundant = peers.is_redundant(clock, consensus, &response);
+        peers.on_report(from, response.term, report);
+        if is_answer {
+            peers.on_answer(clock, from);
+        }
+        if !is_redundant || is_on(Bug::HeedEveryAnswer) {
+            consensus.step(response);
         }
     }
 

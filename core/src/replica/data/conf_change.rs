@@ -11,9 +11,7 @@ use super::membership::{ConfiguredRole, MachineVersion, Member, Membership, MEMB
 use crate::deliberate::{is_on, Bug};
 use crate::types::change::{Change, ChangeKind};
 use crate::types::error::{Code, Error, Result};
-use crate::types::ids::{
-    Index, NodeId, RaftId, Uuid, ADDRESS_BYTES_MAX, FEATURE_LEVEL_SKIPS_AND_VERSIONS,
-};
+use crate::types::ids::{Index, NodeId, RaftId, Uuid, ADDRESS_BYTES_MAX};
 use crate::types::message::PeerIdentity;
 
 /// The raft-rs transition type in which a separate entry leaves the joint configuration.
@@ -103,6 +101,11 @@ impl ConfChange {
         })
     }
 
+    /// The entry after which the group may use a higher feature level.
+    pub fn raise_level(current: &Membership, feature_level: u32) -> ConfChange {
+        ConfChange::with_same_members(current, |next| next.feature_level = feature_level)
+    }
+
     /// The entry that makes all members skip the entry at `index`.
     pub fn skip(current: &Membership, index: Index) -> ConfChange {
         ConfChange::with_same_members(current, |next| next.skipped.push(index))
@@ -126,11 +129,9 @@ impl ConfChange {
     }
 
     /// An entry that keeps the members still goes through a joint configuration, with identical
-    /// halves. It raises the feature level, so that an older build stops at it instead of ignoring
-    /// it.
+    /// halves.
     fn with_same_members(current: &Membership, edit: impl FnOnce(&mut Membership)) -> ConfChange {
         let mut next = joint(current);
-        next.feature_level = next.feature_level.max(FEATURE_LEVEL_SKIPS_AND_VERSIONS);
         edit(&mut next);
         ConfChange::enter(current, &next)
     }

@@ -35,43 +35,35 @@ struct MetaRecord {
     last_user_index: Option<u64>,
     #[prost(bytes = "bytes", repeated, tag = "8")]
     former_formations: Vec<Bytes>,
-    /// With `skipped_index`, a distrusted range as earlier builds wrote it.
     #[prost(uint64, tag = "9")]
-    state_since: u64,
-    #[prost(uint64, tag = "10")]
     failed_through: u64,
-    #[prost(uint64, tag = "11")]
-    skipped_index: u64,
-    #[prost(uint64, tag = "12")]
+    #[prost(uint64, tag = "10")]
     repaired_index: u64,
-    #[prost(message, repeated, tag = "13")]
+    #[prost(message, repeated, tag = "11")]
     forgotten: Vec<ForgottenMember>,
-    #[prost(string, tag = "14")]
+    #[prost(string, tag = "12")]
     stop_reason: String,
-    #[prost(bool, tag = "15")]
+    #[prost(bool, tag = "13")]
     is_contested: bool,
-    #[prost(bool, tag = "16")]
+    #[prost(bool, tag = "14")]
     expects_empty_machine: bool,
-    #[prost(uint64, tag = "17")]
+    #[prost(uint64, tag = "15")]
     released_index: u64,
-    #[prost(message, repeated, tag = "18")]
+    #[prost(message, repeated, tag = "16")]
     log_marks: Vec<LogMark>,
-    #[prost(uint64, tag = "19")]
+    #[prost(uint64, tag = "17")]
     snapshot_unix_seconds: u64,
-    #[prost(bool, tag = "20")]
+    #[prost(bool, tag = "18")]
     has_long_pauses: bool,
-    /// The end of a distrusted range from 0, as earlier builds wrote it.
-    #[prost(uint64, tag = "21")]
-    state_index_min: u64,
-    #[prost(message, repeated, tag = "22")]
+    #[prost(message, repeated, tag = "19")]
     distrusted: Vec<IndexRange>,
-    #[prost(bool, tag = "23")]
+    #[prost(bool, tag = "20")]
     allows_last_resort: bool,
-    #[prost(uint64, tag = "24")]
+    #[prost(uint64, tag = "21")]
     generation: u64,
-    #[prost(bool, tag = "25")]
+    #[prost(bool, tag = "22")]
     was_removed: bool,
-    #[prost(message, optional, tag = "26")]
+    #[prost(message, optional, tag = "23")]
     undeleted_state: Option<UndeletedState>,
 }
 
@@ -264,9 +256,6 @@ impl Meta {
         if record.raft_id == 0 && !is_tombstone || !record.log_marks.is_sorted_by(ascends) {
             return Err(damaged());
         }
-        let mut distrusted = record.distrusted;
-        distrusted.push(IndexRange { start: record.skipped_index, end: record.state_since });
-        distrusted.push(IndexRange { start: 0, end: record.state_index_min });
         Ok(Meta {
             raft_id: RaftId::new(record.raft_id),
             incarnation: uuid(&record.incarnation)?,
@@ -279,9 +268,9 @@ impl Meta {
             members: or_nil(&record.members)?,
             last_user_index: record.last_user_index,
             former_formations: former,
-            distrusted: DistrustedStates::from_parts(distrusted, record.allows_last_resort),
+            distrusted: DistrustedStates::from_parts(record.distrusted, record.allows_last_resort),
             failed_through: record.failed_through,
-            repaired_index: record.repaired_index.max(record.state_since),
+            repaired_index: record.repaired_index,
             forgotten,
             undeleted_state: record.undeleted_state,
             stop_reason: record.stop_reason,

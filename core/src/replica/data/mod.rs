@@ -11,6 +11,5 @@ pub mod membership;
 pub mod memory;
 pub mod meta;
 pub mod options;
-pub mod report;
 pub mod sleep;
 pub mod snapshot;

@@ -7,13 +7,13 @@ use crate::replica::calls::Calls;
 use crate::replica::context::Context;
 use crate::replica::data::clock::Tick;
 use crate::replica::data::membership::{ConfiguredRole, Member};
-use crate::replica::data::report::{LeaderReport, MemberReport, MemberSet, SnapshotOutlook};
 use crate::replica::machine::{released_log, Machine};
 use crate::replica::members::removal::Removal;
 use crate::replica::members::{Changes, Members, Phase, Reports, Roster};
 use crate::replica::snapshots::Snapshots;
 use crate::types::error::{Code, Error, Outcome, Result};
-use crate::types::ids::{Index, RaftId, Term};
+use crate::types::ids::{Index, RaftId};
+use crate::types::report::{LeaderReport, MemberReport, SnapshotOutlook};
 
 /// An unhealthy replica campaigns only after this many election timeouts without a leader. No other
 /// member has won by then, and this one may have the only complete log.
@@ -185,7 +185,6 @@ impl<'a, C> Diagnosis<'a, C> {
         let (options, outbox) = (&self.cx.options, &self.cx.outbox);
         let is_cut_off =
             |voter: &&Member| self.members.peers().dial_failure(voter.node_id).is_some();
-        // Raft ids may share a bit, so a learner that is down must not be in the set.
         let unreachable = self.members.membership().voters().filter(is_cut_off);
         MemberReport {
             applied_index: self.machine.applied(),
@@ -195,28 +194,22 @@ impl<'a, C> Diagnosis<'a, C> {
             failed_index: self.failed_entry().unwrap_or(0),
             impairment: self.impairment(),
             is_unavailable: self.health.handover.is_stopping() || self.disk_hangs_since().is_some(),
-            unreachable: MemberSet::of(unreachable.map(|voter| voter.raft_id())),
+            unreachable: unreachable.map(Member::raft_id).collect(),
             configured_index: if self.members.is_durable(outbox) {
                 self.machine.applying()
             } else {
                 0
             },
-            machine_version: Some(options.group.machine_version),
+            machine_version: options.group.machine_version,
             is_idle: false,
-            outlook: SnapshotOutlook {
-                is_lost: self.lacks_snapshot(),
-                ..SnapshotOutlook::default()
-            },
+            has_lost_snapshot: self.lacks_snapshot(),
+            outlook: SnapshotOutlook::default(),
         }
     }
 
-    /// What this replica tells the leader of `term` in a heartbeat response.
-    pub fn report_to_leader(&self, term: Term) -> MemberReport {
-        let of_leader =
-            self.members.peers().leader_report_in(term).map_or(0, |it| it.feature_level);
-        let report =
-            MemberReport { outlook: self.outlook(), is_idle: self.is_idle(), ..self.own_report() };
-        report.at_level(of_leader.min(report.feature_level))
+    /// What this replica tells its leader in a heartbeat response.
+    pub fn report_to_leader(&self) -> MemberReport {
+        MemberReport { outlook: self.outlook(), is_idle: self.is_idle(), ..self.own_report() }
     }
 
     /// What this leader tells a member in its heartbeats.
@@ -227,7 +220,6 @@ impl<'a, C> Diagnosis<'a, C> {
         let is_confirmed = reports.is_membership_confirmed(self.phase.removal());
         let has_led_for_long = self.lasting(reports.peers().leads_since()).is_some();
         LeaderReport {
-            feature_level: self.cx.options.feature_level,
             commit_index: reports.known_commit_index(),
             failures_tolerated: quorum.failures_tolerated(),
             can_stop: is_confirmed && quorum.survives_without(&reports, member),

@@ -25,8 +25,6 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use raft::eraftpb::Message;
-
 use super::diagnosis::Diagnosis;
 use super::links;
 use super::turns::{Successor, Turns};
@@ -34,11 +32,11 @@ use super::HealthHandler;
 use crate::deliberate::{is_on, Bug};
 use crate::replica::data::clock::{Clock, Tick};
 use crate::replica::data::membership::{ConfiguredRole, Member};
-use crate::replica::data::report::Impairment;
 use crate::replica::members::Roster;
 use crate::types::error::{Code, Error, Outcome, Result};
 use crate::types::ids::{Index, NodeId, RaftId, Term};
 use crate::types::message::Completion;
+use crate::types::report::Impairment;
 
 /// The longest pause between two offers to a member, in election timeouts: for a leader that cannot
 /// serve, and for one that can.
@@ -416,10 +414,10 @@ impl<C> Diagnosis<'_, C> {
             && self.snapshots.preparation().is_patient(&self.cx.clock, stuck_since)
     }
 
-    /// Tells the successor whether a caller has chosen it, in a field that an offer does not use.
-    pub fn mark_offer(&self, offer: &mut Message) {
-        let to = self.members.node_of(RaftId::new(offer.to));
-        offer.reject = self.health.handover.requested.as_ref().is_some_and(|it| Some(it.to) == to);
+    /// Whether a caller has asked for this successor.
+    pub fn is_requested(&self, successor: RaftId) -> bool {
+        let to = self.members.node_of(successor);
+        self.health.handover.requested.as_ref().is_some_and(|it| Some(it.to) == to)
     }
 }
 
@@ -511,9 +509,9 @@ impl<C> HealthHandler<'_, C> {
 
     /// The leader offers its place. Returns whether this replica takes it now. After a
     /// short pause for a snapshot it does so later: the leader accepts no proposals meanwhile.
-    pub fn accept_offer(&mut self, offer: &Message) -> bool {
-        let (term, may_campaign) = (offer.term, self.diagnosis().may_campaign());
-        if offer.reject && may_campaign {
+    pub fn accept_offer(&mut self, term: Term, is_requested: bool) -> bool {
+        let may_campaign = self.diagnosis().may_campaign();
+        if is_requested && may_campaign {
             self.health.handover.chosen_in = Some(term + 1);
         }
         if may_campaign && self.diagnosis().is_paused() && !is_on(Bug::LeadWhileSaving) {

@@ -6,7 +6,6 @@
 
 use super::quorum::Quorum;
 use crate::replica::data::membership::Member;
-use crate::replica::data::report::MemberSet;
 use crate::replica::members::Roster;
 use crate::types::ids::RaftId;
 
@@ -20,19 +19,7 @@ impl Quorum<'_> {
 
     fn cannot_dial(&self, from: RaftId, to: RaftId) -> bool {
         let peer = self.roster.peers().get(from).filter(|_| to != self.roster.own_id && to != from);
-        peer.is_some_and(|peer| peer.reported.unreachable.contains(to)) && !self.is_mistaken(to)
-    }
-
-    /// Whether a voter shares its bit of a [`MemberSet`] with one that is down, and which the
-    /// reports therefore mean.
-    fn is_mistaken(&self, voter: RaftId) -> bool {
-        let is_down = |other: &&Member| {
-            let id = other.raft_id();
-            let is_refused = self.roster.peers().dial_failure(other.node_id).is_some();
-            id != voter && id != self.roster.own_id && (is_refused || !self.roster.answers(id))
-        };
-        let down = self.roster.membership().voters().filter(is_down);
-        MemberSet::of(down.map(Member::raft_id)).contains(voter)
+        peer.is_some_and(|peer| peer.reported.unreachable.contains(&to))
     }
 
     fn has_dial_reports(&self) -> bool {
@@ -46,12 +33,12 @@ impl Quorum<'_> {
     }
 
     /// The working voters with which a voter has no link.
-    pub fn unlinked_from(&self, voter: RaftId) -> MemberSet {
+    pub fn unlinked_from(&self, voter: RaftId) -> Vec<RaftId> {
         if !self.has_dial_reports() || !self.roster.membership().is_voter(voter) {
-            return MemberSet::default();
+            return Vec::new();
         }
         let others = self.working_followers().map(|other| other.raft_id());
-        MemberSet::of(others.filter(|other| !self.are_linked(voter, *other)))
+        others.filter(|other| !self.are_linked(voter, *other)).collect()
     }
 
     /// How many of `spare` failures, one of them the leader's, still leave an electable voter.
@@ -119,7 +106,7 @@ pub fn are_missing(roster: &Roster<'_>) -> bool {
 
 /// `actual` is the address that this node advertises.
 pub fn describe_missing(roster: &Roster<'_>, actual: &str) -> String {
-    let unlinked = roster.leader_report().map(|report| report.unlinked).unwrap_or_default();
+    let unlinked = roster.leader_report().map_or(&[][..], |report| &report.unlinked);
     let listed = roster.own_member().map_or("", |own| &own.address);
     let describe = |Member { node_id, address, .. }: &Member| {
         let Some(why) = roster.peers().dial_failure(*node_id) else {
@@ -127,7 +114,7 @@ pub fn describe_missing(roster: &Roster<'_>, actual: &str) -> String {
         };
         format!("this node cannot connect to node {node_id} at {address} ({why})")
     };
-    let voters = roster.membership().voters().filter(|voter| unlinked.contains(voter.raft_id()));
+    let voters = roster.membership().voters().filter(|voter| unlinked.contains(&voter.raft_id()));
     let mut causes: Vec<String> = voters.map(describe).collect();
     if !actual.is_empty() && actual != listed {
         causes.push(format!("this node is at {actual}, but listed at {listed}"));

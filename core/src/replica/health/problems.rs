@@ -8,11 +8,11 @@ use crate::replica::calls::{overload, WAIT_SAMPLES};
 use crate::replica::data::clock::Tick;
 use crate::replica::data::membership::{ConfiguredRole, Member};
 use crate::replica::data::memory::OversizedEntry;
-use crate::replica::data::report::{Impairment, PauseLength};
 use crate::replica::data::snapshot::FORMATION_INDEX;
 use crate::replica::members::{Phase, Roster};
 use crate::types::error::{Code, Error};
 use crate::types::ids::NodeId;
+use crate::types::report::{Impairment, PauseLength};
 
 /// One thing that keeps a replica from serving.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,9 +1,9 @@
 //! How many voters help a leader to commit, and how many of them the group can lose.
 
 use crate::replica::data::membership::{ConfiguredRole, Member};
-use crate::replica::data::report::Impairment;
 use crate::replica::members::{Reports, Roster};
 use crate::types::ids::RaftId;
+use crate::types::report::Impairment;
 
 pub struct Quorum<'a> {
     pub roster: Roster<'a>,

@@ -9,17 +9,16 @@
 //!
 //! To Raft, a sleeping replica is one whose clock is slow. So only liveness depends on any of this.
 
-use raft::eraftpb::{Message, MessageType};
-
 use super::diagnosis::Diagnosis;
 use super::HealthHandler;
 use crate::deliberate::{is_on, Bug};
 use crate::replica::data::clock::{mix, Tick};
 use crate::replica::data::membership::{ConfiguredRole, Member};
-use crate::replica::data::report::{MemberReport, SnapshotOutlook};
 use crate::replica::data::sleep::{Liveness, NodeState, Sleep};
 use crate::replica::members::{needs_introduction, Reports, Roster};
 use crate::types::ids::{Index, NodeId, RaftId, Term};
+use crate::types::message::PeerMessage;
+use crate::types::report::{MemberReport, SnapshotOutlook};
 
 /// A leader sleeps when its log has not grown for this many heartbeats. Sleeping and waking cost
 /// about one heartbeat each.
@@ -86,6 +85,10 @@ impl<C> Diagnosis<'_, C> {
             roster.leader_report().is_some_and(|report| report.unlinked.is_empty())
                 && roster.peers().has_heartbeat_after_loss()
         };
+        let may_raise_level = || {
+            roster.common_feature_level(self.cx.options.feature_level)
+                > roster.membership().feature_level
+        };
         self.machine.applied() == consensus.last_index()
             && self.calls.is_idle()
             && consensus.is_idle(outbox)
@@ -101,21 +104,26 @@ impl<C> Diagnosis<'_, C> {
             && !self.cx.meta.is_contested
             && (roster.leads() || is_informed())
             && !needs_introduction(self.cx, &roster)
+            && !(roster.leads() && may_raise_level())
             && self.impairment().is_none()
             && !self.condition_key().has_problems()
     }
 
     /// Whether a message only answers this sleeping leader's last heartbeats, and has no news.
-    pub fn is_echo(&self, message: &Message) -> bool {
-        let Some(roster) = self.roster().filter(|_| self.health.rest.is_announced()) else {
+    pub fn is_echo(&self, from: RaftId, message: &PeerMessage) -> bool {
+        let (Some(roster), PeerMessage::HeartbeatResponse { term, read_context, report }) =
+            (self.roster(), message)
+        else {
             return false;
         };
-        let timeless = |report| MemberReport { outlook: SnapshotOutlook::default(), ..report };
-        let known = roster.report_of_peer(RaftId::new(message.from));
-        message.get_msg_type() == MessageType::MsgHeartbeatResponse
-            && message.term == roster.consensus.term()
-            && message.context.is_empty()
-            && known.map(timeless) == Some(timeless(MemberReport::read(message)))
+        let timeless = |report: &MemberReport| MemberReport {
+            outlook: SnapshotOutlook::default(),
+            ..report.clone()
+        };
+        self.health.rest.is_announced()
+            && *term == roster.consensus.term()
+            && read_context.is_empty()
+            && roster.report_of_peer(from).map(timeless) == Some(timeless(report))
     }
 
     /// The nodes of the members that sleep with this leader, unless one of them keeps it awake.

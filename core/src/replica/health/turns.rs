@@ -17,10 +17,10 @@ use super::diagnosis::Diagnosis;
 use super::HealthHandler;
 use crate::deliberate::{is_on, Bug};
 use crate::replica::data::clock::Tick;
-use crate::replica::data::report::{Impairment, MemberReport, PauseLength, SnapshotOutlook};
 use crate::replica::members::Roster;
 use crate::replica::snapshots::Need;
-use crate::types::ids::{Index, RaftId, FEATURE_LEVEL_SNAPSHOT_TURNS};
+use crate::types::ids::{Index, RaftId};
+use crate::types::report::{Impairment, MemberReport, PauseLength, SnapshotOutlook};
 
 /// How long a replica waits for a leader, or a leader for a good successor, in election timeouts.
 const PATIENCE_ELECTIONS: u64 = 10;
@@ -65,10 +65,8 @@ pub struct Successor {
 }
 
 impl Successor {
-    /// A member with an older libraft does not say when it will pause.
     pub fn accepts(&self, report: &MemberReport) -> bool {
-        takes_turns(report)
-            && !report.outlook.wants_turn
+        !report.outlook.wants_turn
             && report.outlook.due_percent <= self.due_percent_max
             && report.applied_index >= self.applied_min
     }
@@ -93,10 +91,6 @@ impl Turns {
     }
 }
 
-fn takes_turns(report: &MemberReport) -> bool {
-    report.feature_level >= FEATURE_LEVEL_SNAPSHOT_TURNS
-}
-
 fn is_saving(report: &MemberReport) -> bool {
     report.impairment == Some(Impairment::Saving)
 }
@@ -104,7 +98,7 @@ fn is_saving(report: &MemberReport) -> bool {
 /// The other voters that answer, each with its report if it has sent one to this leader.
 fn other_voters<'a>(
     roster: &'a Roster<'_>,
-) -> impl Iterator<Item = (RaftId, Option<MemberReport>)> + 'a {
+) -> impl Iterator<Item = (RaftId, Option<&'a MemberReport>)> + 'a {
     let voters = roster.membership().voters().map(|voter| voter.raft_id());
     voters
         .filter(|id| {
@@ -136,7 +130,7 @@ impl<C> HealthHandler<'_, C> {
         let roster = Roster::new(self.cx, consensus, self.members);
         let reports = || other_voters(&roster).filter_map(|(id, report)| Some((id, report?)));
         let is_busy = |report: &MemberReport| report.outlook.wants_turn || is_saving(report);
-        turns.holders.retain(|holder, _| reports().any(|(id, it)| id == *holder && is_busy(&it)));
+        turns.holders.retain(|holder, _| reports().any(|(id, it)| id == *holder && is_busy(it)));
         // A member also saves without a turn: on request, or when its log is at its limit.
         for (id, _) in reports().filter(|(_, report)| is_saving(report)) {
             turns.holders.entry(id).or_insert(clock.now());
@@ -147,7 +141,7 @@ impl<C> HealthHandler<'_, C> {
         // A new leader must first learn which members are saving.
         let has_reports = other_voters(&roster).all(|(_, report)| report.is_some());
         if held < turns_max && has_reports {
-            let is_next = |(id, report): &(RaftId, MemberReport)| {
+            let is_next = |(id, report): &(RaftId, &MemberReport)| {
                 report.outlook.wants_turn
                     && !turns.has_turn(*id)
                     && consensus.transferee() != Some(*id)
@@ -182,7 +176,6 @@ impl<C> Diagnosis<'_, C> {
             wants_turn: self.health.turns.is_waiting(),
             pause: self.snapshots.pause_length(self.cx),
             due_percent: self.snapshots.due_percent(self.cx, self.machine.submitted()),
-            is_lost: self.lacks_snapshot(),
         }
     }
 
@@ -204,8 +197,7 @@ impl<C> Diagnosis<'_, C> {
         let is_coordinated = pause != PauseLength::Short
             && waiting.need != Need::Immediate
             && roster.membership().is_voter(roster.own_id)
-            && !consensus.has_single_voter()
-            && self.cx.options.feature_level >= FEATURE_LEVEL_SNAPSHOT_TURNS;
+            && !consensus.has_single_voter();
         match is_coordinated {
             false => Plan::Save,
             true if roster.leads() => self.plan_of_leader(&roster, waiting, pause),
@@ -223,7 +215,6 @@ impl<C> Diagnosis<'_, C> {
             return is_settled || pause == PauseLength::Unknown || clock.has_lasted(waiting.since);
         }
         match roster.leader_report() {
-            Some(report) if report.feature_level < FEATURE_LEVEL_SNAPSHOT_TURNS => true,
             Some(report) => report.has_turn && is_settled || report.is_unheard,
             None => clock.since(self.health.symptoms.led_at) >= clock.elections(PATIENCE_ELECTIONS),
         }
@@ -261,10 +252,10 @@ impl<C> Diagnosis<'_, C> {
             return plan;
         }
         let good = Successor { applied_min: waiting.index, due_percent_max: RECENT_PERCENT_MAX };
-        let may_become_good = |report: MemberReport| {
+        let may_become_good = |report: &MemberReport| {
             use Impairment::{Lags, MachineStuck, Saving};
             let is_passing = |impairment| matches!(impairment, Saving | MachineStuck | Lags);
-            takes_turns(&report) && report.impairment.map_or(!good.accepts(&report), is_passing)
+            report.impairment.map_or(!good.accepts(report), is_passing)
         };
         let waits = is_within(waiting.since.max(turns.held_at), PATIENCE_ELECTIONS)
             && is_within(waiting.since, SAVING_ELECTIONS_MAX)

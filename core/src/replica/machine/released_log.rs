@@ -12,9 +12,9 @@
 use crate::log::RecoveredGroup;
 use crate::replica::data::membership::Member;
 use crate::replica::data::meta::Meta;
-use crate::replica::data::report::Impairment;
 use crate::replica::members::Reports;
 use crate::types::ids::{Index, RaftId};
+use crate::types::report::Impairment;
 
 /// Whether the log begins where it was dropped without a snapshot, so that this node never had one
 /// that fits.

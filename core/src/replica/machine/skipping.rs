@@ -16,10 +16,10 @@ use crate::replica::context::Context;
 use crate::replica::data::distrust::Distrust;
 use crate::replica::data::membership::{Member, Membership};
 use crate::replica::data::meta::Meta;
-use crate::replica::data::report::Impairment;
 use crate::replica::members::Reports;
 use crate::types::error::{Code, Error, Result};
-use crate::types::ids::{Index, RaftId, FEATURE_LEVEL_SKIPS_AND_VERSIONS};
+use crate::types::ids::{Index, RaftId};
+use crate::types::report::Impairment;
 
 /// Limit on the entries that a group skips. Each indicates a bug in the program, and every
 /// configuration entry lists them all.
@@ -54,17 +54,8 @@ pub fn check_skippable(meta: &Meta, reports: &Reports<'_>, index: Index) -> Resu
     if membership.skipped.len() >= SKIPPED_MAX {
         return refuse(format!("the group already skips {SKIPPED_MAX} entries"));
     }
-    // An emergency does not wait for members that are down. One that is too old stops at the entry.
+    // An emergency does not wait for members that are down.
     let answering = || membership.members.iter().filter(|member| reports.answers(member.raft_id()));
-    let is_too_old = |member: &&Member| {
-        let level = reports.last_report_of(member.raft_id()).feature_level;
-        (1..FEATURE_LEVEL_SKIPS_AND_VERSIONS).contains(&level)
-    };
-    if let Some(Member { node_id, .. }) = answering().find(is_too_old) {
-        return refuse(format!(
-            "the libraft of node {node_id} is too old to skip an entry: upgrade it"
-        ));
-    }
     // Such a member can build the state without the entry. Without one, all would wait for a state.
     let has_failed_at_it = |member: &Member| {
         reports.report_of(member.raft_id()).is_some_and(|report| report.failed_index == index)
@@ -126,7 +117,7 @@ fn counts_as_applied(reports: &Reports<'_>, member: RaftId, index: Index) -> boo
     let last =
         peers.get(member).filter(|peer| leads_since.is_some() && peer.answered_at >= leads_since);
     let report =
-        reports.report_of(member).or(last.map(|peer| peer.reported)).unwrap_or(reports.own);
+        reports.report_of(member).or(last.map(|peer| &peer.reported)).unwrap_or(&reports.own);
     report.applied_index >= index && !report.impairment.is_some_and(Impairment::lacks_state)
 }
 

@@ -15,11 +15,11 @@ use crate::replica::data::clock::Tick;
 use crate::replica::data::conf_change::{name_members, plan, ConfChange, Plan};
 use crate::replica::data::event::Position;
 use crate::replica::data::membership::{ConfiguredRole, Member, Membership};
-use crate::replica::data::report::MemberReport;
 use crate::types::change::{Change, ChangeKind};
 use crate::types::error::{Code, Error, Outcome, Result};
 use crate::types::ids::{Index, NodeId, RaftId, Term};
 use crate::types::message::{Completion, PeerIdentity};
+use crate::types::report::MemberReport;
 
 /// The timeout of an automatic change, in election timeouts.
 const CHANGE_ELECTIONS: u64 = 10;
@@ -407,7 +407,7 @@ pub struct ChangeHandler<'a, C> {
 
 impl<C> ChangeHandler<'_, C> {
     pub fn reports(&self) -> Reports<'_> {
-        Roster::new(self.cx, self.consensus, self.members).with_own_report(self.own_report)
+        Roster::new(self.cx, self.consensus, self.members).with_own_report(self.own_report.clone())
     }
 
     /// Begins a change that this leader was asked for. One without steps completes when a majority
@@ -574,7 +574,7 @@ impl<C> ChangeHandler<'_, C> {
     /// Fails the changes that have timed out. Called at every tick.
     pub fn expire(&mut self, snapshots: &SnapshotActivity) {
         let roster = Roster::new(self.cx, self.consensus, self.members);
-        let reports = roster.with_own_report(self.own_report);
+        let reports = roster.with_own_report(self.own_report.clone());
         for position in (0..self.changes.count()).rev() {
             let change = &mut self.changes.pending[position];
             let waits = change.stage == Stage::Waiting;

@@ -22,9 +22,7 @@ use crate::replica::data::meta::{formation_id, have_same_members, members_digest
 use crate::replica::outbox::{Outbox, Ticket};
 use crate::types::charter::generation_of;
 use crate::types::error::{Code, Error, Result};
-use crate::types::ids::{
-    NodeId, RaftId, Uuid, FEATURE_LEVEL_MIN, FEATURE_LEVEL_SKIPS_AND_VERSIONS,
-};
+use crate::types::ids::{NodeId, RaftId, Uuid, FEATURE_LEVEL_MIN};
 use crate::types::message::{Envelope, PeerIdentity, PeerMessage};
 
 const WAITS: &str = "this node was not started as an initial member: it waits to be added";
@@ -348,8 +346,6 @@ pub(super) fn first_membership<'a>(
     // The leader learns later, from heartbeat responses, whether the members support more.
     membership.feature_level = FEATURE_LEVEL_MIN;
     if version != 0 {
-        // All members support the level, since each has sent a version, or runs a catalog.
-        membership.feature_level = FEATURE_LEVEL_SKIPS_AND_VERSIONS;
         membership.machine_versions.push(MachineVersion { since: 0, version });
     }
     membership

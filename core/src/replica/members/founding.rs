@@ -15,7 +15,7 @@ use crate::replica::context::Context;
 use crate::replica::data::meta::{chartered_formation_id, Meta};
 use crate::types::charter::{admits, generation_of, Charter};
 use crate::types::error::{Code, Error, Result};
-use crate::types::ids::{Uuid, FEATURE_LEVEL_SKIPS_AND_VERSIONS};
+use crate::types::ids::Uuid;
 
 /// Checks the meta from the log against the charter. Returns whether it is only the tombstone of an
 /// earlier group, which the charter supersedes.
@@ -53,9 +53,7 @@ pub fn start<C>(cx: &mut Context<C>, charter: &Charter) -> Result<Unformed> {
     });
     let Some(own) = own else { return Ok(Unformed::Waiting) };
     let founders = charter.founders.iter().map(|it| (it.identity(), &it.address[..]));
-    let mut membership = first_membership(founders, charter.machine_version);
-    // Every catalog supports it. Introductions would otherwise wait for a founder that is down.
-    membership.feature_level = FEATURE_LEVEL_SKIPS_AND_VERSIONS;
+    let membership = first_membership(founders, charter.machine_version);
     membership.check_machine_version(cx.options.group.machine_version)?;
     cx.meta.raft_id = initial_raft_id(own);
     cx.meta.formation = chartered_formation_id(cx.group_id(), charter);

@@ -8,14 +8,11 @@ use raft::eraftpb::{Message, MessageType};
 use crate::replica::consensus::Consensus;
 use crate::replica::data::clock::{Clock, Tick};
 use crate::replica::data::event::DialFailures;
-use crate::replica::data::report::{LeaderReport, MemberReport};
 use crate::types::ids::{Index, NodeId, RaftId, Term};
-
-/// The context of a heartbeat response that answers no heartbeat. No read has it.
-pub(super) const UNPROMPTED: &[u8] = b"?";
+use crate::types::report::{LeaderReport, MemberReport};
 
 /// What is known of another member.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Debug, Default)]
 pub struct Peer {
     /// When its last message arrived.
     pub heard_at: Tick,
@@ -34,7 +31,7 @@ pub struct Peer {
 }
 
 /// The last heartbeat of a leader.
-#[derive(Clone, Copy, Debug)]
+#[derive(Debug)]
 struct Heartbeat {
     term: Term,
     heard_at: Tick,
@@ -123,7 +120,7 @@ impl Peers {
     /// a member that has just stopped.
     pub fn has_heartbeat_after_loss(&self) -> bool {
         let is_after = |at| self.connection_lost_at.is_none_or(|lost_at| at > lost_at + 1);
-        self.heartbeat.is_some_and(|last| is_after(last.heard_at))
+        self.heartbeat.as_ref().is_some_and(|last| is_after(last.heard_at))
     }
 
     /// When an append or a heartbeat of a leader last arrived, or this replica led.
@@ -171,21 +168,13 @@ impl Peers {
     /// waits for it. raft-rs answers each response of a lagging member with all the entries that it
     /// lacks, and after a pause a member answers thousands of heartbeats at once.
     pub fn is_redundant(&self, clock: &Clock, consensus: &Consensus, message: &Message) -> bool {
-        message.get_msg_type() == MessageType::MsgHeartbeatResponse
-            && self
-                .get(RaftId::new(message.from))
-                .is_some_and(|peer| peer.answered_at == Some(clock.now()))
+        self.get(RaftId::new(message.from))
+            .is_some_and(|peer| peer.answered_at == Some(clock.now()))
             && !consensus.awaits_read(&message.context)
     }
 
-    /// Records a valid message received in `term`. Returns its report if it is a heartbeat from a
-    /// leader whose term is not stale.
-    pub fn on_message(
-        &mut self,
-        clock: &Clock,
-        term: Term,
-        message: &Message,
-    ) -> Option<LeaderReport> {
+    /// Records a valid message received in `term`.
+    pub fn on_message(&mut self, clock: &Clock, term: Term, message: &Message) {
         let now = clock.now();
         let from = RaftId::new(message.from);
         let position = self.peers.iter().position(|(id, _)| *id == from).unwrap_or_else(|| {
@@ -197,36 +186,34 @@ impl Peers {
         (peer.heard_at, peer.is_disconnected) = (now, false);
         match message.get_msg_type() {
             MessageType::MsgAppendResponse if !message.reject => peer.acknowledged_at = Some(now),
-            MessageType::MsgHeartbeatResponse => {
-                if message.context != UNPROMPTED {
-                    self.report_count += 1;
-                    (peer.answered_at, peer.report_number) = (Some(now), self.report_count);
-                }
-                (peer.reported, peer.reported_in) = (MemberReport::read(message), message.term);
-            }
             MessageType::MsgAppend if message.term >= term => self.follow(clock, message.commit),
-            MessageType::MsgHeartbeat => {
-                let report = LeaderReport::read(message);
-                peer.reported.feature_level = report.feature_level;
-                if message.term >= term {
-                    self.on_heartbeat(
-                        clock,
-                        Heartbeat { term: message.term, heard_at: now, report },
-                    );
-                    return Some(report);
-                }
-            }
             _ => {}
         }
-        None
     }
 
-    fn on_heartbeat(&mut self, clock: &Clock, heartbeat: Heartbeat) {
-        self.heartbeat = Some(heartbeat);
-        if heartbeat.report.unlinked.is_empty() {
-            self.linked_at = Some(heartbeat.heard_at);
+    /// Records what a member has reported in `term`, after [`Peers::on_message`].
+    pub fn on_report(&mut self, from: RaftId, term: Term, report: MemberReport) {
+        if let Some(peer) = self.get_mut(from) {
+            (peer.reported, peer.reported_in) = (report, term);
         }
-        self.follow(clock, heartbeat.report.commit_index);
+    }
+
+    /// That report has answered a heartbeat.
+    pub fn on_answer(&mut self, clock: &Clock, from: RaftId) {
+        self.report_count += 1;
+        let number = self.report_count;
+        if let Some(peer) = self.get_mut(from) {
+            (peer.answered_at, peer.report_number) = (Some(clock.now()), number);
+        }
+    }
+
+    /// Records the report of the leader of `term`, which is not over.
+    pub fn on_heartbeat(&mut self, clock: &Clock, term: Term, report: LeaderReport) {
+        if report.unlinked.is_empty() {
+            self.linked_at = Some(clock.now());
+        }
+        self.follow(clock, report.commit_index);
+        self.heartbeat = Some(Heartbeat { term, heard_at: clock.now(), report });
     }
 
     /// A leader has this commit index. After a start or a partition, the replica must reach it

@@ -14,8 +14,8 @@ use crate::deliberate::{is_on, Bug};
 use crate::replica::data::clock::Tick;
 use crate::replica::data::effect::BATCH_ENTRIES_MAX;
 use crate::replica::data::membership::{Member, Membership};
-use crate::replica::data::report::Impairment;
 use crate::types::ids::{Index, RaftId};
+use crate::types::report::Impairment;
 
 /// How long a new voter may take for each entry of a batch, before it counts as making no progress.
 const APPLY_MS_PER_ENTRY: u64 = 100;

@@ -15,8 +15,6 @@
 
 use std::collections::BTreeSet;
 
-use raft::eraftpb::{Message, MessageType};
-
 use super::phase::Phase;
 use super::roster::{Reports, Roster};
 use super::Members;
@@ -142,15 +140,11 @@ pub fn ask_all<C>(cx: &mut Context<C>, reports: &Reports<'_>) {
     known.filter(|id| *id != reports.own_id).for_each(|to| ask(cx, reports, to));
 }
 
-/// Asks a member whether this replica was removed. The question is a heartbeat response: a member
-/// that knows of the removal refuses it. Its only effect on others is to wake them.
+/// Asks a member whether this replica was removed. One that knows of the removal refuses the
+/// prompt. Its only effect on others is to wake them.
 pub fn ask<C>(cx: &mut Context<C>, reports: &Reports<'_>, to: RaftId) {
-    let (from, term) = (reports.own_id, reports.consensus.term());
-    let mut message = Message { from: from.raw(), to: to.raw(), term, ..Message::default() };
-    message.set_msg_type(MessageType::MsgHeartbeatResponse);
-    message.context = super::peers::UNPROMPTED.into();
-    reports.own.write(&mut message);
-    reports.members.send(cx, to, PeerMessage::Raft(message));
+    let (term, report) = (reports.consensus.term(), Box::new(reports.own.clone()));
+    reports.members.send(cx, to, PeerMessage::Prompt { term, report });
 }
 
 /// Tells the replica `from` that it was removed, unless a power cut could still undo that here.

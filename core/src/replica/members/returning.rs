@@ -18,7 +18,7 @@ use crate::replica::data::clock::Tick;
 use crate::replica::data::conf_change::ConfChange;
 use crate::replica::data::membership::{ConfiguredRole, Member};
 use crate::types::change::Change;
-use crate::types::ids::{RaftId, FEATURE_LEVEL_SKIPS_AND_VERSIONS};
+use crate::types::ids::RaftId;
 use crate::types::message::{PeerIdentity, PeerMessage};
 
 /// Whether the membership lacks this member's text or version, or could use a newer version.
@@ -31,8 +31,7 @@ pub fn needs_introduction<C>(cx: &Context<C>, roster: &Roster<'_>) -> bool {
     let version = membership.machine_version();
     let runs_newer = |id| {
         let report = roster.report_of_peer(id);
-        id == roster.own_id
-            || report.is_some_and(|it| it.machine_version.is_none_or(|v| v > version))
+        id == roster.own_id || report.is_some_and(|it| it.machine_version > version)
     };
     let is_held_back =
         membership.common_machine_version() > version && membership.raft_ids().all(runs_newer);
@@ -177,9 +176,7 @@ impl<C> ChangeHandler<'_, C> {
     pub fn introduce_self(&mut self) {
         let (own, leader) = (self.cx.raft_id(), self.consensus.leader());
         let GroupOptions { member_text, machine_version, .. } = &*self.cx.options.group;
-        let reports = self.reports();
-        let is_understood = reports.understands(leader, FEATURE_LEVEL_SKIPS_AND_VERSIONS);
-        if !needs_introduction(self.cx, &reports) || !is_understood {
+        if !needs_introduction(self.cx, &self.reports()) {
             return;
         }
         let (text, machine_version) = (member_text.clone(), *machine_version);
@@ -189,21 +186,29 @@ impl<C> ChangeHandler<'_, C> {
         self.members.send(self.cx, leader, PeerMessage::Introduction { text, machine_version });
     }
 
+    /// Raises the group's feature level once all members have reported a higher one. Called once
+    /// per election timeout.
+    pub fn raise_feature_level(&mut self) {
+        let membership = self.members.membership();
+        let level = self.reports().common_feature_level(self.cx.options.feature_level);
+        if level > membership.feature_level && self.may_propose() {
+            self.consensus.propose_configuration(&ConfChange::raise_level(membership, level));
+        }
+    }
+
     /// Changes what the membership says about a member, if this replica leads and no other change
     /// is in progress. Otherwise the member asks again.
     pub fn on_introduction(&mut self, from: RaftId, text: &str, machine_version: u64) {
         let (reports, membership) = (self.reports(), self.members.membership());
         // The membership is not enough: a program may have been downgraded since it was introduced.
-        let running =
-            |id| reports.report_of(id).map_or(0, |r| r.machine_version.unwrap_or(u64::MAX));
+        let running = |id| reports.report_of(id).map_or(0, |r| r.machine_version);
         let version_max = membership.raft_ids().map(running).min().unwrap_or(0);
         let rises =
             membership.common_machine_version().min(version_max) > membership.machine_version();
         let differs =
             |known: &Member| known.text != text || known.machine_version != machine_version;
-        let understands = |id| reports.understands(id, FEATURE_LEVEL_SKIPS_AND_VERSIONS);
         let is_due = membership.get(from).is_some_and(differs) || rises;
-        if !is_due || !membership.raft_ids().all(understands) || !self.may_propose() {
+        if !is_due || !self.may_propose() {
             return;
         }
         let index = self.consensus.last_index() + 1;

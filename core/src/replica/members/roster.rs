@@ -10,9 +10,9 @@ use crate::replica::consensus::Consensus;
 use crate::replica::context::Context;
 use crate::replica::data::clock::Clock;
 use crate::replica::data::membership::{Member, Membership};
-use crate::replica::data::report::{Impairment, LeaderReport, MemberReport};
 use crate::types::error::Leader;
 use crate::types::ids::{Index, RaftId};
+use crate::types::report::{Impairment, LeaderReport, MemberReport};
 
 /// Which members answer, how far their logs are, and which one leads.
 #[derive(Clone, Copy)]
@@ -100,10 +100,10 @@ impl<'a> Roster<'a> {
     }
 
     /// What another member has reported to this leader, if that is still valid.
-    pub fn report_of_peer(&self, raft_id: RaftId) -> Option<MemberReport> {
+    pub fn report_of_peer(&self, raft_id: RaftId) -> Option<&'a MemberReport> {
         let peer = self.peers().get(raft_id)?;
         (peer.reported_in == self.consensus.term() && self.answers(raft_id))
-            .then_some(peer.reported)
+            .then_some(&peer.reported)
     }
 
     /// Whether another voter is connected, has caught up, and has reported nothing that keeps it
@@ -111,12 +111,21 @@ impl<'a> Roster<'a> {
     pub fn can_take_over(&self, voter: RaftId) -> bool {
         let is_harmless =
             |impairment: Impairment| impairment.is_mild() || is_on(Bug::OfferLeadershipBlindly);
-        let is_fit = |report: MemberReport| {
+        let is_fit = |report: &MemberReport| {
             !report.refuses_entries && report.impairment.is_none_or(is_harmless)
         };
         self.peers().is_connected(voter)
             && self.report_of_peer(voter).is_none_or(is_fit)
             && self.is_up_to_date(voter)
+    }
+
+    /// The highest feature level that all members support, if they have all reported to this
+    /// leader. `own` is that of this replica.
+    pub fn common_feature_level(&self, own: u32) -> u32 {
+        let others = self.membership().raft_ids().filter(|id| *id != self.own_id);
+        others
+            .map(|id| self.report_of_peer(id).map_or(0, |it| it.feature_level))
+            .fold(own, u32::min)
     }
 
     /// The other member of the same node, if that answers and `member` does not.
@@ -150,7 +159,6 @@ impl<'a> Roster<'a> {
 }
 
 /// A [`Roster`] with what each member reports about itself, this replica included.
-#[derive(Clone, Copy)]
 pub struct Reports<'a> {
     roster: Roster<'a>,
     pub own: MemberReport,
@@ -166,9 +174,9 @@ impl<'a> Deref for Reports<'a> {
 
 impl Reports<'_> {
     /// What a member has reported to this leader, if that is still valid.
-    pub fn report_of(&self, raft_id: RaftId) -> Option<MemberReport> {
+    pub fn report_of(&self, raft_id: RaftId) -> Option<&MemberReport> {
         match raft_id == self.own_id {
-            true => Some(self.own),
+            true => Some(&self.own),
             false => self.report_of_peer(raft_id),
         }
     }
@@ -176,8 +184,10 @@ impl Reports<'_> {
     /// What a member has last reported, however long ago; all zeroes if it never has.
     pub fn last_report_of(&self, raft_id: RaftId) -> MemberReport {
         match raft_id == self.own_id {
-            true => self.own,
-            false => self.peers().get(raft_id).map(|peer| peer.reported).unwrap_or_default(),
+            true => self.own.clone(),
+            false => {
+                self.peers().get(raft_id).map(|peer| peer.reported.clone()).unwrap_or_default()
+            }
         }
     }
 
@@ -190,7 +200,7 @@ impl Reports<'_> {
     pub fn has_lost_snapshot(&self, raft_id: RaftId) -> bool {
         use Impairment::{LostState, SnapshotLost};
         self.report_of(raft_id).is_some_and(|report| {
-            report.outlook.is_lost || matches!(report.impairment, Some(LostState | SnapshotLost))
+            report.has_lost_snapshot || matches!(report.impairment, Some(LostState | SnapshotLost))
         })
     }
 
@@ -200,12 +210,6 @@ impl Reports<'_> {
             !self.has_lost_snapshot(raft_id)
                 && !report.impairment.is_some_and(Impairment::lacks_state)
         })
-    }
-
-    /// Whether a member is known to support a feature level. All do once the group uses it.
-    pub fn understands(&self, member: RaftId, feature_level: u32) -> bool {
-        let reported = self.last_report_of(member).feature_level;
-        self.membership().feature_level.max(reported) >= feature_level
     }
 
     /// Whether a majority of the voters has the configuration entry at `index` in force, durably.

@@ -6,10 +6,10 @@ use super::RETRY_ELECTIONS;
 use crate::replica::consensus::Consensus;
 use crate::replica::context::Context;
 use crate::replica::data::clock::Tick;
-use crate::replica::data::report::Impairment;
 use crate::replica::machine::Machine;
 use crate::replica::members::Roster;
 use crate::types::ids::{Index, RaftId};
+use crate::types::report::Impairment;
 
 /// The limit on the log that a transfer pins when disk space is low, unless snapshots are taken by
 /// size.

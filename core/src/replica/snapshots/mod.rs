@@ -27,11 +27,11 @@ use super::consensus::ReplicaStorage;
 use super::context::Context;
 use super::data::clock::Tick;
 use super::data::event::{SaveQueue, StreamWait, SAVE_WAIT_ELECTIONS_MAX};
-use super::data::report::PauseLength;
 use super::data::snapshot::{SnapshotMeta, SnapshotTaken};
 use super::members::SnapshotActivity;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{Index, RaftId, Term, Uuid};
+use crate::types::report::PauseLength;
 
 /// The pause after a failed snapshot, and the longest one after a failed transfer, in election
 /// timeouts.

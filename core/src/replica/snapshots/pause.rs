@@ -6,7 +6,7 @@
 use crate::machine::MachineKind;
 use crate::replica::context::Context;
 use crate::replica::data::clock::{Clock, Tick};
-use crate::replica::data::report::PauseLength;
+use crate::types::report::PauseLength;
 
 /// Shorter pauses are not worth a turn or a leadership transfer.
 const LONG_PAUSE_MS: u64 = 400;

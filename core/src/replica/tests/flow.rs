@@ -96,7 +96,8 @@ fn a_member_that_was_stopped_answers_all_it_missed_and_is_sent_the_log_about_onc
     }
     // The heartbeats arrive when node 3 resumes. Everything else was dropped, because its queue was
     // full.
-    let heartbeat = |packet: &Packet| matches!(&packet.envelope.body, PeerMessage::Raft(message) if message.get_msg_type() == MessageType::MsgHeartbeat);
+    let heartbeat =
+        |packet: &Packet| packet.envelope.raft_type() == Some(MessageType::MsgHeartbeat);
     missed.retain(heartbeat);
     assert!(missed.len() >= count, "it missed too little to show anything");
     missed.into_iter().for_each(|packet| world.deliver(packet));

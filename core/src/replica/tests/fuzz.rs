@@ -7,6 +7,7 @@ use super::random::Chance;
 use super::world::{options_with, World, GROUP};
 use crate::replica::{Envelope, Event, PeerIdentity, PeerMessage, SnapshotMeta};
 use crate::types::ids::{RaftId, Uuid};
+use crate::types::report::LeaderReport;
 
 const KINDS: [MessageType; 19] = [
     MessageType::MsgHup,
@@ -119,6 +120,21 @@ fn body(chance: &mut Chance, message: Message, last: u64) -> PeerMessage {
             machine_version: sequence,
             answer_wanted: true,
         },
+        7..=9 => {
+            let (commit, read_context) = (message.commit, message.context);
+            let (commit_index, released_index) =
+                (chance.below(2 * last + 1), chance.below(last + 1));
+            let report =
+                Box::new(LeaderReport { commit_index, released_index, ..Default::default() });
+            PeerMessage::Heartbeat { term, commit, read_context, report }
+        }
+        10 => PeerMessage::HeartbeatResponse {
+            term,
+            read_context: message.context,
+            report: Box::default(),
+        },
+        11 => PeerMessage::Prompt { term, report: Box::default() },
+        12 => PeerMessage::Offer { term, is_requested: message.reject },
         _ => PeerMessage::Raft(message),
     }
 }

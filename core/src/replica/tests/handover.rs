@@ -1,7 +1,5 @@
 //! What a leader knows about the health of the members, and its automatic leadership transfers.
 
-use raft::eraftpb::MessageType;
-
 use super::problems::cannot_dial;
 use super::world::{learner, options, options_with, space, Packet, World};
 use crate::log::Admission;
@@ -321,7 +319,7 @@ fn a_leader_whose_machine_has_failed_lets_another_one_lead() {
 }
 
 fn is_offer(packet: &Packet) -> bool {
-    matches!(&packet.envelope.body, PeerMessage::Raft(message) if message.get_msg_type() == MessageType::MsgTimeoutNow)
+    matches!(packet.envelope.body, PeerMessage::Offer { .. })
 }
 
 /// Three members, of which node 3 has the highest priority, and leads.

@@ -644,8 +644,8 @@ fn a_group_uses_what_is_new_once_all_members_understand_it_and_refuses_older_one
         restarted
     };
     let mut world = World::formed(3);
-    with_level(&mut world, 2, 1).unwrap();
-    world.node_mut(3).options.group_mut().member_text = "needs level 2".to_string();
+    // No build has level 2 yet.
+    with_level(&mut world, 1, 2).unwrap();
     with_level(&mut world, 3, 2).unwrap();
     (0..40).for_each(|_| world.settle());
     assert_eq!(level_of(&world, 1), 1, "node 2 does not understand more");

@@ -37,7 +37,22 @@ fn envelope(world: &World, message: Message) -> Envelope {
         from: RaftId::new(message.from),
         to: RaftId::new(message.to),
         to_incarnation: Uuid([2; 16]),
-        body: PeerMessage::Raft(message),
+        body: body_of(message),
+    }
+}
+
+/// The message as a replica would send it, with an empty report.
+fn body_of(message: Message) -> PeerMessage {
+    let (term, commit, read_context) = (message.term, message.commit, message.context.clone());
+    match message.msg_type {
+        MessageType::MsgHeartbeat => {
+            PeerMessage::Heartbeat { term, commit, read_context, report: Box::default() }
+        }
+        MessageType::MsgHeartbeatResponse => {
+            PeerMessage::HeartbeatResponse { term, read_context, report: Box::default() }
+        }
+        MessageType::MsgTimeoutNow => PeerMessage::Offer { term, is_requested: false },
+        _ => PeerMessage::Raft(message),
     }
 }
 
@@ -350,7 +365,7 @@ fn a_node_that_is_no_member_cannot_displace_a_leader_that_is_alive() {
     let mut world = group();
     for to in 1..=3 {
         let heartbeat = Message { to, ..message(MessageType::MsgHeartbeat, 9, 3) };
-        from_stranger(&mut world, to, PeerMessage::Raft(heartbeat));
+        from_stranger(&mut world, to, body_of(heartbeat));
         assert_eq!(world.status(to).term, 2, "node {to} follows it");
     }
     serves(world);

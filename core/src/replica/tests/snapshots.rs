@@ -362,6 +362,7 @@ fn a_power_cut_right_after_the_record_of_a_fetched_state_takes_back_no_committed
     let last = world.status(1).last_index + 2;
     let commits_last = |packet: &Packet| match &packet.envelope.body {
         PeerMessage::Raft(message) => packet.to == 3 && message.commit >= last,
+        PeerMessage::Heartbeat { commit, .. } => packet.to == 3 && *commit >= last,
         _ => false,
     };
     // Node 3 gets both entries of the change, but does not hear that the last one is committed.

@@ -141,6 +141,14 @@ fn entries_text(entries: &[Entry]) -> String {
 fn message_text(envelope: &Envelope) -> String {
     match &envelope.body {
         PeerMessage::Raft(message) => raft_text(message),
+        PeerMessage::Heartbeat { term, commit, .. } => {
+            format!("Heartbeat term {term} commit {commit}")
+        }
+        PeerMessage::HeartbeatResponse { term, report, .. } => {
+            format!("HeartbeatResponse term {term} applied {}", report.applied_index)
+        }
+        PeerMessage::Prompt { term, .. } => format!("Prompt term {term}"),
+        PeerMessage::Offer { term, .. } => format!("Offer term {term}"),
         PeerMessage::Propose { term, proposals, .. } => {
             format!("Propose {} in term {term}", proposals.len())
         }

@@ -2,13 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use raft::eraftpb::MessageType;
-
 use super::handover::leader;
 use super::world::{learner, options_with, space, World};
 use crate::log::Admission;
 use crate::machine::MachineKind;
-use crate::replica::{Event, MachineWork, PeerMessage, ReplicaOptions};
+use crate::replica::{Event, MachineWork, ReplicaOptions};
 use crate::types::ids::NodeId;
 
 /// A snapshot is due after this many entries. The client writes one in each tick.
@@ -365,37 +363,6 @@ fn a_former_leader_forwards_proposals_while_it_saves() {
     assert!(!cluster.world.is_done(call), "its result comes from the local state machine");
     (0..LONG_TICKS).for_each(|_| cluster.tick());
     assert!(cluster.world.has_succeeded(call) && cluster.world.has_succeeded(snapshot));
-}
-
-#[test]
-fn an_older_leader_is_sent_nothing_new_and_is_not_waited_for() {
-    let mut cluster = Cluster::new(3, LONG_TICKS, |options| {
-        options.feature_level = if options.node.node_id == 1 { 2 } else { 3 };
-    });
-    cluster.write(ENTRIES + 2);
-    assert_eq!(cluster.saving.len(), 3);
-    cluster.world.tick(1);
-    let heartbeats = std::mem::take(&mut cluster.world.network);
-    heartbeats.into_iter().for_each(|packet| cluster.world.deliver(packet));
-    assert_eq!(cluster.world.network.len(), 2);
-    for packet in &cluster.world.network {
-        let PeerMessage::Raft(answer) = &packet.envelope.body else { panic!("no Raft message") };
-        assert_eq!(answer.get_msg_type(), MessageType::MsgHeartbeatResponse);
-        assert_eq!((answer.log_term, answer.commit_term), (3, 9), "it applies nothing");
-    }
-}
-
-#[test]
-fn a_leader_does_not_hand_over_to_an_older_member_before_a_snapshot() {
-    let mut cluster = Cluster::new(3, LONG_TICKS, |options| {
-        options.feature_level = if options.node.node_id == 3 { 2 } else { 3 };
-    });
-    for _ in 0..3 * ENTRIES {
-        cluster.write(1);
-        assert_ne!(cluster.leader(), 3);
-    }
-    cluster.assert_kept_serving();
-    assert!(cluster.seen.saves.values().all(|saves| *saves >= 2), "{:?}", cluster.seen);
 }
 
 #[test]

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use raft::eraftpb::MessageType;
 
 use crate::types::ids::{GroupId, NodeId};
-use crate::types::message::{Envelope, PeerIdentity, PeerMessage};
+use crate::types::message::{Envelope, PeerIdentity};
 
 /// Limit on tracked groups. One is enough to fail the health check, and others take the place of
 /// those that start.
@@ -34,9 +34,9 @@ impl MissedGroups {
 
     /// Records a message for a group that is not running.
     pub(super) fn heard(&mut self, peer: PeerIdentity, envelope: &Envelope, now: u64) {
-        let PeerMessage::Raft(message) = &envelope.body else { return };
+        let is_heartbeat = envelope.raft_type() == Some(MessageType::MsgHeartbeat);
         let has_room = self.heard.len() < GROUPS_MAX || self.heard.contains_key(&envelope.group_id);
-        if message.get_msg_type() == MessageType::MsgHeartbeat && has_room && self.is_member(peer) {
+        if is_heartbeat && has_room && self.is_member(peer) {
             self.heard.insert(envelope.group_id, (peer.node_id, now));
         }
     }
@@ -65,6 +65,7 @@ mod tests {
     use super::*;
     use crate::types::ids::RaftId;
     use crate::types::ids::Uuid;
+    use crate::types::message::PeerMessage;
 
     fn heartbeat(group_id: GroupId) -> Envelope {
         let mut message = Message::default();

@@ -18,7 +18,7 @@ use super::liveness::Nodes;
 use super::EventLoop;
 use crate::options::NodeOptions;
 use crate::replica::{Event, Liveness, Sleep};
-use crate::types::ids::{NodeId, FEATURE_LEVEL_NODE_HEARTBEATS};
+use crate::types::ids::NodeId;
 use crate::types::message::{Envelope, NodeHeartbeat, PeerIdentity};
 
 /// How many groups of the queue wake at each tick, unless the node is crowded.
@@ -273,8 +273,8 @@ impl EventLoop {
     pub(super) fn tick_sleepers(&mut self) {
         let (now, is_sick) =
             (self.ticks.count(), self.failure.is_some() || self.disk_hangs_for().is_some());
-        let connected: Vec<(PeerIdentity, u32)> = self.network.connected_nodes().collect();
-        for node_id in self.sleepers.nodes.tick(is_sick, connected.iter().map(|(peer, _)| *peer)) {
+        let connected: Vec<PeerIdentity> = self.network.connected_nodes().collect();
+        for node_id in self.sleepers.nodes.tick(is_sick, connected.iter().copied()) {
             self.wake_groups_with(node_id);
         }
         while let Some((&node_id, _)) = self.sleepers.losses.iter().find(|(_, due)| **due <= now) {
@@ -285,7 +285,7 @@ impl EventLoop {
         }
         self.wake_queued();
         if now % self.node.options.heartbeat_ticks == 0 {
-            for (peer, _) in connected.iter().filter(|it| it.1 >= FEATURE_LEVEL_NODE_HEARTBEATS) {
+            for peer in &connected {
                 let boot_counter = self.node.identity.boot_counter;
                 let heartbeat = self.sleepers.nodes.heartbeat_for(peer.node_id, boot_counter);
                 // Transfers would only delay the groups that are yet to start.
@@ -295,7 +295,7 @@ impl EventLoop {
                 self.network.send(peer.node_id, &Envelope::to_node(*peer, heartbeat));
             }
         }
-        let nodes = connected.iter().map(|(peer, _)| *peer);
+        let nodes = connected.iter().copied();
         let is_heard = |PeerIdentity { node_id, .. }: &PeerIdentity| {
             self.sleepers.nodes.liveness(*node_id).silent_ticks < self.node.options.election_ticks
         };

@@ -1,21 +1,24 @@
-//! Encodes and decodes the small messages, which are all but entries and proposals, with prost.
+//! Encodes and decodes the small messages, which are all but entries and proposals.
 
 use bytes::Bytes;
 use prost::Message as _;
 use raft::eraftpb::{Message, MessageType};
+use serde::de::DeserializeOwned;
+use serde::Serialize;
 
 use super::in_range;
 use crate::options::MEMBER_TEXT_BYTES_MAX;
 use crate::types::error::Code;
 use crate::types::ids::{RaftId, Uuid};
 use crate::types::message::{NodeHeartbeat, PeerMessage, DIGEST_BUCKETS};
+use crate::types::report::{LeaderReport, MemberReport};
 use crate::wire::{sentence, WireError};
 
 /// The largest encoding of a small message in bytes.
 pub const CONTROL_BYTES_MAX: usize = 48 << 10;
 /// The longest text of a refusal in bytes.
 const REFUSED_BYTES_MAX: usize = 512;
-/// Maximum number of members in a formation message.
+/// Maximum number of members in a formation message or a report.
 const MEMBERS_MAX: usize = 512;
 
 const BODY_RAFT: u8 = 3;
@@ -30,6 +33,10 @@ const BODY_NO_STATE: u8 = 11;
 const BODY_STATE_HASH: u8 = 12;
 const BODY_INTRODUCTION: u8 = 13;
 const BODY_NODE_HEARTBEAT: u8 = 14;
+const BODY_HEARTBEAT: u8 = 15;
+const BODY_HEARTBEAT_RESPONSE: u8 = 16;
+const BODY_PROMPT: u8 = 17;
+const BODY_OFFER: u8 = 18;
 
 #[derive(Clone, PartialEq, prost::Message)]
 struct WireRaft {
@@ -49,12 +56,8 @@ struct WireRaft {
     reject: bool,
     #[prost(uint64, tag = "8")]
     reject_hint: u64,
-    #[prost(uint64, tag = "9")]
-    request_snapshot: u64,
-    #[prost(bytes = "bytes", tag = "10")]
+    #[prost(bytes = "bytes", tag = "9")]
     context: Bytes,
-    #[prost(sint64, tag = "11")]
-    priority: i64,
 }
 
 /// A read, or the answer to a read or to proposals. Unused fields are 0.
@@ -136,6 +139,10 @@ struct WireNodeHeartbeat {
 pub fn kind(body: &PeerMessage) -> u8 {
     match body {
         PeerMessage::Raft(_) => BODY_RAFT,
+        PeerMessage::Heartbeat { .. } => BODY_HEARTBEAT,
+        PeerMessage::HeartbeatResponse { .. } => BODY_HEARTBEAT_RESPONSE,
+        PeerMessage::Prompt { .. } => BODY_PROMPT,
+        PeerMessage::Offer { .. } => BODY_OFFER,
         PeerMessage::ProposeRefused { .. } => BODY_PROPOSE_REFUSED,
         PeerMessage::Read { .. } => BODY_READ,
         PeerMessage::ReadIndex { .. } => BODY_READ_INDEX,
@@ -157,6 +164,13 @@ pub fn bytes_max(body: &PeerMessage) -> usize {
     const FIELD: usize = 12;
     match body {
         PeerMessage::Raft(message) => 12 * FIELD + message.context.len(),
+        PeerMessage::Heartbeat { read_context, report, .. } => {
+            (12 + report.unlinked.len()) * FIELD + read_context.len()
+        }
+        PeerMessage::HeartbeatResponse { read_context, report, .. } => {
+            (12 + report.unreachable.len()) * FIELD + read_context.len()
+        }
+        PeerMessage::Prompt { report, .. } => (12 + report.unreachable.len()) * FIELD,
         PeerMessage::Formation { stored, .. } => 6 * FIELD + 32 + stored.len() * (3 * FIELD + 16),
         PeerMessage::Refused { .. } => 2 * FIELD + REFUSED_BYTES_MAX,
         PeerMessage::Introduction { text, .. } => 2 * FIELD + text.len(),
@@ -168,6 +182,14 @@ pub fn bytes_max(body: &PeerMessage) -> usize {
 pub fn encode(body: &PeerMessage, out: &mut Vec<u8>) -> Result<(), WireError> {
     match body {
         PeerMessage::Raft(message) => return encode_raft(message, out),
+        PeerMessage::Heartbeat { term, commit, read_context, report } => {
+            put_postcard(&(term, commit, read_context, report), out)?;
+        }
+        PeerMessage::HeartbeatResponse { term, read_context, report } => {
+            put_postcard(&(term, read_context, report), out)?;
+        }
+        PeerMessage::Prompt { term, report } => put_postcard(&(term, report), out)?,
+        PeerMessage::Offer { term, is_requested } => put_postcard(&(term, is_requested), out)?,
         PeerMessage::ProposeRefused { boot, sequences, code } => {
             let sequences = vec![*sequences.start(), *sequences.end()];
             put(&WireCall { boot: *boot, sequences, index: 0, code: code.number() }, out);
@@ -241,12 +263,36 @@ fn put(message: &impl prost::Message, out: &mut Vec<u8>) {
     message.encode_raw(out);
 }
 
+fn put_postcard(fields: &impl Serialize, out: &mut Vec<u8>) -> Result<(), WireError> {
+    let encoded = postcard::to_allocvec(fields).map_err(|error| error.to_string())?;
+    out.extend_from_slice(&encoded);
+    Ok(())
+}
+
 pub fn decode(kind: u8, bytes: Bytes) -> Result<PeerMessage, WireError> {
     if bytes.len() > CONTROL_BYTES_MAX {
         return Err(WireError::new("a message is too long for its type"));
     }
     match kind {
         BODY_RAFT => decode_raft(parse(bytes)?).map(PeerMessage::Raft),
+        BODY_HEARTBEAT => {
+            let (term, commit, read_context, report) = parse_postcard(&bytes)?;
+            let (term, commit) = (in_range(term)?, in_range(commit)?);
+            Ok(PeerMessage::Heartbeat { term, commit, read_context, report: of_leader(report)? })
+        }
+        BODY_HEARTBEAT_RESPONSE => {
+            let (term, read_context, report) = parse_postcard(&bytes)?;
+            let (term, report) = (in_range(term)?, of_member(report)?);
+            Ok(PeerMessage::HeartbeatResponse { term, read_context, report })
+        }
+        BODY_PROMPT => {
+            let (term, report) = parse_postcard(&bytes)?;
+            Ok(PeerMessage::Prompt { term: in_range(term)?, report: of_member(report)? })
+        }
+        BODY_OFFER => {
+            let (term, is_requested) = parse_postcard(&bytes)?;
+            Ok(PeerMessage::Offer { term: in_range(term)?, is_requested })
+        }
         BODY_PROPOSE_REFUSED => {
             let call: WireCall = parse(bytes)?;
             let [first, last] = call.sequences[..] else {
@@ -316,6 +362,29 @@ fn parse<M: prost::Message + Default>(bytes: Bytes) -> Result<M, WireError> {
     M::decode(bytes).map_err(|error| format!("a malformed message: {error}").into())
 }
 
+/// Ignores what follows the fields: a higher feature level may add some.
+fn parse_postcard<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, WireError> {
+    postcard::from_bytes(bytes).map_err(|error| format!("a malformed message: {error}").into())
+}
+
+fn of_leader(report: Box<LeaderReport>) -> Result<Box<LeaderReport>, WireError> {
+    check_report(&[report.commit_index, report.released_index], &report.unlinked)?;
+    Ok(report)
+}
+
+fn of_member(report: Box<MemberReport>) -> Result<Box<MemberReport>, WireError> {
+    let indexes = [report.applied_index, report.failed_index, report.configured_index];
+    check_report(&indexes, &report.unreachable)?;
+    Ok(report)
+}
+
+fn check_report(indexes: &[u64], members: &[RaftId]) -> Result<(), WireError> {
+    if members.len() > MEMBERS_MAX {
+        return Err(WireError::new("a report with too many members"));
+    }
+    indexes.iter().try_for_each(|index| in_range(*index).map(drop))
+}
+
 fn code(number: i32) -> Result<Code, WireError> {
     Code::from_number(number).ok_or_else(|| format!("an unknown error code {number}").into())
 }
@@ -349,16 +418,12 @@ fn decode_formation(wire: WireFormation) -> Result<PeerMessage, WireError> {
 }
 
 /// The Raft messages that are sent as small messages. Other types have no number here, so no node
-/// can send or forge them: those that a replica only sends to itself, proposals, reads and
-/// snapshots.
+/// can send or forge them: those that a replica only sends to itself, and those that have
+/// a message of their own.
 const RAFT_TYPES: &[(u32, MessageType)] = &[
     (4, MessageType::MsgAppendResponse),
     (5, MessageType::MsgRequestVote),
     (6, MessageType::MsgRequestVoteResponse),
-    (8, MessageType::MsgHeartbeat),
-    (9, MessageType::MsgHeartbeatResponse),
-    (13, MessageType::MsgTransferLeader),
-    (14, MessageType::MsgTimeoutNow),
     (17, MessageType::MsgRequestPreVote),
     (18, MessageType::MsgRequestPreVoteResponse),
 ];
@@ -380,9 +445,7 @@ fn encode_raft(message: &Message, out: &mut Vec<u8>) -> Result<(), WireError> {
         commit_term: message.commit_term,
         reject: message.reject,
         reject_hint: message.reject_hint,
-        request_snapshot: message.request_snapshot,
         context: message.context.clone(),
-        priority: message.priority,
     };
     if wire.encoded_len() > CONTROL_BYTES_MAX {
         return Err(WireError::new("a message with too long a context"));
@@ -405,8 +468,6 @@ fn decode_raft(wire: WireRaft) -> Result<Message, WireError> {
     message.commit_term = in_range(wire.commit_term)?;
     message.reject = wire.reject;
     message.reject_hint = in_range(wire.reject_hint)?;
-    message.request_snapshot = in_range(wire.request_snapshot)?;
     message.context = wire.context;
-    message.priority = wire.priority;
     Ok(message)
 }

@@ -1,6 +1,7 @@
 use super::*;
 use crate::types::error::Code;
 use crate::types::message::NodeHeartbeat;
+use crate::types::report::{LeaderReport, MemberReport};
 use crate::wire::frame::{self, FrameKind, FrameReader};
 
 /// A small random number generator, so that a seed is enough to repeat a failing case.
@@ -65,15 +66,11 @@ fn random_control(random: &mut Random) -> Message {
         MsgAppendResponse,
         MsgRequestVote,
         MsgRequestVoteResponse,
-        MsgHeartbeat,
-        MsgHeartbeatResponse,
-        MsgTransferLeader,
-        MsgTimeoutNow,
         MsgRequestPreVote,
         MsgRequestPreVoteResponse,
     ];
     let mut message = Message::default();
-    message.set_msg_type(types[random.below(9) as usize]);
+    message.set_msg_type(types[random.below(5) as usize]);
     message.term = random.number();
     message.log_term = random.number();
     message.index = random.number();
@@ -81,16 +78,51 @@ fn random_control(random: &mut Random) -> Message {
     message.commit_term = random.number();
     message.reject = random.below(2) == 0;
     message.reject_hint = random.number();
-    message.request_snapshot = random.number();
     message.context = random.bytes(30);
-    message.priority = random.next() as i64;
     message
+}
+
+fn random_members(random: &mut Random) -> Vec<RaftId> {
+    (0..random.below(64)).map(|_| RaftId::new(random.next())).collect()
+}
+
+fn random_report(random: &mut Random) -> Box<MemberReport> {
+    Box::new(MemberReport {
+        applied_index: random.number(),
+        priority: random.next() as i64,
+        feature_level: random.next() as u32,
+        failed_index: random.number(),
+        unreachable: random_members(random),
+        configured_index: random.number(),
+        machine_version: random.next(),
+        ..MemberReport::default()
+    })
 }
 
 fn random_envelope(random: &mut Random) -> Envelope {
     let (boot, sequence) = (random.next(), random.next());
     let code = Code::ALL[random.below(Code::ALL.len() as u64) as usize];
-    let mut body = match random.below(15) {
+    let mut body = match random.below(19) {
+        15 => PeerMessage::Heartbeat {
+            term: random.number(),
+            commit: random.number(),
+            read_context: random.bytes(30),
+            report: Box::new(LeaderReport {
+                commit_index: random.number(),
+                failures_tolerated: random.next(),
+                successor: RaftId::new(random.next()),
+                released_index: random.number(),
+                unlinked: random_members(random),
+                ..LeaderReport::default()
+            }),
+        },
+        16 => PeerMessage::HeartbeatResponse {
+            term: random.number(),
+            read_context: random.bytes(30),
+            report: random_report(random),
+        },
+        17 => PeerMessage::Prompt { term: random.number(), report: random_report(random) },
+        18 => PeerMessage::Offer { term: random.number(), is_requested: random.below(2) == 0 },
         0 | 1 => PeerMessage::Raft(random_append(random)),
         2 => PeerMessage::Raft(random_control(random)),
         3 => PeerMessage::Propose {
@@ -353,15 +385,24 @@ fn a_message_of_unknown_or_local_type_is_refused() {
     assert!(refusal(Bytes::from(body)).contains("unknown type 99"));
     let mut envelope = append(0, &Bytes::new());
     let PeerMessage::Raft(message) = &mut envelope.body else { unreachable!() };
-    message.set_msg_type(MessageType::MsgHeartbeat);
+    message.set_msg_type(MessageType::MsgRequestPreVote);
     let good = encoded(std::slice::from_ref(&envelope)).split_off(frame::HEADER_BYTES);
-    let at = good.iter().rposition(|byte| *byte == 8).unwrap();
-    for local in [0u8, 1, 2, 7, 10, 11, 12, 15, 16, 19] {
+    let at = good.iter().rposition(|byte| *byte == 17).unwrap();
+    for local in [0u8, 1, 2, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 19] {
         let mut bad = good.clone();
-        // The message type is the only field with the value 8 (a heartbeat).
+        // The message type is the only field with the value 17 (a request for a pre-vote).
         bad[at] = local;
         assert!(refusal(Bytes::from(bad)).contains("unknown type"), "type {local}");
     }
+}
+
+#[test]
+fn a_report_with_an_index_out_of_range_is_refused() {
+    let report = Box::new(MemberReport { applied_index: NUMBER_LIMIT, ..MemberReport::default() });
+    let body = PeerMessage::Prompt { term: 1, report };
+    let bytes =
+        encoded(&[Envelope { body, ..append(0, &Bytes::new()) }]).split_off(frame::HEADER_BYTES);
+    assert!(refusal(Bytes::from(bytes)).contains("out of range"));
 }
 
 #[test]

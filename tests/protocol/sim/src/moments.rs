@@ -115,15 +115,14 @@ impl Core {
     pub fn watch_message(&mut self, node: usize, to: usize, envelope: &Envelope) {
         let moment = match &envelope.body {
             PeerMessage::Formation { .. } => Moment::Forming,
-            PeerMessage::Raft(message) => match message.get_msg_type() {
-                MessageType::MsgRequestVote => Moment::Campaign,
-                MessageType::MsgHeartbeat if !message.context.is_empty() => Moment::Read,
-                MessageType::MsgTimeoutNow => {
-                    self.offered_leadership.insert((to, envelope.group_id), self.now);
-                    Moment::Transfer
-                }
-                _ => return,
-            },
+            PeerMessage::Raft(message) if message.msg_type == MessageType::MsgRequestVote => {
+                Moment::Campaign
+            }
+            PeerMessage::Heartbeat { read_context, .. } if !read_context.is_empty() => Moment::Read,
+            PeerMessage::Offer { .. } => {
+                self.offered_leadership.insert((to, envelope.group_id), self.now);
+                Moment::Transfer
+            }
             _ => return,
         };
         self.reach(moment, node);

@@ -208,7 +208,7 @@ fn the_objects_of_a_node_have_a_prefix_that_a_person_can_read() {
         node_id: 7,
         incarnation: crate::types::ids::Uuid([1; 16]),
         boot_counter: 1,
-        format_version: 1,
+        format_version: crate::directory::FORMAT_VERSION,
         openings: Vec::new(),
     };
     let prefix = prefix_of(&identity);

@@ -260,7 +260,15 @@ fn addressed(
 ) -> Vec<u8> {
     (message.from, message.to) = (from, to);
     let to_incarnation = target.identity.incarnation;
-    let body = PeerMessage::Raft(message);
+    let Message { term, commit, .. } = message;
+    let body = match message.get_msg_type() {
+        MessageType::MsgHeartbeat => {
+            let (read_context, report) = Default::default();
+            PeerMessage::Heartbeat { term, commit, read_context, report }
+        }
+        MessageType::MsgTimeoutNow => PeerMessage::Offer { term, is_requested: false },
+        _ => PeerMessage::Raft(message),
+    };
     let envelope = Envelope {
         group_id: GROUP,
         formation,

@@ -130,24 +130,24 @@ impl NodeRun {
     }
 
     fn observe_message(&self, envelope: &Envelope) {
-        let PeerMessage::Raft(message) = &envelope.body else { return };
         let (place, group_id, to) = (self.place, self.alias(envelope.group_id), envelope.to);
-        let (kind, term) = (message.get_msg_type(), message.term);
-        let told = if kind == MessageType::MsgHeartbeat && !message.context.is_empty() {
-            Observation::ConfirmsRead {
-                place,
-                group_id,
-                term,
-                to,
-                context: message.context.clone(),
+        let told = match &envelope.body {
+            PeerMessage::Heartbeat { term, read_context, .. } if !read_context.is_empty() => {
+                let (term, context) = (*term, read_context.clone());
+                Observation::ConfirmsRead { place, group_id, term, to, context }
             }
-        } else if kind == MessageType::MsgRequestVoteResponse && !message.reject {
-            Observation::GrantsVote { place, group_id, term, to }
-        } else if kind == MessageType::MsgRequestVote && message.context == raft::CAMPAIGN_TRANSFER
-        {
-            Observation::TakesOver { place, group_id, term }
-        } else {
-            return;
+            PeerMessage::Raft(message) => match (message.get_msg_type(), message.term) {
+                (MessageType::MsgRequestVoteResponse, term) if !message.reject => {
+                    Observation::GrantsVote { place, group_id, term, to }
+                }
+                (MessageType::MsgRequestVote, term)
+                    if message.context == raft::CAMPAIGN_TRANSFER =>
+                {
+                    Observation::TakesOver { place, group_id, term }
+                }
+                _ => return,
+            },
+            _ => return,
         };
         self.observe(move |see| see(&told));
     }
@@ -278,12 +278,15 @@ impl Core {
 /// configuration entry keeps it, because a leader proposes one only after committing the previous
 /// one.
 fn withhold_commit(envelope: &mut Envelope) {
-    let PeerMessage::Raft(message) = &mut envelope.body else { return };
-    let kinds = [MessageType::MsgHeartbeat, MessageType::MsgAppend];
-    if kinds.contains(&message.get_msg_type())
-        && message.entries.iter().all(|entry| entry.entry_type == EntryType::EntryNormal)
-    {
-        message.commit = 0;
+    match &mut envelope.body {
+        PeerMessage::Heartbeat { commit, .. } => *commit = 0,
+        PeerMessage::Raft(message)
+            if message.get_msg_type() == MessageType::MsgAppend
+                && message.entries.iter().all(|it| it.entry_type == EntryType::EntryNormal) =>
+        {
+            message.commit = 0
+        }
+        _ => {}
     }
 }
 
