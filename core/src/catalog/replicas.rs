@@ -11,7 +11,7 @@
 //! replicas in the same way: it would never learn that their groups were deleted.
 //!
 //! A recovered catalog may also lack an eviction that this node has begun. The tombstone records it
-//! too, so `delete` is repeated all the same: see `event_loop/forget.rs`.
+//! too, so `delete` is repeated all the same: see `event_loop/stopped.rs`.
 //!
 //! Only a limited number of the program's callbacks run at a time, and they may hang. Work that
 //! needs none does not wait for them: see [`Replicas::supervise`].

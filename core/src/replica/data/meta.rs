@@ -133,7 +133,7 @@ pub struct Meta {
     /// For each formation that this node has forgotten, the highest raft id that it had there: see
     /// `members/tombstone.rs`.
     pub forgotten: BTreeMap<Uuid, RaftId>,
-    /// Only a tombstone has one, and no replica is opened then: see `event_loop/forget.rs`.
+    /// Only a tombstone has one, and no replica is opened then: see `event_loop/stopped.rs`.
     pub undeleted_state: Option<UndeletedState>,
     /// A human-readable reason why the replica must not run; empty if it may. See
     /// `health/rivals.rs`.

@@ -8,7 +8,8 @@ use super::super::node::{self, NodeHandle, FRAME_BYTES_MAX};
 use super::super::storage::Storage;
 use super::super::system::random::Random;
 use super::super::system::{System, Wake};
-use super::{EventLoop, Parts};
+use super::disk::Disk;
+use super::EventLoop;
 use crate::directory::{Identity, Secret};
 use crate::log::RecoveredGroup;
 use crate::options::NodeOptions;
@@ -64,8 +65,8 @@ pub(in crate::runtime) fn make_event_loop(
     }));
     recovered.iter().for_each(|it| node.note_undeleted_state(it.group_id, undeleted_state(it)));
     network.restore_peer_records(&own.meta);
-    let own_records = own.log_id;
-    EventLoop::new(Parts { node, network, data, presence, log, own_records, recovered, random })
+    let disk = Disk::new(node.clone(), data, presence, log, own.log_id);
+    EventLoop::new(node, network, disk, recovered, random)
 }
 
 pub(super) fn live_lineage(group: &RecoveredGroup) -> Lineage {

@@ -7,8 +7,8 @@
 
 use std::time::{Duration, Instant};
 
-use super::EventLoop;
 use crate::os::spin::AdaptiveSpin;
+use crate::runtime::node::NodeHandle;
 
 /// The maximum spin time. In measurements, 998 of 1,000 calls arrived within it.
 const SPIN_MAX: Duration = Duration::from_micros(50);
@@ -16,14 +16,14 @@ const SPIN_MAX: Duration = Duration::from_micros(50);
 const QUICK: Duration = Duration::from_micros(100);
 const STREAK: u32 = 16;
 
-pub(super) struct CallSpin {
+pub struct CallSpin {
     spin: AdaptiveSpin,
     /// When the last call completed, if there was none since.
     idle_since: Option<Instant>,
 }
 
 impl CallSpin {
-    pub(super) fn new() -> CallSpin {
+    pub fn new() -> CallSpin {
         CallSpin { spin: AdaptiveSpin::new(QUICK, STREAK), idle_since: None }
     }
 
@@ -34,35 +34,27 @@ impl CallSpin {
     }
 
     /// The program has made a call.
-    fn called(&mut self, now: Instant) {
+    pub fn called(&mut self, now: Instant) {
         if let Some(since) = self.idle_since.take() {
             self.spin.waited(now.saturating_duration_since(since));
         }
     }
-}
 
-impl EventLoop {
     /// Called when a completion leaves the program with no call in flight to that group. Returns
     /// whether another call has arrived.
-    pub(super) fn spin_for_calls(&mut self) -> bool {
-        let inbox = &self.node.inbox;
-        if self.log.wants_barrier() || inbox.has_pending() {
-            return inbox.has_pending();
+    pub fn spin(&mut self, node: &NodeHandle) -> bool {
+        let inbox = &node.inbox;
+        if inbox.has_pending() {
+            return true;
         }
-        if !self.call_spin.completed(self.node.system.now()) {
+        if !self.completed(node.system.now()) {
             return false;
         }
-        let came = self.node.system.spin(SPIN_MAX, &|| inbox.has_pending());
+        let came = node.system.spin(SPIN_MAX, &|| inbox.has_pending());
         if !came {
-            self.call_spin.spin.reset();
+            self.spin.reset();
         }
         came
-    }
-
-    /// The inbox had proposals.
-    pub(super) fn note_calls(&mut self) {
-        let now = self.now();
-        self.call_spin.called(now);
     }
 }
 

@@ -6,11 +6,11 @@ use std::sync::Arc;
 
 use raft::eraftpb::Entry;
 
-use super::super::background::catch_panic;
-use super::super::calls::inbox::Command;
-use super::super::calls::GroupKey;
-use super::EventLoop;
-use crate::replica::Event;
+use crate::log::{Log, LogId};
+use crate::runtime::background::catch_panic;
+use crate::runtime::calls::inbox::Command;
+use crate::runtime::calls::GroupKey;
+use crate::runtime::node::NodeHandle;
 use crate::types::error::Result;
 use crate::types::ids::Index;
 
@@ -20,34 +20,22 @@ const UNCLAIMED_BYTES_MAX: u64 = 16 << 20;
 
 /// The bytes that were read, and that the event loop has yet to take.
 #[derive(Clone, Default)]
-pub(super) struct UnclaimedReads(Arc<AtomicU64>);
+pub struct UnclaimedReads(Arc<AtomicU64>);
 
 impl UnclaimedReads {
-    /// `None` if the read must be postponed.
-    fn read(&self, read: impl FnOnce() -> Result<Vec<Entry>>) -> Option<Result<Vec<Entry>>> {
-        let entries = (self.0.load(Ordering::Relaxed) < UNCLAIMED_BYTES_MAX).then(read)?;
-        self.0.fetch_add(data_bytes(&entries), Ordering::Relaxed);
-        Some(entries)
-    }
-
-    fn claim(&self, entries: &Result<Vec<Entry>>) {
-        self.0.fetch_sub(data_bytes(entries), Ordering::Relaxed);
-    }
-}
-
-fn data_bytes(entries: &Result<Vec<Entry>>) -> u64 {
-    entries.iter().flatten().map(|entry| entry.data.len() as u64).sum()
-}
-
-impl EventLoop {
-    pub(super) fn read_entries(&mut self, key: GroupKey, low: Index, high: Index, bytes_max: u64) {
-        let held = self.groups.get(&key).and_then(|hosted| hosted.held.as_ref());
-        let Some(held) = held else { return };
-        let reader = self.log.reader(held.log_id);
-        let (inbox, unclaimed) = (self.node.inbox.clone(), self.unclaimed_reads.clone());
-        let jobs = match &self.node.checkpoint_store {
-            Some(store) if self.log.is_checkpointed(held.log_id, low) => &store.background_reads,
-            _ => &self.node.background.log_reads,
+    /// The result arrives as a command, and must then be claimed.
+    pub fn begin(
+        &self,
+        node: &NodeHandle,
+        log: &Log,
+        key: GroupKey,
+        log_id: LogId,
+        (low, high, bytes_max): (Index, Index, u64),
+    ) {
+        let (reader, inbox, unclaimed) = (log.reader(log_id), node.inbox.clone(), self.clone());
+        let jobs = match &node.checkpoint_store {
+            Some(store) if log.is_checkpointed(log_id, low) => &store.background_reads,
+            _ => &node.background.log_reads,
         };
         jobs.run(move || {
             let read = || catch_panic("reading the log", || reader.read(low, high, bytes_max));
@@ -59,10 +47,20 @@ impl EventLoop {
         });
     }
 
-    pub(super) fn entries_read(&mut self, key: GroupKey, low: Index, entries: Result<Vec<Entry>>) {
-        self.unclaimed_reads.claim(&entries);
-        self.step(key, Event::EntriesRead { low, entries });
+    /// `None` if the read must be postponed.
+    fn read(&self, read: impl FnOnce() -> Result<Vec<Entry>>) -> Option<Result<Vec<Entry>>> {
+        let entries = (self.0.load(Ordering::Relaxed) < UNCLAIMED_BYTES_MAX).then(read)?;
+        self.0.fetch_add(data_bytes(&entries), Ordering::Relaxed);
+        Some(entries)
     }
+
+    pub fn claim(&self, entries: &Result<Vec<Entry>>) {
+        self.0.fetch_sub(data_bytes(entries), Ordering::Relaxed);
+    }
+}
+
+fn data_bytes(entries: &Result<Vec<Entry>>) -> u64 {
+    entries.iter().flatten().map(|entry| entry.data.len() as u64).sum()
 }
 
 #[cfg(test)]

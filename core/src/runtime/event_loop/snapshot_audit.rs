@@ -5,13 +5,15 @@
 //! periodically, since an idle node reads nothing. A storage of the program is not: its listings
 //! may be slow and cost money.
 
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use super::super::background::catch_panic;
-use super::super::calls::inbox::Command;
-use super::EventLoop;
+use super::groups::Groups;
 use crate::deliberate::{is_on, Bug};
 use crate::replica::Event;
+use crate::runtime::background::catch_panic;
+use crate::runtime::calls::inbox::Command;
+use crate::runtime::node::NodeHandle;
 use crate::snapshot::Audit;
 use crate::types::error::{Code, Result};
 use crate::types::ids::{GroupId, Uuid};
@@ -21,7 +23,8 @@ const PAUSE_PER_OBJECT: Duration = Duration::from_millis(1);
 const PAUSE_MIN: Duration = Duration::from_secs(1);
 const PAUSE_MAX: Duration = Duration::from_secs(60);
 
-pub(super) struct Audits {
+pub struct Audits {
+    node: Arc<NodeHandle>,
     /// `None` while one is running.
     due_at: Option<Instant>,
     /// A snapshot had a damaged block at the last report, which its replica may have ignored.
@@ -30,23 +33,20 @@ pub(super) struct Audits {
 
 impl Audits {
     /// The store has just been scanned.
-    pub(super) fn new(now: Instant) -> Audits {
-        Audits { due_at: Some(now + PAUSE_MIN), has_damage: false }
+    pub fn new(node: Arc<NodeHandle>) -> Audits {
+        Audits { due_at: Some(node.system.now() + PAUSE_MIN), node, has_damage: false }
     }
-}
 
-impl EventLoop {
-    /// Called at every tick.
-    pub(super) fn check_stored_snapshots(&mut self, now: Instant) {
-        let is_due = self.audits.due_at.take_if(|at| now >= *at).is_some();
-        if self.node.snapshots.take_new_damage() || is_due && self.audits.has_damage {
-            self.report_damaged_snapshots();
+    pub fn tick(&mut self, groups: &mut Groups, now: Instant) {
+        let is_due = self.due_at.take_if(|at| now >= *at).is_some();
+        if self.node.snapshots.take_new_damage() || is_due && self.has_damage {
+            self.report_damage(groups);
         }
         if !is_due {
             return;
         }
         if self.node.options.snapshot_storage.is_some() || is_on(Bug::NeverAuditSnapshots) {
-            self.audits.due_at = Some(now + PAUSE_MIN);
+            self.due_at = Some(now + PAUSE_MIN);
             return;
         }
         let (store, inbox) = (self.node.snapshots.clone(), self.node.inbox.clone());
@@ -57,20 +57,17 @@ impl EventLoop {
         });
     }
 
-    pub(super) fn on_audited(&mut self, audit: Result<Audit>) {
+    /// The replicas must already have published what it has lost, since the problem of the node may
+    /// end here.
+    pub fn finish(&mut self, audit: &Result<Audit>) {
         let count = audit.as_ref().map_or(0, |audit| audit.object_count);
         let pause = PAUSE_PER_OBJECT.mul_f64(count as f64).clamp(PAUSE_MIN, PAUSE_MAX);
-        self.audits.due_at = Some(self.now() + pause);
+        self.due_at = Some(self.node.system.now() + pause);
         let failure = match audit {
             // This says nothing about the directory.
             Err(error) if error.code == Code::ResourceExhausted => return,
             Err(error) => Some(format!("the stored snapshots are unavailable: {}", error.message)),
-            Ok(audit) => {
-                self.report_damage(audit.lost);
-                // The replicas must publish their problems before that of the node ends.
-                self.execute_effects();
-                None
-            }
+            Ok(_) => None,
         };
         let before = std::mem::replace(&mut *self.node.audit_failure.lock(), failure.clone());
         match (before, failure) {
@@ -82,17 +79,17 @@ impl EventLoop {
 
     /// Tells every replica whose snapshot has a damaged block. Groups share blocks, so the group
     /// that found the damage may not be the only one.
-    pub(super) fn report_damaged_snapshots(&mut self) {
+    pub fn report_damage(&mut self, groups: &mut Groups) {
         let damaged = self.node.snapshots.with_damaged_blocks();
-        self.audits.has_damage = !damaged.is_empty();
-        self.report_damage(damaged);
+        self.has_damage = !damaged.is_empty();
+        report_lost(groups, &damaged);
     }
+}
 
-    fn report_damage(&mut self, snapshots: Vec<(GroupId, Uuid)>) {
-        for (group_id, snapshot) in snapshots {
-            if let Some(key) = self.keys.get(&group_id).copied() {
-                self.step(key, Event::SnapshotDamaged { snapshot });
-            }
+pub fn report_lost(groups: &mut Groups, snapshots: &[(GroupId, Uuid)]) {
+    for &(group_id, snapshot) in snapshots {
+        if let Some(key) = groups.key_of(group_id) {
+            groups.step(key, Event::SnapshotDamaged { snapshot });
         }
     }
 }

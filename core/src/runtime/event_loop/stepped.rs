@@ -13,12 +13,12 @@ use super::super::system::random::Random;
 use super::super::system::{System, Wake};
 use super::super::timers::Timers;
 use super::assembly::{make_event_loop, transport_options, Connected};
-use super::groups::Stage;
+use super::groups::HostedGroup;
 use super::shutdown::Latch;
 use super::{EventLoop, Observer, Turn};
 use crate::directory::{Identity, Secret};
 use crate::disk::Disk;
-use crate::log::{CheckpointPlace, FinishedBarrier, LogStatus, RecoveredGroup};
+use crate::log::{CheckpointPlace, FinishedBarrier, Log, LogStatus, RecoveredGroup};
 use crate::options::NodeOptions;
 use crate::snapshot::BlockSizes;
 use crate::transport::{Sockets, Transport};
@@ -94,52 +94,57 @@ impl SteppedNode {
         let network = Transport::new(sockets, transport);
         let connected = Connected { address, network, waker, system, security: None };
         let mut event_loop = make_event_loop(options, identity, storage, connected, random);
-        // So that a few groups wait for their turns as thousands do.
-        event_loop.sleepers.wakes_per_tick = 1;
-        let (timers, _remains) = (event_loop.node.timers.clone(), Remains(event_loop.node.clone()));
-        timers.leave_to_simulator(event_loop.node.inbox.clone());
+        event_loop.parts_mut().0.wake_one_per_tick();
+        let (timers, _remains) =
+            (event_loop.node().timers.clone(), Remains(event_loop.node().clone()));
+        timers.leave_to_simulator(event_loop.node().inbox.clone());
         Ok(SteppedNode { event_loop, machines: None, timers, _remains })
     }
 
     pub(crate) fn handle(&self) -> &Arc<NodeHandle> {
-        &self.event_loop.node
+        self.event_loop.node()
     }
 
     pub fn set_observer(&mut self, observer: Observer) {
-        self.event_loop.observer = Some(observer);
+        self.event_loop.parts_mut().1.set_observer(observer);
     }
 
     /// The groups that are in the log but not running.
     pub fn recovered(&self) -> impl Iterator<Item = &RecoveredGroup> {
-        self.event_loop.stopped_groups.values().map(|stopped| &stopped.held)
+        let (_, stopped, ..) = self.event_loop.parts();
+        stopped.all()
+    }
+
+    fn hosted(&self, group_id: GroupId) -> Option<&HostedGroup> {
+        let (groups, ..) = self.event_loop.parts();
+        groups.get(groups.key_of(group_id)?)
+    }
+
+    fn log(&self) -> &Log {
+        let (_, _, disk, _) = self.event_loop.parts();
+        disk.log()
     }
 
     /// What the log holds of a running group.
     pub fn held(&self, group_id: GroupId) -> Option<&RecoveredGroup> {
-        let key = self.event_loop.keys.get(&group_id)?;
-        self.event_loop.groups.get(key)?.held.as_ref()
+        self.hosted(group_id)?.held()
     }
 
     /// The raft ids that vote in a running group: see [`crate::replica::Replica::voters`].
     pub fn voters(&self, group_id: GroupId) -> Option<[Vec<RaftId>; 2]> {
-        let key = self.event_loop.keys.get(&group_id)?;
-        match &self.event_loop.groups.get(key)?.stage {
-            Stage::Running(replica) => Some(replica.voters()),
-            _ => None,
-        }
+        Some(self.hosted(group_id)?.replica()?.voters())
     }
 
     /// Whether a running group has received a state that it cannot use yet.
     pub fn has_offered_state(&self, group_id: GroupId) -> bool {
-        let hosted =
-            self.event_loop.keys.get(&group_id).and_then(|key| self.event_loop.groups.get(key));
-        matches!(hosted.map(|hosted| &hosted.stage), Some(Stage::Running(replica)) if replica.has_offered_state())
+        let replica = self.hosted(group_id).and_then(HostedGroup::replica);
+        replica.is_some_and(|replica| replica.has_offered_state())
     }
 
     /// Whether a group sleeps on this node.
     pub fn is_asleep(&self, group_id: GroupId) -> bool {
-        let key = self.event_loop.keys.get(&group_id);
-        key.is_some_and(|key| !self.event_loop.sleepers.awake.contains(key))
+        let (groups, ..) = self.event_loop.parts();
+        groups.key_of(group_id).is_some_and(|key| !groups.is_awake(key))
     }
 
     /// Reads entries of a group back from the log.
@@ -149,15 +154,16 @@ impl SteppedNode {
         low: u64,
         high: u64,
     ) -> Result<Vec<raft::eraftpb::Entry>> {
-        self.event_loop.log.reader(group.log_id).read(low, high, u64::MAX)
+        self.log().reader(group.log_id).read(low, high, u64::MAX)
     }
 
     pub fn transport(&self) -> &Transport {
-        &self.event_loop.network
+        let (.., peers) = self.event_loop.parts();
+        peers.network()
     }
 
     pub fn log_status(&self) -> LogStatus {
-        self.event_loop.log.status()
+        self.log().status()
     }
 
     /// Returns how long the next turn would sleep. From now on the waker is called if it must begin
@@ -179,13 +185,13 @@ impl SteppedNode {
 
     /// The next work of a state machine thread: draining one state machine's queue.
     pub fn next_machine_work(&self) -> Option<Work> {
-        let queue = self.event_loop.node.machine_threads.try_next()?;
+        let queue = self.event_loop.node().machine_threads.try_next()?;
         Some(Box::new(move || queue.work()))
     }
 
     /// The next work of the completion thread: invoking completions and listeners.
     pub fn next_deliveries(&self) -> Option<Work> {
-        let deliveries = self.event_loop.node.completions.try_take();
+        let deliveries = self.event_loop.node().completions.try_take();
         if deliveries.is_empty() {
             return None;
         }
@@ -204,7 +210,7 @@ impl SteppedNode {
             return false;
         }
         self.timers.close();
-        let jobs = self.event_loop.node.background.all();
+        let jobs = self.event_loop.node().background.all();
         jobs.iter().for_each(|jobs| jobs.begin_stop());
         jobs.iter().all(|jobs| jobs.is_idle())
     }
@@ -213,7 +219,7 @@ impl SteppedNode {
     /// storages. Run it once [`SteppedNode::may_finish_shutdown`] returns true, and then call
     /// [`SteppedNode::end`].
     pub fn final_work(&self) -> Work {
-        let node = self.event_loop.node.clone();
+        let node = self.event_loop.node().clone();
         Box::new(move || {
             node.snapshots.collect_quietly();
             node.program_storages.close();
@@ -222,7 +228,7 @@ impl SteppedNode {
 
     /// Closes the log. Blocks if the disk does.
     pub fn end(self) -> Result<()> {
-        let node = self.event_loop.node.clone();
+        let node = self.event_loop.node().clone();
         let result = self.event_loop.close_log();
         node.set_closed(result.clone());
         result

@@ -36,7 +36,6 @@ use crate::diagnostics::metrics::{self, Counters, GroupMetrics, Histogram, NodeM
 use crate::diagnostics::overview::Overview;
 use crate::directory::Identity;
 use crate::disk::Disk;
-use crate::log::FinishedMaintenance;
 use crate::machine::{Caller, Machine, MachineKind, StateGuard};
 use crate::options::{GroupOptions, NodeOptions};
 use crate::os::fork::fork_generation;
@@ -95,7 +94,7 @@ pub(crate) struct NodeHandle {
     predecessors: Predecessors,
     /// The replicas as they were when they last stopped, until they are forgotten.
     stopped_replicas: Mutex<BTreeMap<GroupId, Box<StoppedReplica>>>,
-    /// What the tombstones say of the program's states: see `event_loop/forget.rs`.
+    /// What the tombstones say of the program's states: see `event_loop/stopped.rs`.
     undeleted_states: Mutex<BTreeMap<GroupId, Box<UndeletedState>>>,
     /// The recovered groups in which other members rely on this node's vote. Each stays here until
     /// the program has run and stopped it.
@@ -118,7 +117,6 @@ pub(crate) struct NodeHandle {
     rollback_claim: Mutex<Option<(NodeId, Instant)>>,
     /// Why the last audit of the snapshot directory has failed.
     pub(in crate::runtime) audit_failure: Mutex<Option<String>>,
-    finished_maintenance: Mutex<Option<Result<FinishedMaintenance>>>,
     pub(in crate::runtime) control: Arc<Control>,
     pub(crate) request_slots: RequestSlots,
     pub(crate) events: Arc<Events>,
@@ -280,7 +278,6 @@ impl NodeHandle {
             shortages: Mutex::default(),
             next_key: AtomicU64::new(1),
             status: Mutex::new(status),
-            finished_maintenance: Mutex::default(),
             control,
             request_slots: RequestSlots::default(),
             events,
@@ -409,7 +406,7 @@ impl NodeHandle {
     }
 
     /// Deletes the data of a group, and calls `done` when that is durable: see
-    /// `event_loop/forget.rs`.
+    /// `event_loop/stopped.rs`.
     pub(crate) fn forget(
         &self,
         group_id: GroupId,
@@ -624,6 +621,15 @@ impl NodeHandle {
         }
     }
 
+    /// Called by the event loop at every tick.
+    pub(in crate::runtime) fn tick(&self, now: Instant) {
+        self.machine_snapshots.tick(now);
+        self.budget.tick();
+        if let Some(security) = &self.security {
+            security.warn_of_expiry(self.system.unix_seconds());
+        }
+    }
+
     pub(in crate::runtime) fn note_tick(&self, now: Instant) {
         *self.ticked_at.lock() = now;
     }
@@ -665,18 +671,6 @@ impl NodeHandle {
 
     pub(in crate::runtime) fn publish(&self, update: impl FnOnce(&mut NodeStatus)) {
         update(&mut self.status.lock());
-    }
-
-    /// Called on the background thread that did the maintenance.
-    pub(in crate::runtime) fn maintenance_finished(&self, finished: Result<FinishedMaintenance>) {
-        *self.finished_maintenance.lock() = Some(finished);
-        self.inbox.wake_always();
-    }
-
-    pub(in crate::runtime) fn take_finished_maintenance(
-        &self,
-    ) -> Option<Result<FinishedMaintenance>> {
-        self.finished_maintenance.lock().take()
     }
 
     pub(in crate::runtime) fn set_worker(&self, worker: JoinHandle<()>) {

@@ -380,7 +380,7 @@ pub const TABLE: &[Row] = &[
     row(Bug::ForgetTheSilenceOnWaking, &[worlds(200)]),
     row(Bug::SleepThroughTimers, &[worlds(200)]),
     row(Bug::LetTheLeaderSleep, &[worlds(200)]),
-    row(Bug::IgnoreTheDigest, &[core("runtime::event_loop::liveness::tests", "a_group_that_sleeps_on_only_one_of_two_nodes_is_woken")]),
+    row(Bug::IgnoreTheDigest, &[core("runtime::event_loop::groups::liveness::tests", "a_group_that_sleeps_on_only_one_of_two_nodes_is_woken")]),
     row(Bug::ReuseProposalIds, &[REPLICA, worlds(40)]),
     row(
         Bug::ReuseReadIds,

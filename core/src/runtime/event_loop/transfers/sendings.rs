@@ -3,18 +3,18 @@
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
-use super::super::calls::GroupKey;
-use super::super::machine::queue::Work;
-use super::super::snapshots::progress::{Direction, Progress, TransferStage, Wait};
-use super::super::snapshots::send::SnapshotTransfer;
-use super::super::snapshots::turns::Urgency;
-use super::groups::Stage;
-use super::snapshots::{waits_for_thread, GROUP_STOPPED, SILENT_ELECTIONS_MAX};
-use super::EventLoop;
+use super::super::groups::Groups;
+use super::{waits_for_thread, Transfers, GROUP_STOPPED, SILENT_ELECTIONS_MAX};
 use crate::deliberate::{is_on, Bug};
 use crate::machine::MachineKind;
 use crate::replica::{Event, SendSnapshot, StreamWait, SAVE_WAIT_ELECTIONS_MAX};
+use crate::runtime::calls::GroupKey;
+use crate::runtime::machine::queue::Work;
+use crate::runtime::snapshots::progress::{Direction, Progress, TransferStage, Wait};
+use crate::runtime::snapshots::send::SnapshotTransfer;
+use crate::runtime::snapshots::turns::Urgency;
 use crate::snapshot::SnapshotPoint;
+use crate::transport::Transport;
 use crate::types::error::{Code, Error};
 use crate::types::ids::{NodeId, RaftId};
 use crate::types::message::PeerIdentity;
@@ -43,9 +43,14 @@ enum Turn {
     GivenAt(Instant),
 }
 
-impl EventLoop {
+impl Transfers {
     /// Looks after the outgoing transfers that make no progress. Called at every tick.
-    pub(super) fn check_sendings(&mut self, now: Instant) {
+    pub(super) fn check_sendings(
+        &mut self,
+        groups: &mut Groups,
+        network: &Transport,
+        now: Instant,
+    ) {
         let mut sendings = std::mem::take(&mut self.sendings);
         let running = sendings.iter().filter_map(|sending| sending.progress.upgrade());
         let moved_at = running.filter_map(|progress| match progress.wait() {
@@ -73,14 +78,14 @@ impl EventLoop {
                 _ => waited >= self.node.options.election_timeout(),
             };
             // A proxy may keep the connection open although its process has ended.
-            let opening = self.network.opening_of(sending.peer.node_id);
+            let opening = network.opening_of(sending.peer.node_id);
             let is_gone = progress.opening().is_some_and(|reached| opening != Some(reached))
                 && !is_on(Bug::WaitForARestartedReceiver);
             let has_restarted = is_gone && opening.is_some();
-            let is_removed = self.is_removed(sending);
+            let is_removed = is_removed(groups, sending);
             let is_lost = has_restarted
                 || is_removed
-                || is_idle && (is_useless || is_gone || self.is_silent(sending));
+                || is_idle && (is_useless || is_gone || is_silent(groups, sending));
             sending.silent_since = is_lost.then(|| sending.silent_since.unwrap_or(now));
             let silence_max = SILENT_ELECTIONS_MAX * self.node.options.election_timeout();
             if sending.silent_since.is_some_and(|since| now >= since + silence_max) {
@@ -91,14 +96,14 @@ impl EventLoop {
                     () => "the peer is silent",
                 });
             }
-            if !self.groups.contains_key(&sending.key) {
+            if groups.get(sending.key).is_none() {
                 progress.abort(GROUP_STOPPED);
             }
             if matches!(sending.turn, Turn::Awaited(_)) {
-                sending.urgency = self.urgency(sending.key, sending.to);
+                sending.urgency = urgency(groups, sending.key, sending.to);
             }
             if wait != Wait::Thread {
-                self.step(sending.key, progress.event(sending.to));
+                groups.step(sending.key, progress.event(sending.to));
             }
             let local_since = match wait {
                 // A transfer that is queued behind others is as stuck as they are.
@@ -107,51 +112,52 @@ impl EventLoop {
                 Wait::Peer | Wait::RateLimit => now,
             };
             let waited = now.saturating_duration_since(local_since);
-            self.report_local_wait(sending, waited, wait == Wait::Thread);
+            report_local_wait(groups, sending, waited, wait == Wait::Thread);
             true
         });
         self.sendings.append(&mut sendings);
-        self.drop_useless_sendings();
-        self.begin_sendings();
+        self.drop_useless_sendings(groups);
     }
 
     /// Fails the waiting transfers whose peer is lost, or whose term is over.
-    fn drop_useless_sendings(&mut self) {
+    fn drop_useless_sendings(&mut self, groups: &mut Groups) {
         let is_useless = |sending: &Sending| {
             let Turn::Awaited(transfer) = &sending.turn else { return false };
-            let term = self.groups.get(&sending.key).map(|hosted| hosted.group.status().term);
+            let term = groups.get(sending.key).map(|hosted| hosted.handle().status().term);
             transfer.progress.is_aborted() || term.is_none_or(|term| transfer.order.term < term)
         };
         let (useless, others): (Vec<_>, _) =
             std::mem::take(&mut self.sendings).into_iter().partition(is_useless);
         self.sendings = others;
         for Sending { key, to, .. } in useless {
-            self.step(key, Event::SnapshotSent { to, succeeded: false });
+            groups.step(key, Event::SnapshotSent { to, succeeded: false });
         }
         if self.sendings.is_empty() {
             self.turns.clear();
         }
     }
 
-    /// Begins the waiting transfers whose turn has come. Called at every tick, and when one ends.
-    pub(super) fn begin_sendings(&mut self) {
-        while let Some(transfer) = self.take_turn(0) {
-            let (key, to) = (transfer.key, transfer.order.to);
-            let point = match self.is_live(key) {
-                // The state machine has moved on since the order.
-                true => self.current_point(key).map(Some),
-                false => Some(None),
-            };
-            match point {
-                Some(point) => self.begin_sending(transfer, point),
-                None => self.step(key, Event::SnapshotSent { to, succeeded: false }),
-            }
+    /// The next waiting transfer whose turn has come. Ask at every tick, and when one ends.
+    pub fn next_turn(&mut self) -> Option<SnapshotTransfer> {
+        self.take_turn(0)
+    }
+
+    /// Begins a transfer that has waited. The effects of its replica must have been executed.
+    pub fn begin_waiting(&self, groups: &mut Groups, transfer: SnapshotTransfer) {
+        let (key, to) = (transfer.key, transfer.order.to);
+        if !is_live(groups, key) {
+            return self.begin_sending(groups, transfer, None);
+        }
+        // The state machine has moved on since the order.
+        match groups.get_mut(key).and_then(|hosted| hosted.current_point()) {
+            Some(point) => self.begin_sending(groups, transfer, Some(point)),
+            None => groups.step(key, Event::SnapshotSent { to, succeeded: false }),
         }
     }
 
     /// Gives the turn to one of the transfers from position `first` on.
     fn take_turn(&mut self, first: usize) -> Option<SnapshotTransfer> {
-        let (now, running) = (self.now(), self.peers_with_slots());
+        let (now, running) = (self.node.system.now(), self.peers_with_slots());
         let sendings = self.sendings.iter().enumerate().skip(first);
         let waiting = sendings.filter(|(_, sending)| matches!(sending.turn, Turn::Awaited(_)));
         let waiting = waiting.map(|(at, sending)| (at, sending.peer.node_id, sending.urgency));
@@ -165,7 +171,7 @@ impl EventLoop {
     /// The peer of each running transfer. One that waits for its state machine to return a view
     /// counts only for an election timeout: a callback that blocks delays only its own group.
     fn peers_with_slots(&self) -> Vec<NodeId> {
-        let (now, election) = (self.now(), self.node.options.election_timeout());
+        let (now, election) = (self.node.system.now(), self.node.options.election_timeout());
         let has_slot = |sending: &&Sending| match (&sending.turn, sending.progress.upgrade()) {
             (Turn::GivenAt(at), Some(progress)) => match progress.stage() {
                 TransferStage::Ordered => now < *at + election,
@@ -183,78 +189,36 @@ impl EventLoop {
     }
 
     /// How many transfers are running, and how many wait for their turn.
-    pub(super) fn count_sendings(&self) -> (u64, u64) {
+    pub fn count_sendings(&self) -> (u64, u64) {
         let waiting = self.sendings.iter().filter(|it| matches!(it.turn, Turn::Awaited(_)));
         (self.peers_with_slots().len() as u64, waiting.count() as u64)
     }
 
-    /// Whether a group sends its current state instead of a stored snapshot.
-    fn is_live(&self, key: GroupKey) -> bool {
-        self.groups.get(&key).is_some_and(|hosted| hosted.queue.kind == MachineKind::OnDisk)
-    }
-
-    fn urgency(&self, key: GroupKey, to: RaftId) -> Urgency {
-        match self.groups.get(&key).map(|hosted| &hosted.stage) {
-            Some(Stage::Running(replica)) if replica.is_needed_for_quorum(to) => Urgency::Quorum,
-            _ => Urgency::Routine,
-        }
-    }
-
-    fn begin_sending(&self, mut transfer: SnapshotTransfer, point: Option<SnapshotPoint>) {
-        transfer.addresses = self.addresses_of(transfer.key, transfer.order.peer);
+    fn begin_sending(
+        &self,
+        groups: &Groups,
+        mut transfer: SnapshotTransfer,
+        point: Option<SnapshotPoint>,
+    ) {
+        transfer.addresses = addresses_of(groups, transfer.key, transfer.order.peer);
         let Some(point) = point else {
             return self.node.background.snapshots_out.run(move || transfer.send_stored());
         };
-        let Some(hosted) = self.groups.get(&transfer.key) else { return };
+        let Some(hosted) = groups.get(transfer.key) else { return };
         let snapshots = self.node.machine_snapshots.clone();
-        hosted.queue.push(Work::task(move |queue| snapshots.stream(queue, transfer, point)));
-    }
-
-    fn is_removed(&self, sending: &Sending) -> bool {
-        let stage = self.groups.get(&sending.key).map(|hosted| &hosted.stage);
-        matches!(stage, Some(Stage::Running(replica)) if replica.has_removed(sending.to))
-    }
-
-    /// Only a leader expects to hear from a member.
-    fn is_silent(&self, sending: &Sending) -> bool {
-        self.groups.get(&sending.key).is_some_and(|hosted| {
-            let Stage::Running(replica) = &hosted.stage else { return false };
-            replica.silent_members().any(|member| member == sending.peer)
-                && !is_on(Bug::WaitForASilentReceiver)
-        })
-    }
-
-    fn report_local_wait(&mut self, sending: &Sending, waited: Duration, is_queued: bool) {
-        if waited < sending.stall_max.min(sending.local_wait_max) {
-            return;
-        }
-        let seconds = waited.as_secs();
-        let source = if self.is_live(sending.key) { "state machine" } else { "snapshot storage" };
-        let message = match is_queued {
-            true => format!(
-                "the transfers ahead of this one have had no data for {seconds} s: they wait for a \
-                 state machine or the snapshot storage of this node"
-            ),
-            false => format!("its {source} has supplied no data for {seconds} s"),
-        };
-        let wait = StreamWait {
-            to: sending.to,
-            error: Error::rejected(Code::Timeout, message),
-            multiple: waited.div_duration_f64(sending.local_wait_max) as u32,
-            is_late: waited >= sending.stall_max,
-        };
-        self.step(sending.key, Event::StreamWaits(wait));
+        hosted.queue().push(Work::task(move |queue| snapshots.stream(queue, transfer, point)));
     }
 
     /// Sends a snapshot to a peer, when that has its turn: a stored one, or the state of an on-disk
     /// state machine, which is now at `point`.
-    pub(super) fn send_snapshot(
+    pub fn send(
         &mut self,
+        groups: &Groups,
         key: GroupKey,
         order: SendSnapshot,
         point: Option<SnapshotPoint>,
     ) {
-        let Some(sending) = self.sending(key, order) else { return };
+        let Some(sending) = self.sending(groups, key, order) else { return };
         self.sendings.retain(|other| {
             let is_same = (other.key, other.to) == (key, sending.to);
             other.progress.upgrade().filter(|_| is_same).inspect(|progress| progress.supersede());
@@ -267,22 +231,16 @@ impl EventLoop {
         self.sendings.push(sending);
         if let Some(transfer) = is_first.then(|| self.take_turn(self.sendings.len() - 1)).flatten()
         {
-            self.begin_sending(transfer, point);
+            self.begin_sending(groups, transfer, point);
         }
     }
 
-    /// The addresses that a group lists for a peer.
-    fn addresses_of(&self, key: GroupKey, peer: PeerIdentity) -> Vec<String> {
-        let listed = self.groups.get(&key).into_iter().flat_map(|hosted| hosted.peers.iter());
-        listed.filter(|(it, _)| *it == peer).map(|(_, address)| address.clone()).collect()
-    }
-
-    fn sending(&self, key: GroupKey, order: SendSnapshot) -> Option<Sending> {
-        let hosted = self.groups.get(&key)?;
-        let status = hosted.group.status();
+    fn sending(&self, groups: &Groups, key: GroupKey, order: SendSnapshot) -> Option<Sending> {
+        let hosted = groups.get(key)?;
+        let status = hosted.handle().status();
         let progress = self.node.transfers.progress(order.peer.node_id, Direction::Out);
-        let stall_max = Duration::from_millis(hosted.group.options.snapshot_transfer_timeout_ms);
-        let elections = if self.is_live(key) { SAVE_WAIT_ELECTIONS_MAX } else { 1 };
+        let stall_max = Duration::from_millis(hosted.handle().options.snapshot_transfer_timeout_ms);
+        let elections = if is_live(groups, key) { SAVE_WAIT_ELECTIONS_MAX } else { 1 };
         let election = self.node.options.election_timeout();
         let (peer, to, weak) = (order.peer, order.to, Arc::downgrade(&progress));
         let transfer = SnapshotTransfer {
@@ -305,8 +263,60 @@ impl EventLoop {
             stall_max,
             local_wait_max: elections * election,
             silent_since: None,
-            urgency: self.urgency(key, to),
+            urgency: urgency(groups, key, to),
             turn: Turn::Awaited(Box::new(transfer)),
         })
     }
+}
+
+/// Whether a group sends its current state instead of a stored snapshot.
+fn is_live(groups: &Groups, key: GroupKey) -> bool {
+    groups.get(key).is_some_and(|hosted| hosted.queue().kind == MachineKind::OnDisk)
+}
+
+fn urgency(groups: &Groups, key: GroupKey, to: RaftId) -> Urgency {
+    match groups.replica(key) {
+        Some(replica) if replica.is_needed_for_quorum(to) => Urgency::Quorum,
+        _ => Urgency::Routine,
+    }
+}
+
+fn is_removed(groups: &Groups, sending: &Sending) -> bool {
+    groups.replica(sending.key).is_some_and(|replica| replica.has_removed(sending.to))
+}
+
+/// Only a leader expects to hear from a member.
+fn is_silent(groups: &Groups, sending: &Sending) -> bool {
+    groups.replica(sending.key).is_some_and(|replica| {
+        replica.silent_members().any(|member| member == sending.peer)
+            && !is_on(Bug::WaitForASilentReceiver)
+    })
+}
+
+/// The addresses that a group lists for a peer.
+fn addresses_of(groups: &Groups, key: GroupKey, peer: PeerIdentity) -> Vec<String> {
+    let listed = groups.get(key).into_iter().flat_map(|hosted| hosted.peers().iter());
+    listed.filter(|(it, _)| *it == peer).map(|(_, address)| address.clone()).collect()
+}
+
+fn report_local_wait(groups: &mut Groups, sending: &Sending, waited: Duration, is_queued: bool) {
+    if waited < sending.stall_max.min(sending.local_wait_max) {
+        return;
+    }
+    let seconds = waited.as_secs();
+    let source = if is_live(groups, sending.key) { "state machine" } else { "snapshot storage" };
+    let message = match is_queued {
+        true => format!(
+            "the transfers ahead of this one have had no data for {seconds} s: they wait for a \
+                 state machine or the snapshot storage of this node"
+        ),
+        false => format!("its {source} has supplied no data for {seconds} s"),
+    };
+    let wait = StreamWait {
+        to: sending.to,
+        error: Error::rejected(Code::Timeout, message),
+        multiple: waited.div_duration_f64(sending.local_wait_max) as u32,
+        is_late: waited >= sending.stall_max,
+    };
+    groups.step(sending.key, Event::StreamWaits(wait));
 }

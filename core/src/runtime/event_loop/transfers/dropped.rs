@@ -9,20 +9,20 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
-use super::super::snapshots::progress::{Progress, Wait};
-use super::EventLoop;
+use super::Transfers;
 use crate::deliberate::{is_on, Bug};
-use crate::transport::GroupFilter;
+use crate::runtime::snapshots::progress::{Progress, Wait};
+use crate::transport::{GroupFilter, Transport};
 
 /// How long a transfer may be ignored while no other one is active.
 const IGNORED_MAX: Duration = Duration::from_secs(10);
 /// Other transfers may fill a slow link. TCP then backs off, by up to two minutes.
 const IGNORED_AMONG_OTHERS_MAX: Duration = Duration::from_secs(130);
 
-impl EventLoop {
+impl Transfers {
     /// Called at every tick.
-    pub(super) fn check_dropped_transfers(&mut self, now: Instant) {
-        let dead_after = self.network.dead_after();
+    pub(super) fn check_dropped(&self, network: &mut Transport, now: Instant) {
+        let dead_after = network.dead_after();
         let incoming = self.receptions.iter().filter_map(Weak::upgrade);
         let transfers: Vec<_> = incoming.chain(self.connected_sendings()).collect();
         let is_working =
@@ -32,7 +32,7 @@ impl EventLoop {
         let mut active = BTreeMap::<_, GroupFilter>::new();
         for progress in &transfers {
             let (peer, group_id) = (progress.peer(), progress.group_id());
-            let at_peer = self.network.transfers_active_at(peer);
+            let at_peer = network.transfers_active_at(peer);
             let is_ignored = at_peer.zip(group_id).is_some_and(|(it, id)| !it.may_contain(id))
                 && !is_on(Bug::WaitOnADroppedConnection);
             let is_alone = moving <= usize::from(is_moving(&progress))
@@ -52,6 +52,6 @@ impl EventLoop {
                 active.entry(peer).or_default().insert(group_id);
             }
         }
-        self.network.set_active_transfers(active);
+        network.set_active_transfers(active);
     }
 }

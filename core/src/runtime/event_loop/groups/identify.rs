@@ -5,12 +5,12 @@
 //! Changes that add the same nodes share a dial, so a node that hangs holds only one thread.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
-use super::super::calls::inbox::Command;
-use super::super::calls::GroupKey;
-use super::super::node::NodeHandle;
-use super::EventLoop;
+use crate::runtime::calls::inbox::Command;
+use crate::runtime::calls::GroupKey;
+use crate::runtime::node::NodeHandle;
 use crate::transport::DialRequest;
 use crate::types::change::Change;
 use crate::types::error::{Code, Error, Result};
@@ -22,11 +22,13 @@ use crate::wire::Intent;
 const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The nodes that a change adds, with their addresses.
-pub(super) type Targets = Vec<(NodeId, String)>;
+pub type Targets = Vec<(NodeId, String)>;
 
 /// The targets that are being dialed.
-#[derive(Default)]
-pub(super) struct Identifications(BTreeMap<Targets, Askers>);
+pub(super) struct Identifications {
+    node: Arc<NodeHandle>,
+    dials: BTreeMap<Targets, Askers>,
+}
 
 /// Waiting calls, each by its group and its number.
 #[derive(Default)]
@@ -36,31 +38,33 @@ struct Askers {
     next: Vec<(GroupKey, u64)>,
 }
 
-impl EventLoop {
-    pub(super) fn identify(&mut self, key: GroupKey, number: u64, targets: Targets) {
-        let askers = self.identifications.0.entry(targets.clone()).or_default();
+impl Identifications {
+    pub(super) fn new(node: Arc<NodeHandle>) -> Identifications {
+        Identifications { node, dials: BTreeMap::new() }
+    }
+
+    pub(super) fn begin(&mut self, key: GroupKey, number: u64, targets: Targets) {
+        let askers = self.dials.entry(targets.clone()).or_default();
         askers.next.push((key, number));
         if askers.current.is_empty() {
             self.dial_targets(targets);
         }
     }
 
-    /// `found` has the incarnation of each target.
-    pub(super) fn on_identified(&mut self, targets: Targets, found: Result<Vec<Uuid>>) {
-        let Some(askers) = self.identifications.0.get_mut(&targets) else { return };
+    /// A dial has ended. Returns the calls that it answers.
+    pub(super) fn finish(&mut self, targets: Targets) -> Vec<(GroupKey, u64)> {
+        let Some(askers) = self.dials.get_mut(&targets) else { return Vec::new() };
         let answered = std::mem::take(&mut askers.current);
         self.dial_targets(targets);
-        for (key, number) in answered {
-            self.resume_change(key, number, &found);
-        }
+        answered
     }
 
     fn dial_targets(&mut self, targets: Targets) {
-        let Some(Askers { next, .. }) = self.identifications.0.remove(&targets) else { return };
+        let Some(Askers { next, .. }) = self.dials.remove(&targets) else { return };
         if next.is_empty() {
             return;
         }
-        self.identifications.0.insert(targets.clone(), Askers { current: next, next: Vec::new() });
+        self.dials.insert(targets.clone(), Askers { current: next, next: Vec::new() });
         let node = self.node.clone();
         self.node.background.identify.run(move || {
             let ask = |(node_id, address): &(_, String)| ask_incarnation(&node, *node_id, address);

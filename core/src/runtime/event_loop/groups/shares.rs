@@ -7,10 +7,7 @@
 
 use std::collections::BTreeMap;
 
-use super::super::calls::GroupKey;
-use super::groups::Stage;
-use super::EventLoop;
-use crate::replica::{Event, NodeState};
+use crate::runtime::calls::GroupKey;
 use crate::types::ids::NodeId;
 
 /// A smaller difference is left alone, so the leaders of a few groups stay where they are.
@@ -59,7 +56,7 @@ impl Shares {
         };
     }
 
-    /// Ends a round. Returns how many groups to offer to which nodes.
+    /// Returns how many groups to offer to which nodes.
     fn plan(&mut self) -> Vec<(NodeId, u64)> {
         let now = (self.led, std::mem::take(&mut self.peers));
         let (led_before, peers_before) = std::mem::replace(&mut self.before, now);
@@ -74,39 +71,31 @@ impl Shares {
         let large = differences.filter(|(_, difference)| *difference >= DIFFERENCE_MIN);
         large.map(|(id, difference)| (id, (difference / nodes).clamp(1, TRANSFERS_MAX))).collect()
     }
-}
 
-impl EventLoop {
-    pub(super) fn set_drained(&mut self, is_drained: bool) {
-        if std::mem::replace(&mut self.shares.is_drained, is_drained) != is_drained {
-            tracing::info!(is_drained, "the node was drained of its leaders, or undrained");
-            for key in self.keys_of_running_groups() {
-                self.step(key, Event::Drain { is_drained });
-            }
-        }
-        self.publish_node();
+    /// Returns whether that is a change.
+    pub(super) fn set_drained(&mut self, is_drained: bool) -> bool {
+        std::mem::replace(&mut self.is_drained, is_drained) != is_drained
     }
 
-    /// Called once per election timeout.
-    pub(super) fn balance_leaders(&mut self) {
-        let (plan, mut offered) = (self.shares.plan(), 0);
-        for &(to, count) in &plan {
-            if !matches!(self.sleepers.nodes.liveness(to).state, NodeState::Live(_)) {
-                continue;
-            }
+    /// Ends a round. Returns which groups to offer to which nodes, among those that are `movable`
+    /// to each.
+    pub(super) fn offers<Keys: Iterator<Item = GroupKey>>(
+        &mut self,
+        is_live: impl Fn(NodeId) -> bool,
+        movable: impl Fn(NodeId) -> Keys,
+    ) -> Vec<(GroupKey, NodeId)> {
+        let (plan, mut offers) = (self.plan(), BTreeMap::new());
+        for &(to, count) in plan.iter().filter(|(to, _)| is_live(*to)) {
             // The earlier offers of this round have reduced the difference.
-            let theirs = self.shares.before.1[&to];
-            let count = count.min((self.shares.led - offered).saturating_sub(theirs) / 2);
-            let movable = self.groups.iter().filter(|(_, hosted)| {
-                hosted.leads
-                    && matches!(&hosted.stage, Stage::Running(replica) if replica.may_balance(to))
-            });
-            let keys: Vec<GroupKey> = movable.map(|(key, _)| *key).take(count as usize).collect();
-            offered += keys.len() as u64;
-            keys.into_iter().for_each(|key| self.step(key, Event::Balance { to }));
+            let left = self.led - offers.len() as u64;
+            let count = count.min(left.saturating_sub(self.before.1[&to]) / 2) as usize;
+            let keys =
+                Vec::from_iter(movable(to).filter(|it| !offers.contains_key(it)).take(count));
+            offers.extend(keys.into_iter().map(|key| (key, to)));
         }
-        if !plan.is_empty() && offered == 0 {
-            self.shares.paused_rounds = FRUITLESS_PAUSE_ELECTIONS;
+        if !plan.is_empty() && offers.is_empty() {
+            self.paused_rounds = FRUITLESS_PAUSE_ELECTIONS;
         }
+        offers.into_iter().collect()
     }
 }

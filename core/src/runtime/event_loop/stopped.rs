@@ -1,8 +1,8 @@
-//! Deletes the data of a group that does not run: first its log, which a tombstone replaces if the
-//! group has formed, and then its snapshots.
+//! The groups that are in the log but do not run, and their deletion.
 //!
-//! The group does not start until both are gone. A later group with its id could otherwise take an
-//! old snapshot for its own.
+//! First the log is deleted, which a tombstone replaces if the group has formed, and then the
+//! snapshots. The group does not start until both are gone. A later group with its id could
+//! otherwise take an old snapshot for its own.
 //!
 //! If a catalog has evicted the replica, the program then deletes its state. A tombstone records
 //! that obligation before the deletion begins, because a catalog that is recovered may lose the
@@ -10,29 +10,45 @@
 //! under the id meanwhile is the remains of that replica, and the log has only the tombstone.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
-use super::super::calls::completions::Delivered;
-use super::super::calls::inbox::Command;
-use super::super::calls::Done;
-use super::super::machine::lingering;
-use super::groups::StoppedGroup;
-use super::EventLoop;
+use super::disk::Disk;
+use super::groups::{Groups, HostedGroup};
 use crate::deliberate::{is_on, Bug};
 use crate::log::{Lsn, Record, RecoveredGroup};
 use crate::replica::{
     exemption, is_tombstone, tombstone, undeleted_state, with_undeleted_state, Exemption, HeldGroup,
 };
+use crate::runtime::calls::inbox::Command;
+use crate::runtime::calls::Done;
+use crate::runtime::machine::lingering;
+use crate::runtime::node::NodeHandle;
 use crate::types::charter::{generation_of, Evicted, Generation, UndeletedState};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::GroupId;
-use crate::types::message::Envelope;
+use crate::types::message::{Envelope, PeerIdentity};
 
 /// The longest `data` of a group that a full log records. More would use up its reserve for votes.
 const FULL_LOG_DATA_BYTES_MAX: usize = 128;
 
-/// The groups whose deletion has begun, and has not succeeded yet.
-#[derive(Default)]
-pub(super) struct Deletions(BTreeMap<GroupId, Deletion>);
+pub struct StoppedGroups {
+    node: Arc<NodeHandle>,
+    groups: BTreeMap<GroupId, StoppedGroup>,
+    /// The groups whose deletion has begun, and has not succeeded yet.
+    deletions: BTreeMap<GroupId, Deletion>,
+    /// The calls that have ended, until they are delivered.
+    ended: Vec<(Done, Result<()>)>,
+}
+
+struct StoppedGroup {
+    held: RecoveredGroup,
+    must_be_durable: Lsn,
+    /// A background job opens a replica of it, perhaps for a start that was stopped since. The next
+    /// start waits for that job, so that one group cannot occupy all threads.
+    is_being_read: bool,
+    /// Its replica was removed, and the remaining members no longer need it.
+    is_released: bool,
+}
 
 enum Deletion {
     /// Waits until the journal is durable up to here.
@@ -44,17 +60,11 @@ enum Deletion {
     State(Lsn, Done),
 }
 
-impl Deletions {
-    /// **Errors**: `Busy` if the group must not start.
-    pub(super) fn check_none(&self, group_id: GroupId) -> Result<()> {
-        if !self.0.contains_key(&group_id) {
-            return Ok(());
-        }
-        let message = format!(
-            "group {group_id} is being forgotten on this node: start it when `forget_group` has \
-             succeeded"
-        );
-        Err(Error::rejected(Code::Busy, message))
+impl StoppedGroup {
+    /// A group recovered from the log, keyed by its id.
+    fn of_log(held: RecoveredGroup) -> (GroupId, StoppedGroup) {
+        let (is_being_read, is_released) = (false, false);
+        (held.group_id, StoppedGroup { held, must_be_durable: 0, is_being_read, is_released })
     }
 }
 
@@ -63,65 +73,150 @@ fn is_own_group(held: &HeldGroup) -> bool {
     held.is_alone() && held.generation == 0
 }
 
+fn check_in_service(disk: &Disk) -> Result<()> {
+    disk.failure().cloned().map_or(Ok(()), Err)
+}
+
 fn refuse(group_id: GroupId, code: Code, why: &str) -> Result<()> {
     Err(Error::rejected(code, format!("group {group_id} {why}")))
 }
 
-impl EventLoop {
+impl StoppedGroups {
+    pub fn new(node: Arc<NodeHandle>, recovered: Vec<RecoveredGroup>) -> StoppedGroups {
+        let groups = recovered.into_iter().map(StoppedGroup::of_log).collect();
+        StoppedGroups { node, groups, deletions: BTreeMap::new(), ended: Vec::new() }
+    }
+
+    /// Keeps what the log holds of a group that has stopped.
+    pub fn add(&mut self, hosted: &HostedGroup, is_released: bool) {
+        let Some(held) = hosted.held().cloned() else { return };
+        let must_be_durable = hosted.must_be_durable();
+        let stopped = StoppedGroup { held, must_be_durable, is_being_read: false, is_released };
+        self.groups.insert(hosted.id(), stopped);
+    }
+
+    /// The group's replica begins to run.
+    pub fn take(&mut self, group_id: GroupId) -> Option<RecoveredGroup> {
+        self.groups.remove(&group_id).map(|stopped| stopped.held)
+    }
+
+    pub fn held(&self, group_id: GroupId) -> Option<&RecoveredGroup> {
+        self.groups.get(&group_id).map(|stopped| &stopped.held)
+    }
+
+    pub fn all(&self) -> impl Iterator<Item = &RecoveredGroup> {
+        self.groups.values().map(|stopped| &stopped.held)
+    }
+
+    /// Whether this incarnation of a node is a member of one of these groups.
+    pub fn lists(&self, peer: PeerIdentity) -> bool {
+        let mut members = self.all().flat_map(HeldGroup::of).flat_map(|held| held.members);
+        members.any(|it| it.node_id == peer.node_id && it.incarnation == peer.incarnation)
+    }
+
+    /// Whether a group may open now that the journal is durable up to `durable`.
+    ///
+    /// **Errors**: `Busy` if it must not start at all.
+    pub fn may_open(&self, group_id: GroupId, durable: Lsn) -> Result<bool> {
+        self.node.check_state_deleted(group_id)?;
+        self.check_no_deletion(group_id)?;
+        let stopped = self.groups.get(&group_id);
+        Ok(stopped.is_none_or(|it| !it.is_being_read && it.must_be_durable <= durable))
+    }
+
+    pub fn set_being_read(&mut self, group_id: GroupId, is_being_read: bool) {
+        if let Some(stopped) = self.groups.get_mut(&group_id) {
+            stopped.is_being_read = is_being_read;
+        }
+    }
+
+    fn check_no_deletion(&self, group_id: GroupId) -> Result<()> {
+        if !self.deletions.contains_key(&group_id) {
+            return Ok(());
+        }
+        let message = format!(
+            "group {group_id} is being forgotten on this node: start it when `forget_group` has \
+             succeeded"
+        );
+        Err(Error::rejected(Code::Busy, message))
+    }
+
+    /// Takes the calls that have ended.
+    pub fn take_ended(&mut self) -> Vec<(Done, Result<()>)> {
+        std::mem::take(&mut self.ended)
+    }
+
     /// Calls `done` when the deletion is durable. For a replica that is `evicted`,
     /// `GroupNotFound` means that the id belongs to another group here, or to a later replica, and
     /// `Busy` that it is meant, but still runs or is in use.
-    pub(super) fn forget_group(&mut self, group_id: GroupId, evicted: Option<Evicted>, done: Done) {
-        if let Err(error) = self.check_forgettable(group_id, evicted.as_ref()) {
-            return self.call_done(done, Err(error));
-        }
-        if let Err(error) = self.delete_log(group_id, evicted) {
-            return self.call_done(done, Err(error));
+    /// Returns whether the deletion has begun.
+    pub fn forget(
+        &mut self,
+        disk: &mut Disk,
+        running: &Groups,
+        group_id: GroupId,
+        evicted: Option<Evicted>,
+        done: Done,
+    ) -> bool {
+        let checked = check_in_service(disk)
+            .and_then(|()| self.check_forgettable(running, group_id, evicted.as_ref()));
+        if let Err(error) = checked.and_then(|()| self.delete_log(disk, group_id, evicted)) {
+            self.call_done(done, Err(error));
+            return false;
         }
         self.node.note_forgotten(group_id);
-        self.missed_groups.started(group_id);
-        let status = self.log.status();
-        self.deletions.0.insert(group_id, Deletion::Log(status.appended_lsn, done));
+        let status = disk.log().status();
+        self.deletions.insert(group_id, Deletion::Log(status.appended_lsn, done));
         // It may have waited for nothing.
-        self.finish_forgetting(status.durable_lsn);
+        self.on_persisted(status.durable_lsn);
+        true
     }
 
-    fn delete_log(&mut self, group_id: GroupId, evicted: Option<Evicted>) -> Result<()> {
+    fn delete_log(
+        &mut self,
+        disk: &mut Disk,
+        group_id: GroupId,
+        evicted: Option<Evicted>,
+    ) -> Result<()> {
         let state = evicted.map(|Evicted { generation, data, .. }| {
-            let has_room = data.len() <= FULL_LOG_DATA_BYTES_MAX || !self.log.status().full;
+            let has_room = data.len() <= FULL_LOG_DATA_BYTES_MAX || !disk.log().status().full;
             UndeletedState { generation, data: has_room.then_some(data) }
         });
         let state = state.filter(|_| !is_on(Bug::EvictWithoutARecord));
-        let stopped = self.stopped_groups.get(&group_id).filter(|it| !is_tombstone(&it.held));
+        let stopped = self.groups.get(&group_id).filter(|it| !is_tombstone(&it.held));
         let Some(StoppedGroup { held, .. }) = stopped else {
             // An obligation that stands is this one, or has kept this replica from starting.
             return match self.node.undeleted_state(group_id) {
-                None if state.is_some() => self.set_undeleted_state(group_id, state),
+                None if state.is_some() => self.set_undeleted_state(disk, group_id, state),
                 _ => Ok(()),
             };
         };
         let incarnation = self.node.identity.incarnation;
         let meta = with_undeleted_state(tombstone(held)?.as_deref(), incarnation, state)?;
-        let remains = self.log.forget_group(held, meta);
-        if let Some(observe) = &mut self.observer {
-            // A deletion is shown as the meta that remains, which may be empty.
-            let meta = remains.as_ref().map(|it| it.meta.clone()).unwrap_or_default();
-            observe(group_id, self.log.status().appended_lsn, &Record::Meta(meta));
-        }
+        let remains = disk.log_mut().forget_group(held, meta);
+        // A deletion is shown as the meta that remains, which may be empty.
+        let meta = remains.as_ref().map(|it| it.meta.clone()).unwrap_or_default();
+        disk.observe(group_id, &Record::Meta(meta));
         self.keep_tombstone(group_id, remains);
         Ok(())
     }
 
     /// Calls `done` when the end of the obligation is durable.
-    pub(super) fn state_deleted(&mut self, group_id: GroupId, generation: Generation, done: Done) {
-        let checked = self.failure.clone().map_or_else(|| self.deletions.check_none(group_id), Err);
+    pub fn state_deleted(
+        &mut self,
+        disk: &mut Disk,
+        group_id: GroupId,
+        generation: Generation,
+        done: Done,
+    ) {
+        let checked = check_in_service(disk).and_then(|()| self.check_no_deletion(group_id));
         if checked.is_err() || !self.awaits_deletion(group_id, generation) {
             return self.call_done(done, checked);
         }
-        if let Err(error) = self.set_undeleted_state(group_id, None) {
+        if let Err(error) = self.set_undeleted_state(disk, group_id, None) {
             return self.call_done(done, Err(error));
         }
-        self.deletions.0.insert(group_id, Deletion::State(self.log.status().appended_lsn, done));
+        self.deletions.insert(group_id, Deletion::State(disk.log().status().appended_lsn, done));
     }
 
     fn awaits_deletion(&self, group_id: GroupId, generation: Generation) -> bool {
@@ -130,14 +225,15 @@ impl EventLoop {
 
     fn set_undeleted_state(
         &mut self,
+        disk: &mut Disk,
         group_id: GroupId,
         state: Option<UndeletedState>,
     ) -> Result<()> {
-        let old = self.stopped_groups.get(&group_id).map(|stopped| &stopped.held);
+        let old = self.groups.get(&group_id).map(|stopped| &stopped.held);
         debug_assert!(old.is_none_or(is_tombstone), "group {group_id} has a log");
         let incarnation = self.node.identity.incarnation;
         let meta = with_undeleted_state(old.map(|it| &it.meta[..]), incarnation, state)?;
-        let remains = self.log.set_tombstone(group_id, old.map(|it| it.log_id), meta);
+        let remains = disk.log_mut().set_tombstone(group_id, old.map(|it| it.log_id), meta);
         self.keep_tombstone(group_id, remains);
         Ok(())
     }
@@ -145,16 +241,15 @@ impl EventLoop {
     fn keep_tombstone(&mut self, group_id: GroupId, tombstone: Option<RecoveredGroup>) {
         self.node.note_undeleted_state(group_id, tombstone.as_ref().and_then(undeleted_state));
         match tombstone {
-            Some(tombstone) => self.stopped_groups.extend([StoppedGroup::of_log(tombstone)]),
-            None => drop(self.stopped_groups.remove(&group_id)),
+            Some(tombstone) => self.groups.extend([StoppedGroup::of_log(tombstone)]),
+            None => drop(self.groups.remove(&group_id)),
         }
     }
 
     /// **Errors**: `GroupNotFound` or `GroupExists` if what the node holds is not what is evicted.
-    fn check_evicted(&self, group_id: GroupId, evicted: &Evicted) -> Result<()> {
-        let (running, stopped) = (self.keys.get(&group_id), self.stopped_groups.get(&group_id));
-        let log = running.and_then(|key| self.groups.get(key)?.held.as_ref());
-        let log = log.or(stopped.map(|stopped| &stopped.held));
+    fn check_evicted(&self, running: &Groups, group_id: GroupId, evicted: &Evicted) -> Result<()> {
+        let running = running.key_of(group_id).and_then(|key| running.get(key));
+        let log = running.and_then(HostedGroup::held).or(self.held(group_id));
         let (held, generation) = (log.map(HeldGroup::of).transpose()?, evicted.generation);
         let is_unused = running.is_none() && log.is_none_or(|log| log.meta.is_empty());
         let is_over = running.is_none() && log.is_some_and(is_tombstone);
@@ -185,11 +280,15 @@ impl EventLoop {
         }
     }
 
-    fn check_forgettable(&self, group_id: GroupId, evicted: Option<&Evicted>) -> Result<()> {
-        self.failure.clone().map_or(Ok(()), Err)?;
-        evicted.map_or(Ok(()), |evicted| self.check_evicted(group_id, evicted))?;
+    fn check_forgettable(
+        &self,
+        running: &Groups,
+        group_id: GroupId,
+        evicted: Option<&Evicted>,
+    ) -> Result<()> {
+        evicted.map_or(Ok(()), |evicted| self.check_evicted(running, group_id, evicted))?;
         let refuse = |code, why: &str| refuse(group_id, code, why);
-        if self.keys.contains_key(&group_id) {
+        if running.key_of(group_id).is_some() {
             let code = if evicted.is_some() { Code::Busy } else { Code::GroupExists };
             return refuse(code, "runs on this node: stop it before it is forgotten");
         }
@@ -201,9 +300,9 @@ impl EventLoop {
                  runs: if this lasts, restart the process",
             );
         }
-        let stopped = self.stopped_groups.get(&group_id);
+        let stopped = self.groups.get(&group_id);
         let held = stopped.map(|stopped| HeldGroup::of(&stopped.held)).transpose()?;
-        match (self.deletions.0.get(&group_id), stopped.zip(held)) {
+        match (self.deletions.get(&group_id), stopped.zip(held)) {
             (Some(Deletion::Log(..) | Deletion::Snapshots(_) | Deletion::State(..)), _) => {
                 refuse(Code::Busy, "is being forgotten already")
             }
@@ -240,8 +339,8 @@ impl EventLoop {
     }
 
     /// Continues the deletions whose logs are gone now that the journal has reached `durable`.
-    pub(super) fn finish_forgetting(&mut self, durable: Lsn) {
-        for (group_id, deletion) in std::mem::take(&mut self.deletions.0) {
+    pub fn on_persisted(&mut self, durable: Lsn) {
+        for (group_id, deletion) in std::mem::take(&mut self.deletions) {
             let next = match deletion {
                 Deletion::State(position, done) if position <= durable => {
                     self.call_done(done, Ok(()));
@@ -258,14 +357,14 @@ impl EventLoop {
                 }
                 other => other,
             };
-            self.deletions.0.insert(group_id, next);
+            self.deletions.insert(group_id, next);
         }
     }
 
-    pub(super) fn snapshots_deleted(&mut self, group_id: GroupId, result: Result<()>) {
+    pub fn snapshots_deleted(&mut self, group_id: GroupId, result: Result<()>) {
         let deletion = match result {
-            Ok(()) => self.deletions.0.remove(&group_id),
-            Err(_) => self.deletions.0.insert(group_id, Deletion::Failed),
+            Ok(()) => self.deletions.remove(&group_id),
+            Err(_) => self.deletions.insert(group_id, Deletion::Failed),
         };
         if let Some(Deletion::Snapshots(done)) = deletion {
             self.call_done(done, result);
@@ -273,8 +372,8 @@ impl EventLoop {
     }
 
     /// Fails the pending deletions, since nothing will become durable any more.
-    pub(super) fn fail_forgetting(&mut self, error: &Error) {
-        for deletion in std::mem::take(&mut self.deletions.0).into_values() {
+    pub fn fail_deletions(&mut self, error: &Error) {
+        for deletion in std::mem::take(&mut self.deletions).into_values() {
             if let Deletion::Log(_, done) | Deletion::Snapshots(done) | Deletion::State(_, done) =
                 deletion
             {
@@ -285,8 +384,8 @@ impl EventLoop {
 
     /// Whether a message is for a replica that the catalog has deleted here. Its sender has not
     /// heard of that yet.
-    pub(super) fn is_for_evicted(&self, envelope: &Envelope) -> bool {
-        let stopped = self.stopped_groups.get(&envelope.group_id);
+    pub fn is_for_evicted(&self, envelope: &Envelope) -> bool {
+        let stopped = self.groups.get(&envelope.group_id);
         let held = stopped.filter(|it| is_tombstone(&it.held)).map(|it| HeldGroup::of(&it.held));
         held.and_then(Result::ok).is_some_and(|HeldGroup { generation, .. }| {
             generation != 0 && generation == generation_of(envelope.formation)
@@ -294,6 +393,6 @@ impl EventLoop {
     }
 
     fn call_done(&mut self, done: Done, result: Result<()>) {
-        self.deliveries.push(Delivered::Run(Box::new(move || done(result))));
+        self.ended.push((done, result));
     }
 }

@@ -4,13 +4,13 @@
 
 use raft::eraftpb::MessageType;
 
-use super::super::calls::completions::{Asker, Call};
-use super::super::calls::inbox::stopped;
-use super::super::calls::GroupKey;
-use super::groups::{HostedGroup, Stage};
-use super::identify::{targets_of, with_incarnations};
-use super::EventLoop;
+use super::hosted::{HostedGroup, Stage};
+use super::identify::{targets_of, with_incarnations, Targets};
+use super::Groups;
 use crate::replica::Event;
+use crate::runtime::calls::completions::{Asker, Call};
+use crate::runtime::calls::inbox::stopped;
+use crate::runtime::calls::GroupKey;
 use crate::types::change::{Change, ChangeKind};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::Uuid;
@@ -48,10 +48,10 @@ impl WaitingCalls {
     }
 }
 
-impl EventLoop {
+impl Groups {
     /// Keeps an event until the group's replica is open, if it carries a call.
     pub(super) fn keep_waiting(&mut self, key: GroupKey, mut event: Event<Call>) {
-        let Some(hosted) = self.groups.get_mut(&key) else { return };
+        let Some(hosted) = self.hosted.get_mut(&key) else { return };
         if !carries_call(&event) {
             let messages = &mut hosted.waiting_calls.early_messages;
             if matches!(hosted.stage, Stage::Opening) && messages.len() < EARLY_MESSAGES_MAX {
@@ -60,7 +60,7 @@ impl EventLoop {
             return;
         }
         // For its timeout.
-        self.sleepers.awake.insert(key);
+        self.sleepers.keep_awake(key);
         if matches!(hosted.stage, Stage::Queued) && hosted.waiting_calls.is_empty() {
             self.starts.prefer(key);
         }
@@ -72,7 +72,7 @@ impl EventLoop {
 
     /// Passes the waiting messages and calls to the replica, which has just opened.
     pub(super) fn resume_waiting(&mut self, key: GroupKey) {
-        let Some(hosted) = self.groups.get_mut(&key) else { return };
+        let Some(hosted) = self.hosted.get_mut(&key) else { return };
         let calls = std::mem::take(&mut hosted.waiting_calls.for_replica);
         for message in std::mem::take(&mut hosted.waiting_calls.early_messages) {
             self.step(key, message);
@@ -93,7 +93,7 @@ impl EventLoop {
 
     /// Fails every waiting call with `error`, since the group will no longer have a replica.
     pub(super) fn refuse_waiting(&mut self, key: GroupKey, error: &Error) {
-        let Some(hosted) = self.groups.get_mut(&key) else { return };
+        let Some(hosted) = self.hosted.get_mut(&key) else { return };
         let WaitingCalls { for_replica, for_identities, .. } =
             std::mem::take(&mut hosted.waiting_calls);
         for (_, event) in for_replica {
@@ -107,7 +107,7 @@ impl EventLoop {
     /// Completes the calls that have timed out. They had no effect, since no replica has seen them.
     pub(super) fn expire_waiting(&mut self, key: GroupKey) {
         let now = self.ticks.count();
-        let Some(hosted) = self.groups.get_mut(&key) else { return };
+        let Some(hosted) = self.hosted.get_mut(&key) else { return };
         let group_id = hosted.queue.group_id;
         let WaitingCalls { for_replica, for_identities, early_messages } =
             std::mem::take(&mut hosted.waiting_calls);
@@ -132,7 +132,7 @@ impl EventLoop {
 
     /// Changes the membership. If the change adds nodes, a background thread first queries their
     /// identities.
-    pub(super) fn change_membership(
+    pub fn change_membership(
         &mut self,
         key: GroupKey,
         changes: Vec<Change>,
@@ -146,23 +146,29 @@ impl EventLoop {
         let deadline = self.ticks.count().saturating_add(timeout_ticks);
         let number = self.random.next();
         self.wake(key);
-        match self.groups.get_mut(&key) {
+        match self.hosted.get_mut(&key) {
             Some(hosted) if !matches!(hosted.stage, Stage::Failed) => {
                 let waiting = MembershipCall { number, deadline, changes, call };
                 hosted.waiting_calls.for_identities.push(waiting);
-                self.sleepers.awake.insert(key);
+                self.sleepers.keep_awake(key);
             }
             hosted => {
                 let error = not_running(hosted.map(|hosted| &**hosted));
                 return self.complete(key, call, Err(error));
             }
         }
-        self.identify(key, number, targets);
+        self.identifications.begin(key, number, targets);
     }
 
     /// The nodes to be added have been identified, or one of them could not be queried.
-    pub(super) fn resume_change(&mut self, key: GroupKey, number: u64, asked: &Result<Vec<Uuid>>) {
-        let Some(hosted) = self.groups.get_mut(&key) else { return };
+    pub fn on_identified(&mut self, targets: Targets, found: Result<Vec<Uuid>>) {
+        for (key, number) in self.identifications.finish(targets) {
+            self.resume_change(key, number, &found);
+        }
+    }
+
+    fn resume_change(&mut self, key: GroupKey, number: u64, asked: &Result<Vec<Uuid>>) {
+        let Some(hosted) = self.hosted.get_mut(&key) else { return };
         let waiting = &mut hosted.waiting_calls.for_identities;
         let found = waiting.iter().position(|waiting| waiting.number == number);
         // It may have timed out meanwhile.
@@ -197,7 +203,7 @@ impl EventLoop {
     /// The catalog deletes the replicas that it has removed. So nobody else may add or remove
     /// members of its groups.
     fn check_asker(&self, key: GroupKey, asker: Asker, steps: Vec<Change>) -> Result<Vec<Change>> {
-        let Some(hosted) = self.groups.get(&key) else { return Ok(steps) };
+        let Some(hosted) = self.hosted.get(&key) else { return Ok(steps) };
         let keeps_members = steps.iter().all(|step| step.kind == ChangeKind::SetAddress);
         match (asker, &hosted.stage) {
             (Asker::Catalog(term), Stage::Running(replica)) if replica.status().term == term => {}
@@ -220,7 +226,7 @@ impl EventLoop {
     }
 
     /// Completes the calls of an event that no replica will see.
-    pub(super) fn refuse(&mut self, key: GroupKey, event: Event<Call>, error: Error) {
+    pub fn refuse(&mut self, key: GroupKey, event: Event<Call>, error: Error) {
         match event {
             Event::Propose { proposals, .. } => {
                 for (_, call) in proposals {

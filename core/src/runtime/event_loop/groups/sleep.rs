@@ -11,25 +11,25 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use super::super::calls::completions::{Call, Delivered};
-use super::super::calls::{Done, GroupKey};
-use super::groups::Stage;
+use super::hosted::Stage;
 use super::liveness::Nodes;
-use super::EventLoop;
+use super::Groups;
 use crate::options::NodeOptions;
 use crate::replica::{Event, Liveness, Sleep};
+use crate::runtime::calls::completions::Call;
+use crate::runtime::calls::{Done, GroupKey};
 use crate::types::ids::NodeId;
-use crate::types::message::{Envelope, NodeHeartbeat, PeerIdentity};
+use crate::types::message::{NodeHeartbeat, PeerIdentity};
 
 /// How many groups of the queue wake at each tick, unless the node is crowded.
 const WAKES_PER_TICK: usize = 256;
 
 pub(super) struct Sleepers {
     /// The groups that get ticks: all that neither sleep nor wait for their turn to start.
-    pub(super) awake: BTreeSet<GroupKey>,
+    awake: BTreeSet<GroupKey>,
     /// How many sleep.
-    pub(super) count: u64,
-    pub(super) nodes: Nodes,
+    count: u64,
+    nodes: Nodes,
     /// The sleeping groups that have a timer, with its tick.
     alarms: BTreeSet<(u64, GroupKey)>,
     /// The nodes whose lost connection some groups have slept through, each with the tick at which
@@ -37,7 +37,7 @@ pub(super) struct Sleepers {
     losses: BTreeMap<NodeId, u64>,
     /// The groups that wait for their turn to wake. Some may have woken since.
     queue: VecDeque<GroupKey>,
-    pub(super) wakes_per_tick: usize,
+    wakes_per_tick: usize,
     refreshes: Vec<Refresh>,
     /// The last tick at which a group woke.
     woken_at: Option<u64>,
@@ -77,6 +77,28 @@ impl Sleepers {
             woken_at: None,
         }
     }
+
+    pub(super) fn awake(&self) -> &BTreeSet<GroupKey> {
+        &self.awake
+    }
+
+    pub(super) fn count(&self) -> u64 {
+        self.count
+    }
+
+    pub(super) fn liveness(&self, node_id: NodeId) -> Liveness {
+        self.nodes.liveness(node_id)
+    }
+
+    /// Gives ticks to a group that does not sleep.
+    pub(super) fn keep_awake(&mut self, key: GroupKey) {
+        self.awake.insert(key);
+    }
+
+    /// Forgets a group that does not sleep.
+    pub(super) fn remove(&mut self, key: GroupKey) {
+        self.awake.remove(&key);
+    }
 }
 
 impl Asleep {
@@ -100,10 +122,10 @@ impl Asleep {
     }
 }
 
-impl EventLoop {
+impl Groups {
     /// Records that a replica has fallen asleep in place of the current tick.
     pub(super) fn fall_asleep(&mut self, key: GroupKey, terms: Sleep) {
-        let Some(hosted) = self.groups.get_mut(&key) else { return };
+        let Some(hosted) = self.hosted.get_mut(&key) else { return };
         let asleep =
             Asleep { terms, since: self.ticks.count(), lost_nodes: Vec::new(), is_queued: false };
         self.sleepers.awake.remove(&key);
@@ -118,7 +140,7 @@ impl EventLoop {
 
     /// Does nothing if the group is awake.
     pub(super) fn wake(&mut self, key: GroupKey) {
-        let Some(hosted) = self.groups.get_mut(&key) else { return };
+        let Some(hosted) = self.hosted.get_mut(&key) else { return };
         let Some(asleep) = hosted.asleep.take() else { return };
         let Sleepers { awake, count, nodes, alarms, woken_at, .. } = &mut self.sleepers;
         *count -= 1;
@@ -149,7 +171,7 @@ impl EventLoop {
 
     /// Prepares a sleeping group for an event. Returns whether the event is still to be stepped.
     pub(super) fn wake_for(&mut self, key: GroupKey, event: &Event<Call>) -> bool {
-        let Some(hosted) = self.groups.get(&key) else { return true };
+        let Some(hosted) = self.hosted.get(&key) else { return true };
         let (Stage::Running(replica), Some(asleep)) = (&hosted.stage, &hosted.asleep) else {
             return true;
         };
@@ -171,11 +193,11 @@ impl EventLoop {
         true
     }
 
-    pub(super) fn on_connection_lost(&mut self, node_id: NodeId) {
+    pub fn on_connection_lost(&mut self, node_id: NodeId) {
         self.sleepers.nodes.set_connected(node_id, None);
         let due = self.ticks.count() + self.node.options.election_ticks;
-        for key in self.keys_of_groups_with(node_id) {
-            let Some(hosted) = self.groups.get_mut(&key) else { continue };
+        for key in self.keys_with(node_id) {
+            let Some(hosted) = self.hosted.get_mut(&key) else { continue };
             let has_other_leader =
                 |it: &&mut Asleep| hosted.leads || !it.terms.partners.contains(&node_id);
             match hosted.asleep.as_mut().filter(|it| !hosted.dirty && has_other_leader(it)) {
@@ -202,8 +224,8 @@ impl EventLoop {
     fn wake_groups_with(&mut self, node_id: NodeId) {
         self.sleepers.losses.remove(&node_id);
         let mut relying = Vec::new();
-        for (key, hosted) in &mut self.groups {
-            let has_member = hosted.peers.iter().any(|(peer, _)| peer.node_id == node_id);
+        for (key, hosted) in &mut self.hosted {
+            let has_member = hosted.has_peer(node_id);
             match hosted.asleep.as_mut().filter(|_| has_member) {
                 Some(asleep) if asleep.relies_on(node_id) => relying.push(*key),
                 Some(asleep) if !asleep.is_queued => {
@@ -222,7 +244,7 @@ impl EventLoop {
             let Some(key) = self.sleepers.queue.pop_front() else {
                 return self.sleepers.queue.shrink_to_fit();
             };
-            let asleep = self.groups.get(&key).and_then(|hosted| hosted.asleep.as_ref());
+            let asleep = self.hosted.get(&key).and_then(|hosted| hosted.asleep.as_ref());
             if asleep.is_some_and(|asleep| asleep.is_queued) {
                 self.wake(key);
                 count += 1;
@@ -232,7 +254,7 @@ impl EventLoop {
 
     /// Returns how many groups it has woken.
     fn wake_where(&mut self, is_meant: impl Fn(&Sleep) -> bool) -> usize {
-        let meant = (self.groups.iter())
+        let meant = (self.hosted.iter())
             .filter(|(_, hosted)| hosted.asleep.as_ref().is_some_and(|it| is_meant(&it.terms)));
         let keys: Vec<GroupKey> = meant.map(|(key, _)| *key).collect();
         keys.iter().for_each(|key| self.wake(*key));
@@ -240,19 +262,12 @@ impl EventLoop {
     }
 
     /// Messages can be sent to a node again.
-    pub(super) fn on_connected(&mut self, peer: PeerIdentity) {
-        if !self.network.lists(PeerIdentity { incarnation: Default::default(), ..peer }) {
-            return;
-        }
+    pub fn on_connected(&mut self, peer: PeerIdentity) {
         self.sleepers.nodes.set_connected(peer.node_id, Some(peer));
         self.wake_groups_with(peer.node_id);
     }
 
-    pub(super) fn on_node_heartbeat(&mut self, peer: PeerIdentity, heartbeat: &NodeHeartbeat) {
-        // Any other node could make this one remember it, and search its groups.
-        if !self.network.lists(peer) {
-            return;
-        }
+    pub fn on_node_heartbeat(&mut self, peer: PeerIdentity, heartbeat: &NodeHeartbeat) {
         if self.sleepers.nodes.is_news(peer, heartbeat) {
             self.wake_groups_with(peer.node_id);
         }
@@ -270,11 +285,9 @@ impl EventLoop {
     }
 
     /// Called at every tick, after the groups have had theirs.
-    pub(super) fn tick_sleepers(&mut self) {
-        let (now, is_sick) =
-            (self.ticks.count(), self.failure.is_some() || self.disk_hangs_for().is_some());
-        let connected: Vec<PeerIdentity> = self.network.connected_nodes().collect();
-        for node_id in self.sleepers.nodes.tick(is_sick, connected.iter().copied()) {
+    pub fn tick_sleepers(&mut self, is_sick: bool, connected: impl Iterator<Item = PeerIdentity>) {
+        let now = self.ticks.count();
+        for node_id in self.sleepers.nodes.tick(is_sick, connected) {
             self.wake_groups_with(node_id);
         }
         while let Some((&node_id, _)) = self.sleepers.losses.iter().find(|(_, due)| **due <= now) {
@@ -284,28 +297,39 @@ impl EventLoop {
             self.wake(*key);
         }
         self.wake_queued();
-        if now % self.node.options.heartbeat_ticks == 0 {
-            for peer in &connected {
-                let boot_counter = self.node.identity.boot_counter;
-                let heartbeat = self.sleepers.nodes.heartbeat_for(peer.node_id, boot_counter);
-                // Transfers would only delay the groups that are yet to start.
-                let led_groups = self.shares.offered().filter(|_| !self.starts.has_queue());
-                let heartbeat =
-                    NodeHeartbeat { led_groups, is_full: self.log.status().full, ..heartbeat };
-                self.network.send(peer.node_id, &Envelope::to_node(*peer, heartbeat));
-            }
-        }
-        let nodes = connected.iter().copied();
-        let is_heard = |PeerIdentity { node_id, .. }: &PeerIdentity| {
-            self.sleepers.nodes.liveness(*node_id).silent_ticks < self.node.options.election_ticks
-        };
-        let with_space = |peer: PeerIdentity| (peer, !self.sleepers.nodes.is_full(peer.node_id));
-        *self.node.reachable_nodes.lock() = nodes.filter(is_heard).map(with_space).collect();
         self.finish_refreshes();
     }
 
+    pub fn node_heartbeat(&self, to: NodeId, is_full: bool) -> NodeHeartbeat {
+        let heartbeat = self.sleepers.nodes.heartbeat_for(to, self.node.identity.boot_counter);
+        // Transfers would only delay the groups that are yet to start.
+        let led_groups = if self.starts.has_queue() { None } else { self.shares.offered() };
+        NodeHeartbeat { led_groups, is_full, ..heartbeat }
+    }
+
+    /// Whether the log of a node has space, if its heartbeats arrive.
+    pub fn has_space(&self, node_id: NodeId) -> Option<bool> {
+        let nodes = &self.sleepers.nodes;
+        let is_heard = nodes.liveness(node_id).silent_ticks < self.node.options.election_ticks;
+        is_heard.then(|| !nodes.is_full(node_id))
+    }
+
+    /// Whether a group gets ticks.
+    pub fn is_awake(&self, key: GroupKey) -> bool {
+        self.sleepers.awake.contains(&key)
+    }
+
+    pub fn are_all_asleep(&self) -> bool {
+        self.sleepers.awake.is_empty()
+    }
+
+    /// For the simulator, so that a few groups wait for their turns as thousands do.
+    pub fn wake_one_per_tick(&mut self) {
+        self.sleepers.wakes_per_tick = 1;
+    }
+
     /// Wakes all groups, and calls `done` when their statuses rest only on answers from after that.
-    pub(super) fn refresh_groups(&mut self, done: Done) {
+    pub fn refresh_groups(&mut self, done: Done) {
         let NodeOptions { election_ticks, heartbeat_ticks, .. } = self.node.options;
         self.wake_where(|_| true);
         // A group that has just woken for another reason has no fresh answers either.
@@ -319,7 +343,7 @@ impl EventLoop {
         for mut refresh in std::mem::take(&mut self.sleepers.refreshes) {
             refresh.groups.retain(|key| self.sleepers.awake.contains(key));
             if refresh.groups.is_empty() || refresh.deadline <= self.ticks.count() {
-                self.deliveries.push(Delivered::Run(Box::new(move || (refresh.done)(Ok(())))));
+                self.deliveries.push_done(refresh.done, Ok(()));
             } else {
                 self.sleepers.refreshes.push(refresh);
             }
@@ -327,7 +351,7 @@ impl EventLoop {
     }
 
     /// Ends them without an answer, because the node closes.
-    pub(super) fn drop_refreshes(&mut self) {
+    pub fn drop_refreshes(&mut self) {
         self.sleepers.refreshes.clear();
     }
 }

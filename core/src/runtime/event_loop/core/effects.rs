@@ -1,0 +1,155 @@
+//! Executes the effects of replicas: records go to the log, messages to peers, work to state
+//! machines, and completions to the program.
+
+use super::super::snapshots::delete_if_unused;
+use super::EventLoop;
+use crate::directory::Mark;
+use crate::log::FinishedBarrier;
+use crate::replica::{Effects, Event, MachineWork};
+use crate::runtime::calls::completions::Call;
+use crate::runtime::calls::inbox::MachineAnswer;
+use crate::runtime::calls::GroupKey;
+use crate::runtime::machine::queue::Work;
+use crate::runtime::snapshots::restore::Restore;
+use crate::snapshot::SnapshotPoint;
+use crate::types::ids::Index;
+
+impl EventLoop {
+    /// Drains every replica that was stepped, until none has effects.
+    pub(super) fn execute_effects(&mut self) {
+        let mut effects = std::mem::take(&mut self.intake.effects);
+        while let Some(key) = self.groups.drain_next(&mut effects) {
+            self.execute(key, &mut effects);
+        }
+        self.intake.effects = effects;
+    }
+
+    pub(super) fn execute(&mut self, key: GroupKey, effects: &mut Effects<Call>) {
+        let Some(hosted) = self.groups.get_mut(key) else { return };
+        self.space.count_queued(key, hosted.replica().map_or(0, |it| it.queued_bytes()));
+        self.disk.append(hosted, effects);
+        if let Some(snapshot) = hosted.take_refused() {
+            delete_if_unused(&self.node, hosted, snapshot);
+        }
+        self.peers.send(&mut self.groups, key, &mut effects.messages);
+        for work in effects.work.drain(..) {
+            self.submit_to_machine(key, work);
+        }
+        self.groups.complete_all(key, effects);
+        for range in effects.reads.drain(..) {
+            self.read_entries(key, range);
+        }
+        for order in effects.send_snapshots.drain(..) {
+            self.transfers.send(&self.groups, key, order, None);
+        }
+        if let Some(peers) = effects.peers.take() {
+            if let Some(hosted) = self.groups.get_mut(key) {
+                hosted.set_peers(self.peers.replace_listing(hosted.peers(), &peers));
+            }
+        }
+        for group_event in effects.group_events.drain(..) {
+            self.groups.group_event(key, group_event);
+        }
+        self.groups.publish(key);
+    }
+
+    fn submit_to_machine(&mut self, key: GroupKey, work: MachineWork) {
+        let Some(hosted) = self.groups.get_mut(key) else { return };
+        let snapshots = &self.node.machine_snapshots;
+        match work {
+            MachineWork::Apply { entries } if hosted.queue().quick => {
+                if let Some(answer) = hosted.queue().clone().apply_inline(entries) {
+                    self.machine_answered(key, answer);
+                }
+            }
+            MachineWork::Apply { entries } => hosted.queue().push(Work::Apply(entries)),
+            MachineWork::TakeSnapshot { snapshot, index, term, membership } => {
+                let (snapshots, group_id) = (snapshots.clone(), hosted.id());
+                let point = SnapshotPoint { group_id, snapshot, index, term, membership };
+                hosted.queue().push(Work::task(move |queue| snapshots.take(queue, point)));
+            }
+            MachineWork::HashState { .. } => {
+                let snapshots = snapshots.clone();
+                hosted.queue().push(Work::task(move |queue| snapshots.hash_state(queue)));
+            }
+            MachineWork::Stream { send, index, term, membership } => {
+                let (group_id, snapshot) = (hosted.id(), send.snapshot);
+                let point = SnapshotPoint { group_id, snapshot, index, term, membership };
+                self.transfers.send(&self.groups, key, send, Some(point));
+            }
+            MachineWork::Restore { snapshot, .. } => {
+                hosted.restore(&self.node, Restore::Installed(snapshot));
+            }
+        }
+    }
+
+    pub(super) fn machine_answered(&mut self, key: GroupKey, answer: MachineAnswer) {
+        let may_have_found_damage = matches!(
+            answer,
+            MachineAnswer::SnapshotTaken(Err(_))
+                | MachineAnswer::SnapshotDamaged { .. }
+                | MachineAnswer::StateLost { .. }
+        );
+        let has_sent = matches!(answer, MachineAnswer::SnapshotSent { .. });
+        self.groups.on_machine_answer(key, answer);
+        if may_have_found_damage {
+            self.audits.report_damage(&mut self.groups);
+        }
+        if has_sent {
+            self.begin_sendings();
+        }
+    }
+
+    pub(super) fn begin_sendings(&mut self) {
+        while let Some(transfer) = self.transfers.next_turn() {
+            self.execute_effects();
+            self.transfers.begin_waiting(&mut self.groups, transfer);
+        }
+    }
+
+    /// `range` has the first index, the end, and the most bytes.
+    pub(super) fn read_entries(&self, key: GroupKey, range: (Index, Index, u64)) {
+        if let Some(held) = self.groups.get(key).and_then(|hosted| hosted.held()) {
+            self.intake.reads.begin(&self.node, self.disk.log(), key, held.log_id, range);
+        }
+    }
+
+    /// Handles a finished barrier. Replies that waited for it are sent immediately. Everything else
+    /// follows in the next turn, which does not sleep: by then more messages have arrived, and a
+    /// leader answers all of them with one.
+    pub fn barrier_done(&mut self, finished: FinishedBarrier) {
+        let durable = match self.disk.finish_barrier(finished) {
+            Ok(durable) => durable,
+            Err(error) => return self.storage_failed(error),
+        };
+        // Acknowledgements carry the position, so that a peer that counts them can detect it if
+        // this node returns without those entries.
+        self.peers.network_mut().set_position(durable);
+        while let Some((key, number)) = self.disk.next_persisted(durable) {
+            self.groups.step(key, Event::Persisted { number });
+        }
+        self.stopped.on_persisted(durable);
+        self.deliver_deletions();
+        self.open_waiting_groups();
+        if self.groups.has_messages() {
+            self.execute_effects();
+            self.peers.network_mut().flush();
+        }
+    }
+
+    pub(super) fn maintain_log(&mut self) {
+        if let Err(error) = self.disk.maintain(self.peers.network_mut()) {
+            self.storage_failed(error);
+        }
+        // An append may have failed the log. Without a barrier nothing else reports it.
+        if let (None, Some(error)) = (self.disk.failure(), self.disk.log().failure()) {
+            self.storage_failed(error);
+        }
+    }
+
+    pub(super) fn mark_directory(&mut self, mark: Mark) {
+        if let Err(error) = self.disk.mark_directory(mark) {
+            self.storage_failed(error);
+        }
+    }
+}

@@ -1,0 +1,342 @@
+//! Starts and stops groups, and closes the node.
+
+use std::sync::Arc;
+use std::thread::JoinHandle;
+
+use super::super::assembly::live_lineage;
+use super::super::groups::Stage;
+use super::super::shutdown::Latch;
+use super::super::snapshots;
+use super::EventLoop;
+use crate::directory::Directory;
+use crate::log::RecoveredGroup;
+use crate::replica::{is_tombstone, Event, InitialState, Replica};
+use crate::runtime::calls::completions::{Call, Delivered};
+use crate::runtime::calls::group_handle::GroupHandle;
+use crate::runtime::calls::inbox::{stopped, Command, NewMachine, Taken};
+use crate::runtime::calls::{closed, GroupKey};
+use crate::runtime::machine::lingering;
+use crate::types::charter::Site;
+use crate::types::error::{Code, Error, Result};
+use crate::types::event::GroupEvent;
+
+/// The start of a group.
+impl EventLoop {
+    /// A group that a catalog has just created goes first, since `create_group` waits for it.
+    pub(super) fn start_group(&mut self, group: Arc<GroupHandle>, machine: NewMachine) {
+        let (key, group_id) = (group.key, group.options.group_id);
+        let is_own = |site: &Site| site.incarnation == self.node.identity.incarnation.0;
+        let is_founder = group.charter.iter().any(|it| it.founders.iter().any(is_own));
+        let is_urgent = is_founder && self.stopped.held(group_id).is_none_or(is_tombstone);
+        self.peers.forget_missed(group_id);
+        if self.groups.add(group, machine, is_urgent) {
+            self.open_queued(key);
+        }
+        self.open_due_groups();
+        self.publish_node();
+    }
+
+    pub(super) fn open_due_groups(&mut self) {
+        while let Some(key) = self.groups.next_to_open() {
+            self.open_queued(key);
+        }
+    }
+
+    pub(super) fn open_queued(&mut self, key: GroupKey) {
+        if self.groups.dequeue(key) {
+            self.open_replica(key);
+        }
+    }
+
+    pub(super) fn open_waiting_groups(&mut self) {
+        self.openings.take_waiting().into_iter().for_each(|key| self.open_replica(key));
+    }
+
+    /// Opens the replica, once its records are durable. It votes and acknowledges while its state
+    /// machine is still opening.
+    pub(super) fn open_replica(&mut self, key: GroupKey) {
+        if let Some(failure) = self.disk.failure() {
+            return self.fail_group(key, failure.clone());
+        }
+        let jitter = self.groups.next_random();
+        let Some(hosted) = self.groups.get_mut(key) else { return };
+        if !matches!(hosted.stage(), Stage::WaitingForDisk) {
+            return;
+        }
+        let (group_id, log) = (hosted.id(), self.disk.log_mut());
+        match self.stopped.may_open(group_id, log.status().durable_lsn) {
+            Ok(true) => {}
+            Ok(false) => return self.openings.wait(key),
+            Err(error) => return self.fail_group(key, error),
+        }
+        let options = self.openings.options(hosted, log.compact_after_bytes(), jitter);
+        let Some(held) = self.stopped.held(group_id) else {
+            let log_id = log.create_group(group_id);
+            return match Replica::open(options, None, log.reader(log_id)) {
+                Ok(replica) => {
+                    self.run_replica(key, replica.into(), RecoveredGroup::new(log_id, group_id))
+                }
+                Err(error) => self.fail_group(key, error),
+            };
+        };
+        hosted.begin_opening();
+        let reader = log.reader(held.log_id);
+        if !log.is_checkpointed(held.log_id, held.compacted_index + 1) {
+            let replica = Replica::open(options, Some(held), reader).map(Box::new);
+            return self.replica_opened(key, replica);
+        }
+        // The store may be slow or hang, and its part of the log has no bound.
+        self.openings.in_background(hosted, options, held.clone(), reader);
+        self.stopped.set_being_read(group_id, true);
+    }
+
+    /// A group counts as stopped until its replica runs. An opening has no effect before then, so
+    /// its result can be discarded.
+    pub(super) fn replica_opened(&mut self, key: GroupKey, replica: Result<Box<Replica<Call>>>) {
+        let hosted = self.groups.get_mut(key);
+        let Some(hosted) = hosted.filter(|it| matches!(it.stage(), Stage::Opening)) else {
+            // Its options may own the program's objects.
+            return self.groups.deliveries().push(Delivered::Run(Box::new(move || drop(replica))));
+        };
+        match replica {
+            Ok(replica) => {
+                let held = self.stopped.take(hosted.id()).expect("a hosted group is not forgotten");
+                self.run_replica(key, replica, held);
+            }
+            Err(error) if error.is_temporary() => {
+                hosted.postpone_opening();
+                self.openings.delay(key, hosted.id(), error);
+            }
+            Err(error) => self.fail_group(key, error),
+        }
+    }
+
+    fn run_replica(&mut self, key: GroupKey, replica: Box<Replica<Call>>, held: RecoveredGroup) {
+        self.openings.finish(key);
+        let awaits_backup = replica.awaits_backup();
+        // Later changes reach every running replica.
+        let log_limit = Event::LogLimit { bytes: self.disk.log().compact_after_bytes() };
+        let conditions =
+            [self.space.event(key), log_limit].into_iter().chain(self.shortages.events());
+        self.groups.run(key, replica, held, conditions);
+        if let (true, Some(hosted)) = (awaits_backup, self.groups.get(key)) {
+            snapshots::fetch_initial_state(&self.node, hosted);
+        }
+    }
+
+    pub(super) fn fetched_backup(&mut self, key: GroupKey, fetched: Result<InitialState>) {
+        // Otherwise the group is stopping, which may be why the archive failed.
+        if !self.shutdown.has_begun() {
+            snapshots::on_fetched(&self.node, &mut self.groups, key, fetched);
+        }
+    }
+}
+
+/// The end of a group.
+impl EventLoop {
+    /// Marks a group that cannot start. All pending and future calls fail with the reason.
+    fn fail_group(&mut self, key: GroupKey, error: Error) {
+        tracing::error!(%error, "a group could not be started");
+        self.withdraw(key, error);
+        self.groups.group_event(key, GroupEvent::Failed);
+    }
+
+    fn withdraw(&mut self, key: GroupKey, error: Error) {
+        self.space.count_queued(key, 0);
+        self.openings.finish(key);
+        if let Some(replica) = self.groups.withdraw(key, error) {
+            self.openings.retire(&replica);
+        }
+    }
+
+    /// Stops a group, after handing over its leadership.
+    pub(super) fn leave_group(&mut self, key: GroupKey) {
+        if !self.shutdown.hand_over(&mut self.groups, key, self.node.options.election_ticks) {
+            self.stop_group(key);
+        }
+    }
+
+    /// Stops a group on this node: its calls complete and its state machine is dropped. Its data
+    /// stays on the disk.
+    pub(super) fn stop_group(&mut self, key: GroupKey) {
+        let error = match self.groups.get(key).and_then(|it| it.handle().charter.as_ref()) {
+            Some(_) => Error::rejected(
+                Code::Stopped,
+                "the group has moved away, was deleted, or is stopped on this node: the catalog \
+                 lists its members",
+            ),
+            None => stopped(),
+        };
+        let is_released = self.groups.replica(key).is_some_and(Replica::is_released);
+        self.groups.step(key, Event::Stop { error: error.clone() });
+        self.execute_effects();
+        self.peers.send_commit_updates(&mut self.groups);
+        self.withdraw(key, error);
+        let Some(hosted) = self.groups.remove(key) else { return };
+        self.peers.replace_listing(hosted.peers(), &[]);
+        // Update the node's status first, so that it no longer counts the group when `stop`
+        // returns.
+        self.publish_node();
+        self.node.note_stopped(hosted.handle(), hosted.held().map(live_lineage));
+        self.groups.close_machine(&hosted, || {});
+        self.stopped.add(&hosted, is_released);
+    }
+
+    pub(super) fn deliver_deletions(&mut self) {
+        for (done, result) in self.stopped.take_ended() {
+            self.groups.deliveries().push_done(done, result);
+        }
+    }
+}
+
+/// The end of the node.
+impl EventLoop {
+    /// Handles a disk failure, which is permanent: no replica of this node may vote or acknowledge
+    /// any more.
+    pub(super) fn storage_failed(&mut self, error: Error) {
+        if self.disk.failure().is_none() {
+            tracing::error!(%error, "the node is out of service");
+        }
+        self.disk.fail(error.clone());
+        self.stopped.fail_deletions(&error);
+        self.deliver_deletions();
+        for key in self
+            .groups
+            .keys_where(|it| matches!(it.stage(), Stage::WaitingForDisk | Stage::Opening))
+        {
+            self.fail_group(key, error.clone());
+        }
+        self.groups.step_all(|_| Event::StorageFailed { error: error.clone() });
+        self.publish_node();
+    }
+
+    /// Stops the groups whose leadership transfer has finished or timed out. Returns whether the
+    /// node may close.
+    pub(super) fn may_close(&mut self) -> bool {
+        for key in self.shutdown.take_handed_over(&self.groups, self.disk.failure().is_some()) {
+            self.stop_group(key);
+        }
+        self.shutdown.may_close()
+    }
+
+    /// Closes the node, on the worker thread: calls complete, state machines are dropped, threads
+    /// exit, the log is sealed, and the directory is released. Waits for the program's running
+    /// callbacks. If the loop ended with an error, nothing more is written: the records of its last
+    /// turn may be incomplete.
+    pub fn close(
+        mut self,
+        loop_result: Result<()>,
+        directory: Directory,
+        completion_thread: JoinHandle<()>,
+    ) -> Result<()> {
+        if let Err(error) = loop_result {
+            tracing::error!(%error, "the node closes itself");
+            self.disk.fail(error);
+            self.publish_node();
+        }
+        let machines = self.end_groups();
+        machines.wait();
+        self.node.timers.close();
+        self.node.control.close();
+        self.close_checkpoint_store();
+        if let Some(calls) = self.peers.connector_calls() {
+            calls.close();
+        }
+        self.node.background.stop();
+        // The threads that would have deleted old snapshots have ended.
+        self.node.snapshots.collect_quietly();
+        self.node.program_storages.close();
+        self.node.system.join();
+        self.node.machine_threads.stop();
+        // State machines and background threads produce completions, so this thread stops last.
+        self.node.completions.stop();
+        // Panics in the program's code are caught and logged where they happen.
+        let _ = completion_thread.join();
+        for state in lingering::on_disk(self.node.state_owner) {
+            let group = state.group_id;
+            let end = if lingering::is_barred(state) { "process" } else { "last callback" };
+            tracing::info!(group, "the directory stays locked until the {end} has ended");
+            lingering::keep(state, directory.keep_locked());
+        }
+        self.close_log().and(directory.release())
+    }
+
+    /// Waits for the calls to the program's checkpoint store. If one hangs, `close` completes with
+    /// an error, and this thread keeps the directory locked until the call returns.
+    fn close_checkpoint_store(&self) {
+        let Some(store) = &self.node.checkpoint_store else { return };
+        let jobs = &self.node.background;
+        store.close(&[&jobs.log_maintenance, &jobs.log_reads, &jobs.replica_openings], |hang| {
+            let message = format!(
+                "{hang}: the node is closed, but its directory and its store stay in use until the \
+                 call returns or this process ends"
+            );
+            self.node.set_closed_early(Error::unknown(Code::StorageFailed, message));
+        });
+    }
+
+    /// Completes every call, schedules every state machine to be dropped, and shuts down the
+    /// blocking connections. Returns a latch that opens when the last state machine is dropped. A
+    /// second call only returns the latch.
+    pub fn end_groups(&mut self) -> Arc<Latch> {
+        let (machines, is_new) = self.shutdown.machines();
+        if !is_new {
+            return machines;
+        }
+        self.stop_groups();
+        for key in self.groups.keys_where(|_| true) {
+            if let Some(hosted) = self.groups.remove(key) {
+                self.groups.close_machine(&hosted, machines.add());
+            }
+        }
+        self.node.events.history().end();
+        self.node.connections.cut();
+        self.transfers.abort_receptions();
+        self.node.program_storages.begin_close();
+        machines
+    }
+
+    /// Completes every pending call. The inbox accepts nothing new.
+    fn stop_groups(&mut self) {
+        self.node.inbox.close();
+        let mut last = Taken::default();
+        self.node.inbox.take(&mut last);
+        for command in last.commands.drain(..) {
+            self.last_command(command);
+        }
+        for (key, timeout_ticks, proposals) in last.proposals.drain(..) {
+            self.groups.step(key, Event::Propose { proposals, timeout_ticks });
+        }
+        for key in self.groups.keys_where(|_| true) {
+            self.groups.step(key, Event::Stop { error: closed() });
+            self.execute_effects();
+            self.withdraw(key, closed());
+        }
+        self.stopped.fail_deletions(&closed());
+        self.deliver_deletions();
+        self.groups.drop_refreshes();
+        self.groups.deliveries().deliver();
+    }
+
+    /// Handles a command that arrived while the node was closing.
+    fn last_command(&mut self, command: Command) {
+        match command {
+            Command::StartGroup { group, machine } => {
+                group.put_out_of_service(closed());
+                self.start_group(group, machine);
+            }
+            // All groups stop now.
+            Command::StopGroup { .. } => {}
+            command => self.command(command),
+        }
+    }
+
+    /// Makes the last records durable and closes the log.
+    pub fn close_log(mut self) -> Result<()> {
+        self.disk.close(self.peers.network_mut())
+    }
+
+    pub fn describe_disk(&self) -> String {
+        self.disk.describe_hang()
+    }
+}

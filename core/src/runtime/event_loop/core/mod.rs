@@ -1,0 +1,433 @@
+//! The event loop itself: its turn, and what comes in.
+
+mod effects;
+mod lifecycle;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::call_spin::CallSpin;
+use super::disk::Disk;
+use super::groups::{Called, Groups};
+use super::openings::Openings;
+use super::peers::Peers;
+use super::reads::UnclaimedReads;
+use super::shortages::Shortages;
+use super::shutdown::Shutdown;
+use super::snapshot_audit::{report_lost, Audits};
+use super::space::Space;
+use super::stopped::StoppedGroups;
+use super::transfers::Transfers;
+use super::{snapshots, Turn};
+use crate::directory::Mark;
+use crate::log::{Admission, RecoveredGroup};
+use crate::replica::{Effects, Event, Payload};
+use crate::runtime::calls::completions::Call;
+use crate::runtime::calls::inbox::{Command, Taken};
+use crate::runtime::calls::GroupKey;
+use crate::runtime::control::Origin;
+use crate::runtime::node::NodeHandle;
+use crate::runtime::system::random::Random;
+use crate::transport::{Inbound, Transport};
+use crate::types::message::{Envelope, PeerIdentity, PeerMessage};
+
+/// How many times a turn picks up the calls made by its own completions before it reads the sockets
+/// again.
+const ROUNDS_PER_TURN: usize = 4;
+
+/// How many items a buffer keeps room for, when the node is idle.
+const BUFFERED_ITEMS: usize = 64;
+
+/// All of this belongs to the thread that holds the loop's lock.
+pub struct EventLoop {
+    node: Arc<NodeHandle>,
+    groups: Groups,
+    stopped: StoppedGroups,
+    openings: Openings,
+    disk: Disk,
+    space: Space,
+    peers: Peers,
+    transfers: Transfers,
+    audits: Audits,
+    shortages: Shortages,
+    shutdown: Shutdown,
+    intake: Intake,
+}
+
+/// What the loop takes in at each turn. The buffers are reused.
+struct Intake {
+    inbound: Vec<Inbound>,
+    taken: Taken,
+    effects: Effects<Call>,
+    reads: UnclaimedReads,
+    call_spin: CallSpin,
+}
+
+impl EventLoop {
+    pub(super) fn new(
+        node: Arc<NodeHandle>,
+        network: Transport,
+        disk: Disk,
+        recovered: Vec<RecoveredGroup>,
+        random: Random,
+    ) -> EventLoop {
+        let mut event_loop = EventLoop {
+            openings: Openings::new(node.clone(), random.first_sequence()),
+            groups: Groups::new(node.clone(), random),
+            stopped: StoppedGroups::new(node.clone(), recovered),
+            disk,
+            space: Space::new(node.clone()),
+            peers: Peers::new(node.clone(), network),
+            transfers: Transfers::new(node.clone()),
+            audits: Audits::new(node.clone()),
+            shortages: Shortages::new(node.clone()),
+            shutdown: Shutdown::default(),
+            intake: Intake {
+                inbound: Vec::new(),
+                taken: Taken::default(),
+                effects: Effects::new(),
+                reads: UnclaimedReads::default(),
+                call_spin: CallSpin::new(),
+            },
+            node,
+        };
+        event_loop.publish_node();
+        event_loop
+    }
+
+    /// Runs one turn. Sleeps first if there is nothing to do.
+    pub(super) fn turn(&mut self) -> Turn {
+        self.wait();
+        self.receive();
+        for _ in 0..ROUNDS_PER_TURN {
+            self.take_calls();
+            self.open_due_groups();
+            self.execute_effects();
+            match self.groups.deliveries().deliver_quick() {
+                Called::None => break,
+                Called::Last if !self.spin_for_calls() => break,
+                _ => {}
+            }
+        }
+        if self.may_close() {
+            // A completion may have closed the node. Still send this turn's messages, so that the
+            // other members do not wait for them.
+            self.peers.flush(&mut self.groups);
+            return Turn::Closing;
+        }
+        self.tick();
+        self.execute_effects();
+        self.groups.deliveries().deliver();
+        self.peers.flush(&mut self.groups);
+        self.maintain_log();
+        self.space.update_backpressure(&self.disk, &mut self.groups);
+        match self.disk.begin_barrier(self.peers.network_mut(), self.groups.ticks().count()) {
+            Some(barrier) => Turn::Barrier(barrier),
+            None => Turn::Again,
+        }
+    }
+
+    /// Sleeps until a socket, another thread or the clock needs the loop.
+    fn wait(&mut self) {
+        let timeout = self.prepare_to_sleep();
+        self.peers.network_mut().wait(timeout);
+        self.node.inbox.awake();
+    }
+
+    /// Returns how long the loop may sleep if nothing happens. From now on the inbox wakes it.
+    pub(super) fn prepare_to_sleep(&mut self) -> Duration {
+        let (now, ticks) = (self.node.system.now(), self.groups.ticks());
+        if self.groups.has_work() || self.peers.has_commit_updates() || !self.node.inbox.may_sleep()
+        {
+            return Duration::ZERO;
+        }
+        let network_wants_ms =
+            self.peers.network().next_deadline_ms().saturating_sub(ticks.elapsed_ms(now));
+        ticks.until_next(now).min(Duration::from_millis(network_wants_ms))
+    }
+
+    /// Returns whether the program has made another call.
+    fn spin_for_calls(&mut self) -> bool {
+        match self.disk.log().wants_barrier() {
+            true => self.node.inbox.has_pending(),
+            false => self.intake.call_spin.spin(&self.node),
+        }
+    }
+
+    /// Runs the per-tick work, if a tick is due.
+    fn tick(&mut self) {
+        let now = self.node.system.now();
+        if !self.groups.begin_tick(now, self.peers.network().has_backlog()) {
+            return;
+        }
+        self.space.tick(&self.disk, &mut self.groups);
+        self.openings.due(now).into_iter().for_each(|key| self.open_replica(key));
+        self.disk.tick(now);
+        self.shortages.tick(
+            &mut self.groups,
+            &self.disk,
+            self.peers.network(),
+            self.openings.problems(),
+        );
+        self.node.tick(now);
+        self.audits.tick(&mut self.groups, now);
+        // A disk that hangs does not stop the ticks, so the next one would report it.
+        if !self.groups.ticks().follows_pause() {
+            self.disk.report_hang();
+        }
+        self.peers.tick(&mut self.groups);
+        self.transfers.tick(&mut self.groups, self.peers.network_mut(), now);
+        self.begin_sendings();
+        for (key, mut effects) in self.groups.tick(now) {
+            self.execute(key, &mut effects);
+        }
+        if self.groups.are_all_asleep() {
+            self.shrink_buffers();
+        }
+        let is_full = self.disk.log().status().full;
+        self.peers.exchange_heartbeats(&mut self.groups, self.disk.is_sick(), is_full);
+        self.groups.end_tick(now);
+        self.publish_node();
+    }
+
+    /// Frees the room that a burst has left in the buffers of the loop.
+    fn shrink_buffers(&mut self) {
+        self.intake.inbound.shrink_to(BUFFERED_ITEMS);
+        self.groups.deliveries().shrink_to(BUFFERED_ITEMS);
+        // The inbox has the other one of two, which are swapped at every turn.
+        self.intake.taken.commands.shrink_to(BUFFERED_ITEMS);
+    }
+
+    /// Updates the status that the node's handles show.
+    fn publish_node(&mut self) {
+        self.peers.network_mut().set_position(self.disk.log().status().durable_lsn);
+        self.node.publish(|status| {
+            self.groups.fill_in(status);
+            self.disk.fill_in(status);
+            self.peers.fill_in(status);
+            (status.sending_snapshots, status.waiting_snapshots) = self.transfers.count_sendings();
+        });
+    }
+
+    pub fn node(&self) -> &Arc<NodeHandle> {
+        &self.node
+    }
+
+    /// For the simulator, which inspects them.
+    pub(super) fn parts(&self) -> (&Groups, &StoppedGroups, &Disk, &Peers) {
+        (&self.groups, &self.stopped, &self.disk, &self.peers)
+    }
+
+    pub(super) fn parts_mut(&mut self) -> (&mut Groups, &mut Disk) {
+        (&mut self.groups, &mut self.disk)
+    }
+}
+
+/// What comes from peers.
+impl EventLoop {
+    /// Passes received messages to the replicas.
+    fn receive(&mut self) {
+        let mut inbound = std::mem::take(&mut self.intake.inbound);
+        let now_ms = self.groups.ticks().elapsed_ms(self.node.system.now());
+        self.peers.network_mut().receive(now_ms, &mut inbound);
+        for arrived in inbound.drain(..) {
+            self.arrived(arrived);
+        }
+        self.intake.inbound = inbound;
+    }
+
+    fn arrived(&mut self, arrived: Inbound) {
+        match arrived {
+            Inbound::Message { peer, envelope } => self.on_message(peer, envelope),
+            Inbound::Connected { peer } => self.peers.on_connected(&mut self.groups, peer),
+            Inbound::Disconnected { node_id } => {
+                self.peers.on_disconnected(&mut self.groups, node_id, self.shutdown.has_begun());
+            }
+            Inbound::Refused { node_id } => {
+                for key in self.groups.keys_with(node_id) {
+                    self.groups.step(key, Event::ConnectionRefused { node_id });
+                }
+            }
+            Inbound::Marked { mark } => self.mark_directory(mark),
+            Inbound::Doubted { by, is_proven } => {
+                match is_proven && (self.peers.shares_group_with(by) || self.stopped.lists(by)) {
+                    true => self.mark_directory(Mark::RolledBack { told_by: by.node_id }),
+                    false => self.node.record_rollback_claim(by.node_id),
+                }
+            }
+            Inbound::Snapshot { peer, stream } => {
+                self.transfers.receive(&self.groups, peer, stream)
+            }
+            Inbound::Control { peer, stream } => {
+                self.node.control.serve(stream, Origin::Peer(peer))
+            }
+            Inbound::Connect(call) => {
+                if let Some(calls) = self.peers.connector_calls() {
+                    calls.begin(call);
+                }
+            }
+        }
+    }
+
+    fn on_message(&mut self, peer: PeerIdentity, envelope: Envelope) {
+        if let PeerMessage::NodeHeartbeat(heartbeat) = &envelope.body {
+            // Any other node could make this one remember it, and search its groups.
+            if self.peers.network().lists(peer) {
+                self.groups.on_node_heartbeat(peer, heartbeat);
+            }
+            return;
+        }
+        let admission = self.space.admit_message(self.disk.log(), &self.groups, &envelope);
+        match self.groups.key_of(envelope.group_id) {
+            None if self.stopped.is_for_evicted(&envelope) => {}
+            None => self.peers.note_missed(peer, &envelope, self.groups.ticks().count()),
+            Some(key) if admission == Admission::Admitted => {
+                self.submit(key, Event::Message { peer, envelope });
+            }
+            // The replica refuses the proposals, so that their callers need not wait for the
+            // timeout.
+            Some(key) if matches!(envelope.body, PeerMessage::Propose { .. }) => {
+                self.groups.step(key, self.space.refusal(admission));
+                self.submit(key, Event::Message { peer, envelope });
+                self.execute_effects();
+                self.groups.step(key, self.space.event(key));
+            }
+            // An append is dropped as if it were lost.
+            Some(_) => {}
+        }
+    }
+}
+
+/// What comes from the program, and from other threads.
+impl EventLoop {
+    /// Passes the program's calls, and the commands of other threads, to the replicas.
+    fn take_calls(&mut self) {
+        let mut taken = std::mem::take(&mut self.intake.taken);
+        self.node.inbox.take(&mut taken);
+        // Commands come first, since one may start the group that a proposal is for. Stops come
+        // after proposals, so that calls made before a stop complete before it. A program may close
+        // its archive right after it stops a group, and the resulting archive error must not be
+        // reported as the reason why the group ended.
+        let (mut stops, mut fetched_backups) = (Vec::new(), Vec::new());
+        for command in taken.commands.drain(..) {
+            match command {
+                Command::StopGroup { key } => stops.push(key),
+                Command::FetchedBackup { key, fetched } => fetched_backups.push((key, fetched)),
+                command => self.command(command),
+            }
+        }
+        if !taken.proposals.is_empty() {
+            self.intake.call_spin.called(self.node.system.now());
+        }
+        for (key, timeout_ticks, proposals) in taken.proposals.drain(..) {
+            self.propose(key, proposals, timeout_ticks);
+        }
+        for key in stops {
+            self.leave_group(key);
+        }
+        for (key, fetched) in fetched_backups {
+            self.fetched_backup(key, fetched);
+        }
+        self.intake.taken = taken;
+    }
+
+    fn propose(&mut self, key: GroupKey, proposals: Vec<(Payload, Call)>, timeout_ticks: u64) {
+        let proposals =
+            self.space.admit_proposals(self.disk.log(), &mut self.groups, key, proposals);
+        if !proposals.is_empty() {
+            self.submit(key, Event::Propose { proposals, timeout_ticks });
+        }
+    }
+
+    /// Steps a message or a call. A group that waits for its turn to start opens for it.
+    fn submit(&mut self, key: GroupKey, event: Event<Call>) {
+        if self.groups.opens_for(key, &event) {
+            self.open_queued(key);
+        }
+        self.groups.step(key, event);
+    }
+
+    fn command(&mut self, command: Command) {
+        match command {
+            Command::Event { key, event } => self.submit(key, event),
+            Command::Answered { key, answer } => {
+                if let Some(hosted) = self.groups.get(key) {
+                    hosted.queue().answer_taken();
+                }
+                self.machine_answered(key, answer);
+            }
+            Command::Machine { key, answer } => self.machine_answered(key, answer),
+            Command::EntriesRead { key, low, entries } => {
+                self.intake.reads.claim(&entries);
+                self.groups.step(key, Event::EntriesRead { low, entries });
+            }
+            Command::ReadPostponed { key, low, high, bytes_max } => {
+                self.read_entries(key, (low, high, bytes_max));
+            }
+            Command::RoomFreed { key } => self.groups.on_room_freed(key),
+            Command::StartGroup { group, machine } => self.start_group(group, machine),
+            Command::ReplicaOpened { key, group_id, replica } => {
+                self.stopped.set_being_read(group_id, false);
+                self.replica_opened(key, replica);
+                self.open_waiting_groups();
+            }
+            Command::FetchedBackup { key, fetched } => self.fetched_backup(key, fetched),
+            Command::StopGroup { key } => self.leave_group(key),
+            Command::AbandonGroup { key } => self.stop_group(key),
+            Command::ForgetGroup { group_id, evicted, done } => {
+                let (disk, groups) = (&mut self.disk, &mut self.groups);
+                if self.stopped.forget(disk, groups, group_id, evicted, done) {
+                    self.peers.forget_missed(group_id);
+                }
+                self.deliver_deletions();
+            }
+            Command::StateDeleted { group_id, generation, done } => {
+                self.stopped.state_deleted(&mut self.disk, group_id, generation, done);
+                self.deliver_deletions();
+            }
+            Command::SnapshotsDeleted { group_id, result } => {
+                self.stopped.snapshots_deleted(group_id, result);
+                self.deliver_deletions();
+            }
+            Command::ChangeMembership { key, changes, timeout_ticks, call } => {
+                self.groups.change_membership(key, changes, timeout_ticks, call);
+            }
+            Command::Identified { targets, found } => self.groups.on_identified(targets, found),
+            Command::Audited(audit) => {
+                audit.iter().for_each(|audit| report_lost(&mut self.groups, &audit.lost));
+                self.execute_effects();
+                self.audits.finish(&audit);
+            }
+            Command::BackUp { key, call } => {
+                self.execute_effects();
+                snapshots::back_up(&self.node, &mut self.groups, key, call);
+            }
+            Command::SaveState { key, saving } => {
+                self.execute_effects();
+                if let Some(hosted) = self.groups.get_mut(key) {
+                    snapshots::save_state(&self.node, hosted, saving);
+                }
+            }
+            #[cfg(feature = "injected-faults")]
+            Command::InjectGap { key, done } => {
+                if let Some(held) = self.groups.get(key).and_then(|hosted| hosted.held()) {
+                    self.disk.log_mut().inject_gap(held.log_id);
+                    let _ = done.send(());
+                }
+            }
+            Command::Dial(request) => self.peers.network_mut().dial(&request),
+            Command::Connected { call, socket } => {
+                self.peers.network_mut().connector_returned(call, socket)
+            }
+            Command::Accept(socket) => self.peers.network_mut().accept_supplied(socket),
+            Command::RefreshGroups(done) => self.groups.refresh_groups(done),
+            Command::Drain { is_drained } => {
+                self.groups.set_drained(is_drained);
+                self.publish_node();
+            }
+            Command::Close => {
+                self.shutdown.begin(&mut self.groups, self.node.options.election_ticks)
+            }
+        }
+    }
+}

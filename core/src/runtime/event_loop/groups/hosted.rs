@@ -1,0 +1,371 @@
+//! A group that runs on this node, from its start until its state machine is dropped.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use super::restores::{EndedRestores, RestoreWatch};
+use super::sleep::Asleep;
+use super::waiting_calls::WaitingCalls;
+use crate::log::{Lsn, Record, RecoveredGroup};
+use crate::machine::{MachineKind, MachineResult, Opened};
+use crate::replica::{ConditionKey, Effects, Event, Liveness, Replica, SaveQueue, Sleep};
+use crate::runtime::calls::completions::Call;
+use crate::runtime::calls::group_handle::GroupHandle;
+use crate::runtime::calls::inbox::{MachineAnswer, NewMachine};
+use crate::runtime::calls::GroupKey;
+use crate::runtime::machine::queue::{describe, MachineQueue};
+use crate::runtime::machine::save_activity::Activity;
+use crate::runtime::memory::Account;
+use crate::runtime::node::NodeHandle;
+use crate::runtime::snapshots::restore::Restore;
+use crate::snapshot::SnapshotPoint;
+use crate::types::error::{Code, Error, Result};
+use crate::types::ids::{GroupId, NodeId, Uuid};
+use crate::types::message::PeerIdentity;
+
+/// The other members of a group, with their addresses.
+pub type Listing = Arc<[(PeerIdentity, String)]>;
+
+pub struct HostedGroup {
+    pub(super) group: Arc<GroupHandle>,
+    pub(super) queue: Arc<MachineQueue>,
+    pub(super) stage: Stage,
+    /// What the log holds of the group, once its replica is open.
+    pub(super) held: Option<RecoveredGroup>,
+    /// The journal must be durable up to here before the group may start again.
+    must_be_durable: Lsn,
+    /// Whether it is in `Groups::dirty`.
+    pub(super) dirty: bool,
+    /// Whether `Groups::shares` counts it as led by this node.
+    pub(super) leads: bool,
+    /// `None` while it gets ticks.
+    pub(super) asleep: Option<Asleep>,
+    /// The tick at which the replica's health and the members' progress were last published, and
+    /// the key of that health.
+    pub(super) published: Option<(u64, ConditionKey)>,
+    pub(super) memory: Account,
+    pub(super) waiting_calls: WaitingCalls,
+    /// The other members, as last reported by the replica.
+    pub(super) peers: Listing,
+    restore: Option<Box<RestoreWatch>>,
+    /// A received snapshot that the replica has neither installed nor refused yet.
+    pub(super) offered_snapshot: Option<Uuid>,
+}
+
+pub enum Stage {
+    /// Waits for its turn: see `starts.rs`. Calls wait.
+    Queued,
+    /// The group was stopped a moment ago and its last records are not durable yet, or its log is
+    /// still being read for an earlier start, or cannot be read at present. Calls wait.
+    WaitingForDisk,
+    /// A background job opens the replica. Calls wait.
+    Opening,
+    Running(Box<Replica<Call>>),
+    /// The group could not start, or is stopping. Every call fails with the reason.
+    Failed,
+}
+
+impl HostedGroup {
+    pub(super) fn new(node: &NodeHandle, group: Arc<GroupHandle>, machine: NewMachine) -> Self {
+        let (inbox, threads) = (node.inbox.clone(), node.machine_threads.clone());
+        let (owner, system) = (node.state_owner, node.system.clone());
+        HostedGroup {
+            queue: Arc::new(MachineQueue::new(&group, owner, machine, inbox, threads, system)),
+            memory: group.memory_account(),
+            group,
+            stage: Stage::Queued,
+            held: None,
+            must_be_durable: 0,
+            dirty: false,
+            leads: false,
+            asleep: None,
+            published: None,
+            waiting_calls: WaitingCalls::default(),
+            peers: Listing::default(),
+            restore: None,
+            offered_snapshot: None,
+        }
+    }
+
+    pub fn id(&self) -> GroupId {
+        self.queue.group_id
+    }
+
+    pub fn handle(&self) -> &Arc<GroupHandle> {
+        &self.group
+    }
+
+    pub fn queue(&self) -> &Arc<MachineQueue> {
+        &self.queue
+    }
+
+    pub fn stage(&self) -> &Stage {
+        &self.stage
+    }
+
+    pub fn replica(&self) -> Option<&Replica<Call>> {
+        match &self.stage {
+            Stage::Running(replica) => Some(replica),
+            _ => None,
+        }
+    }
+
+    pub fn held(&self) -> Option<&RecoveredGroup> {
+        self.held.as_ref()
+    }
+
+    pub fn must_be_durable(&self) -> Lsn {
+        self.must_be_durable
+    }
+
+    pub fn leads(&self) -> bool {
+        self.leads
+    }
+
+    pub fn is_asleep(&self) -> bool {
+        self.asleep.is_some()
+    }
+
+    pub fn peers(&self) -> &Listing {
+        &self.peers
+    }
+
+    pub(super) fn has_peer(&self, node_id: NodeId) -> bool {
+        self.peers.iter().any(|(peer, _)| peer.node_id == node_id)
+    }
+
+    /// The replica has reported other members.
+    pub fn set_peers(&mut self, peers: Listing) {
+        self.peers = peers;
+        if let Some(replica) = self.replica() {
+            let mut members = replica.members();
+            replica.fill_in_progress(&mut members);
+            self.group.publish_members(members);
+        }
+    }
+
+    /// Returns the stage before.
+    pub(super) fn enter(&mut self, next: Stage) -> Stage {
+        use Stage::*;
+        let is_legal = matches!(
+            (&self.stage, &next),
+            (Queued | Opening, WaitingForDisk)
+                | (WaitingForDisk, Opening)
+                | (WaitingForDisk | Opening, Running(_))
+                | (_, Failed)
+        );
+        assert!(is_legal, "a group opens its replica once, and its failure is final");
+        std::mem::replace(&mut self.stage, next)
+    }
+
+    pub fn begin_opening(&mut self) {
+        self.enter(Stage::Opening);
+    }
+
+    pub fn postpone_opening(&mut self) {
+        self.enter(Stage::WaitingForDisk);
+    }
+
+    /// A record of the replica goes to the log.
+    pub fn note_record(&mut self, record: &Record) {
+        if let Record::Reset { snapshot, .. } | Record::Restoring { snapshot, .. } = record {
+            self.offered_snapshot.take_if(|offered| offered == snapshot);
+        }
+        self.held.iter_mut().for_each(|held| held.note(record));
+    }
+
+    /// The replica's records up to `position` must be durable before the group starts again.
+    pub fn require_durable(&mut self, position: Lsn) {
+        self.must_be_durable = position;
+    }
+
+    /// Its replica may have effects.
+    pub(super) fn mark_dirty(&mut self, dirty: &mut Vec<GroupKey>) {
+        if !std::mem::replace(&mut self.dirty, true) {
+            dirty.push(self.group.key);
+        }
+    }
+
+    /// Takes the effects of the replica. Returns whether there is one.
+    pub(super) fn drain(&mut self, effects: &mut Effects<Call>) -> bool {
+        let Stage::Running(replica) = &mut self.stage else { return false };
+        self.memory.prepare(replica);
+        replica.drain(effects);
+        if self.asleep.is_some() {
+            replica.shrink();
+        }
+        self.memory.count(replica.memory());
+        true
+    }
+
+    /// It stays awake while the event loop has a deadline for it.
+    pub(super) fn try_sleep(&mut self, liveness: &dyn Fn(NodeId) -> Liveness) -> Option<Sleep> {
+        let may_sleep = !self.dirty && self.restore.is_none() && self.waiting_calls.is_empty();
+        match &mut self.stage {
+            Stage::Running(replica) if may_sleep => replica.try_sleep(liveness),
+            _ => None,
+        }
+    }
+
+    /// `save_queue` is computed once for all groups of a tick.
+    pub(super) fn tick(
+        &mut self,
+        node: &NodeHandle,
+        jitter: u64,
+        save_queue: &mut Option<SaveQueue>,
+    ) {
+        let Stage::Running(replica) = &mut self.stage else { return };
+        if replica.is_taking_snapshot() {
+            match self.queue.save_activity.poll() {
+                Activity::Idle => {}
+                Activity::Progressed => replica.step(Event::SaveProgressed),
+                Activity::Queued => {
+                    let poll = || node.machine_snapshots.poll_saves(&node.storage_calls);
+                    replica.step(Event::SaveQueued(save_queue.get_or_insert_with(poll).clone()));
+                }
+            }
+        }
+        replica.step(Event::Tick { jitter });
+    }
+
+    /// Health can change without any event, and its descriptions include durations.
+    pub(super) fn is_published(&self, now: u64, election_ticks: u64) -> bool {
+        self.published.zip(self.replica()).is_some_and(|((at, published), replica)| {
+            let is_old = now - at >= election_ticks;
+            published == replica.condition_key() && !(published.has_problems() && is_old)
+        })
+    }
+}
+
+/// Its snapshots.
+impl HostedGroup {
+    /// Identifies the state that the state machine reaches with the work that it has now. The
+    /// replica's effects must have been executed, so that all of that work is in the queue.
+    pub fn current_point(&mut self) -> Option<SnapshotPoint> {
+        let Stage::Running(replica) = &mut self.stage else { return None };
+        let (snapshot, index, term, membership) = replica.next_snapshot()?;
+        Some(SnapshotPoint { group_id: self.id(), snapshot, index, term, membership })
+    }
+
+    /// Keeps a snapshot until the replica has decided on it. False if another one is kept.
+    pub fn offer(&mut self, snapshot: Uuid) -> bool {
+        let is_free = self.offered_snapshot.is_none();
+        self.offered_snapshot.get_or_insert(snapshot);
+        is_free
+    }
+
+    /// The offered snapshot, once the replica has refused it.
+    pub fn take_refused(&mut self) -> Option<Uuid> {
+        let snapshot = self.offered_snapshot?;
+        if self.replica().is_some_and(|replica| replica.keeps_snapshot(snapshot)) {
+            return None;
+        }
+        self.offered_snapshot.take()
+    }
+
+    /// Whether a received snapshot is being installed, or may still be.
+    pub fn uses(&self, snapshot: Uuid) -> bool {
+        let installing = self.held.as_ref().and_then(|held| held.unrestored);
+        installing.is_some_and(|(installing, _)| installing == snapshot)
+            || self.replica().is_some_and(|replica| replica.keeps_snapshot(snapshot))
+    }
+}
+
+/// Its state machine.
+impl HostedGroup {
+    /// What an answer means for the replica, if anything.
+    pub(super) fn event_of(
+        &mut self,
+        node: &NodeHandle,
+        answer: MachineAnswer,
+        ended: &mut EndedRestores,
+    ) -> Option<Event<Call>> {
+        let mut restored = |event: Result<Event<Call>>| {
+            self.restore.take().into_iter().for_each(|restore| ended.add(*restore));
+            event.unwrap_or_else(|error| Event::MachineFailed { error })
+        };
+        Some(match answer {
+            MachineAnswer::Opened(result) => return self.on_machine_opened(node, result),
+            MachineAnswer::RestoredNewest(result) => {
+                restored(result.map(|applied_index| Event::MachineOpened { applied_index }))
+            }
+            MachineAnswer::Restored { snapshot, result } => {
+                restored(result.map(|()| Event::Restored { snapshot }))
+            }
+            MachineAnswer::StateLost { error, is_begun } => {
+                restored(Ok(Event::StateLost { error, is_begun }))
+            }
+            MachineAnswer::Applied(Ok(results)) => Event::Applied { results },
+            MachineAnswer::Applied(Err(error)) => {
+                let message = describe("apply", self.id(), &error);
+                Event::MachineFailed { error: Error::unknown(Code::ApplyFailed, message) }
+            }
+            MachineAnswer::SyncFailed(error) => Event::MachineFailed { error },
+            MachineAnswer::Synced(index) => Event::MachineSynced { index },
+            MachineAnswer::SnapshotPauseEnded => Event::SnapshotPauseEnded,
+            MachineAnswer::SnapshotTaken(result) => Event::SnapshotTaken { result },
+            MachineAnswer::StateHashed(result) => Event::StateHashed { result },
+            MachineAnswer::RestoreDelayed(error) => Event::RestoreDelayed { error },
+            MachineAnswer::SnapshotDamaged { snapshot } => Event::SnapshotDamaged { snapshot },
+            MachineAnswer::SnapshotUnsendable { snapshot } => {
+                Event::SnapshotUnsendable { snapshot }
+            }
+            MachineAnswer::StreamPreparing => Event::StreamPreparing,
+            MachineAnswer::StreamPrepared => Event::StreamPrepared,
+            MachineAnswer::StreamFailed(error) => Event::StreamFailed { error },
+            MachineAnswer::SnapshotSent { to, succeeded } => Event::SnapshotSent { to, succeeded },
+        })
+    }
+
+    /// An on-disk state machine has reported its applied index. An in-memory one starts from the
+    /// newest local snapshot.
+    fn on_machine_opened(
+        &mut self,
+        node: &NodeHandle,
+        result: MachineResult<Opened>,
+    ) -> Option<Event<Call>> {
+        match result {
+            Ok(Opened { applied_index, .. }) if self.queue.kind == MachineKind::OnDisk => {
+                Some(Event::MachineOpened { applied_index })
+            }
+            // A crash interrupted a restore. The replica repeats it.
+            Ok(_) if self.held().is_some_and(|held| held.unrestored.is_some()) => {
+                Some(Event::MachineOpened { applied_index: 0 })
+            }
+            Ok(_) => {
+                let has_whole_log = self.held().is_none_or(RecoveredGroup::has_whole_log);
+                self.restore(node, Restore::Newest { has_whole_log });
+                None
+            }
+            Err(error) => {
+                let message = describe("open", self.id(), &error);
+                Some(Event::MachineFailed { error: Error::rejected(Code::OpenFailed, message) })
+            }
+        }
+    }
+
+    /// Queues a restore. It may take any time, but must not stall.
+    pub fn restore(&mut self, node: &NodeHandle, restore: Restore) {
+        let work = node.machine_snapshots.restore(restore);
+        self.restore = Some(Box::new(RestoreWatch::new(node.system.now())));
+        self.queue.push(work);
+    }
+
+    /// Fails once if a restore has stalled for longer than the group's options allow. Call it at
+    /// every tick.
+    pub(super) fn check_restore(&mut self, now: Instant, ended: EndedRestores) -> Result<()> {
+        let Some(restore) = &mut self.restore else { return Ok(()) };
+        let timeout_ms = self.group.options.snapshot_restore_timeout_ms;
+        let stall = restore.stall(now, self.queue.restore_activity.steps(), ended);
+        if stall < Duration::from_millis(timeout_ms) {
+            return Ok(());
+        }
+        self.restore = None;
+        let message = format!(
+            "`restore_snapshot` of group {} has neither ended nor read anything for {timeout_ms} ms \
+             (`snapshot_restore_timeout_ms`)",
+            self.id()
+        );
+        Err(Error::unknown(Code::RestoreFailed, message))
+    }
+}

@@ -1,0 +1,487 @@
+//! The groups that run on this node, and the way of an event to its replica.
+//!
+//! [`Groups::step`] takes any event for any group at any time. It wakes a group that sleeps, keeps
+//! a call until the replica is open, and completes a call that no replica will see.
+
+mod deliveries;
+mod hosted;
+mod identify;
+mod liveness;
+mod restores;
+mod shares;
+mod sleep;
+mod starts;
+mod ticks;
+mod waiting_calls;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Instant;
+
+pub use self::deliveries::{Called, Deliveries};
+pub use self::hosted::{HostedGroup, Listing, Stage};
+use self::identify::Identifications;
+use self::restores::EndedRestores;
+use self::shares::Shares;
+use self::sleep::Sleepers;
+use self::starts::Starts;
+pub use self::ticks::Ticks;
+use self::waiting_calls::{carries_call, not_running};
+use crate::log::RecoveredGroup;
+use crate::replica::{DialFailures, Effects, Event, NodeState, Replica};
+use crate::runtime::calls::completions::{Call, Delivered};
+use crate::runtime::calls::group_handle::GroupHandle;
+use crate::runtime::calls::inbox::{MachineAnswer, NewMachine};
+use crate::runtime::calls::GroupKey;
+use crate::runtime::machine::queue::Work;
+use crate::runtime::node::NodeHandle;
+use crate::runtime::system::random::Random;
+use crate::types::error::{Error, Result};
+use crate::types::event::GroupEvent;
+use crate::types::ids::{GroupId, NodeId};
+use crate::types::message::Completion;
+use crate::types::status::NodeStatus;
+
+pub struct Groups {
+    node: Arc<NodeHandle>,
+    hosted: BTreeMap<GroupKey, Box<HostedGroup>>,
+    keys: BTreeMap<GroupId, GroupKey>,
+    /// Groups whose replicas may have effects.
+    dirty: Vec<GroupKey>,
+    ticks: Ticks,
+    sleepers: Sleepers,
+    starts: Starts,
+    shares: Shares,
+    identifications: Identifications,
+    ended_restores: EndedRestores,
+    /// As the replicas were last told.
+    dial_failures: DialFailures,
+    deliveries: Deliveries,
+    random: Random,
+}
+
+impl Groups {
+    pub fn new(node: Arc<NodeHandle>, random: Random) -> Groups {
+        Groups {
+            hosted: BTreeMap::new(),
+            keys: BTreeMap::new(),
+            dirty: Vec::new(),
+            ticks: Ticks::new(node.system.now()),
+            sleepers: Sleepers::new(&node.options),
+            starts: Starts::default(),
+            shares: Shares::default(),
+            identifications: Identifications::new(node.clone()),
+            ended_restores: EndedRestores::default(),
+            dial_failures: DialFailures::default(),
+            deliveries: Deliveries::new(node.completions.clone()),
+            random,
+            node,
+        }
+    }
+
+    /// Passes an event to a group's replica. Calls are held until the replica is open.
+    pub fn step(&mut self, key: GroupKey, event: Event<Call>) {
+        let Some(mut hosted) = self.hosted.get_mut(&key) else {
+            return self.refuse(key, event, not_running(None));
+        };
+        if hosted.asleep.is_some() {
+            if !self.wake_for(key, &event) {
+                return;
+            }
+            let Some(woken) = self.hosted.get_mut(&key) else { return };
+            hosted = woken;
+        }
+        match &mut hosted.stage {
+            Stage::Running(replica) => {
+                if let Event::SnapshotReceived { snapshot, .. } = &event {
+                    // A snapshot that was received twice may have been found useless and deleted
+                    // the first time.
+                    if !self.node.snapshots.holds(hosted.queue.group_id, snapshot.snapshot) {
+                        return;
+                    }
+                    hosted.offered_snapshot = Some(snapshot.snapshot);
+                }
+                replica.step(event);
+                hosted.mark_dirty(&mut self.dirty);
+            }
+            Stage::Queued | Stage::WaitingForDisk | Stage::Opening => self.keep_waiting(key, event),
+            Stage::Failed => {
+                let error = not_running(Some(hosted));
+                self.refuse(key, event, error);
+            }
+        }
+    }
+
+    /// Tells every open replica of something that concerns the whole node.
+    pub fn step_all(&mut self, event: impl Fn(GroupKey) -> Event<Call>) {
+        for key in self.keys_where(|hosted| hosted.replica().is_some()) {
+            self.step(key, event(key));
+        }
+    }
+
+    pub fn on_machine_answer(&mut self, key: GroupKey, answer: MachineAnswer) {
+        if let Some(hosted) = self.hosted.get_mut(&key) {
+            if let Some(event) = hosted.event_of(&self.node, answer, &mut self.ended_restores) {
+                self.step(key, event);
+            }
+        }
+    }
+
+    /// Takes the effects of a replica that was stepped. `None` if none is left.
+    pub fn drain_next(&mut self, effects: &mut Effects<Call>) -> Option<GroupKey> {
+        loop {
+            let key = self.dirty.pop()?;
+            let Some(hosted) = self.hosted.get_mut(&key) else { continue };
+            hosted.dirty = false;
+            if hosted.drain(effects) {
+                return Some(key);
+            }
+        }
+    }
+
+    /// Whether the event loop must not sleep.
+    pub fn has_work(&self) -> bool {
+        !self.dirty.is_empty() || self.starts.is_due(&self.ticks) || !self.deliveries.is_empty()
+    }
+
+    /// Whether the next drains will give messages.
+    pub fn has_messages(&self) -> bool {
+        self.dirty.iter().any(|key| self.replica(*key).is_some_and(Replica::has_messages))
+    }
+
+    /// The node's budget may have room for what the group waits for.
+    pub fn on_room_freed(&mut self, key: GroupKey) {
+        if let Some(hosted) = self.hosted.get_mut(&key).filter(|it| it.asleep.is_none()) {
+            hosted.mark_dirty(&mut self.dirty);
+        }
+    }
+
+    pub fn get(&self, key: GroupKey) -> Option<&HostedGroup> {
+        self.hosted.get(&key).map(|hosted| &**hosted)
+    }
+
+    pub fn get_mut(&mut self, key: GroupKey) -> Option<&mut HostedGroup> {
+        self.hosted.get_mut(&key).map(|hosted| &mut **hosted)
+    }
+
+    /// `None` unless it is open.
+    pub fn replica(&self, key: GroupKey) -> Option<&Replica<Call>> {
+        self.get(key)?.replica()
+    }
+
+    pub fn key_of(&self, group_id: GroupId) -> Option<GroupKey> {
+        self.keys.get(&group_id).copied()
+    }
+
+    pub fn iter(&self) -> impl Iterator<Item = (GroupKey, &HostedGroup)> {
+        self.hosted.iter().map(|(key, hosted)| (*key, &**hosted))
+    }
+
+    pub fn keys_where(&self, is_meant: impl Fn(&HostedGroup) -> bool) -> Vec<GroupKey> {
+        self.iter().filter(|(_, hosted)| is_meant(hosted)).map(|(key, _)| key).collect()
+    }
+
+    /// The groups that have a member on this node, or that know no other member yet.
+    pub fn keys_with(&self, node_id: NodeId) -> Vec<GroupKey> {
+        self.keys_where(|hosted| hosted.has_peer(node_id) || hosted.peers.is_empty())
+    }
+
+    pub fn ticks(&self) -> &Ticks {
+        &self.ticks
+    }
+
+    pub fn deliveries(&mut self) -> &mut Deliveries {
+        &mut self.deliveries
+    }
+
+    pub fn next_random(&mut self) -> u64 {
+        self.random.next()
+    }
+}
+
+/// From the start of a group to its stop.
+impl Groups {
+    /// Queues a group that has been started. One that `is_urgent` goes first. Returns whether it is
+    /// to open at once.
+    pub fn add(&mut self, group: Arc<GroupHandle>, machine: NewMachine, is_urgent: bool) -> bool {
+        let key = group.key;
+        self.keys.insert(group.options.group_id, key);
+        self.hosted.insert(key, Box::new(HostedGroup::new(&self.node, group, machine)));
+        match is_urgent {
+            true if self.starts.has_reserve() => return true,
+            true => self.starts.prefer(key),
+            false => self.starts.push(key),
+        }
+        false
+    }
+
+    /// Whether a queued group is to open out of turn for this event.
+    pub fn opens_for(&self, key: GroupKey, event: &Event<Call>) -> bool {
+        self.starts.has_queue()
+            && self.get(key).is_some_and(|hosted| matches!(hosted.stage, Stage::Queued))
+            && (matches!(event, Event::Message { .. })
+                || carries_call(event) && self.starts.has_reserve())
+    }
+
+    /// The next group whose turn to open has come.
+    pub fn next_to_open(&mut self) -> Option<GroupKey> {
+        self.starts.next(&self.ticks)
+    }
+
+    /// Takes a group out of the queue. Returns whether it was there.
+    pub fn dequeue(&mut self, key: GroupKey) -> bool {
+        let Some(hosted) = self.hosted.get_mut(&key) else { return false };
+        let is_queued = matches!(hosted.stage, Stage::Queued);
+        if is_queued {
+            hosted.enter(Stage::WaitingForDisk);
+            self.sleepers.keep_awake(key);
+            self.starts.begin(key, &self.ticks);
+        }
+        is_queued
+    }
+
+    /// Puts a replica that has just opened into service. It gets the `conditions` of the node
+    /// before the calls that have waited for it.
+    pub fn run(
+        &mut self,
+        key: GroupKey,
+        replica: Box<Replica<Call>>,
+        held: RecoveredGroup,
+        conditions: impl IntoIterator<Item = Event<Call>>,
+    ) {
+        let Some(hosted) = self.hosted.get_mut(&key) else { return };
+        hosted.held = Some(held);
+        hosted.enter(Stage::Running(replica));
+        hosted.queue.push(Work::Open);
+        hosted.mark_dirty(&mut self.dirty);
+        // They may have changed while the replica was being opened.
+        if let Some(formations) = hosted.group.formations() {
+            self.step(key, Event::Formations(formations));
+        }
+        if self.shares.is_drained() {
+            self.step(key, Event::Drain { is_drained: true });
+        }
+        conditions.into_iter().for_each(|event| self.step(key, event));
+        self.tell_of_dial_failures(key);
+        self.resume_waiting(key);
+    }
+
+    /// Takes the replica away, and refuses the calls that wait for it and every later one.
+    pub fn withdraw(&mut self, key: GroupKey, error: Error) -> Option<Box<Replica<Call>>> {
+        self.wake(key);
+        let hosted = self.hosted.get_mut(&key)?;
+        hosted.group.put_out_of_service(error.clone());
+        let before = hosted.enter(Stage::Failed);
+        self.starts.finish(key);
+        self.shares.count(&mut hosted.leads, false);
+        hosted.memory.close();
+        self.refuse_waiting(key, &error);
+        match before {
+            Stage::Running(replica) => Some(replica),
+            _ => None,
+        }
+    }
+
+    /// Removes a group that was withdrawn.
+    pub fn remove(&mut self, key: GroupKey) -> Option<Box<HostedGroup>> {
+        let hosted = self.hosted.remove(&key)?;
+        self.keys.remove(&hosted.queue.group_id);
+        self.sleepers.remove(key);
+        Some(hosted)
+    }
+
+    /// Drops the state machine and the listener on other threads, since their destructors are the
+    /// program's code. Then calls `dropped`, and notifies the callers of `stop`.
+    pub fn close_machine(&mut self, hosted: &HostedGroup, dropped: impl FnOnce() + Send + 'static) {
+        let group = hosted.group.clone();
+        let end_listening = Box::new(move || group.end_listening());
+        self.deliveries.push(Delivered::Run(end_listening));
+        // Completions must precede the end of `stop`, so queue them before the state machine can be
+        // dropped.
+        self.deliveries.deliver();
+        let (node, group) = (self.node.clone(), hosted.group.clone());
+        hosted.queue.close(Box::new(move || {
+            node.group_ended(&group);
+            dropped();
+        }));
+    }
+}
+
+/// The passing of time.
+impl Groups {
+    /// Counts a tick if one is due, and returns whether it is.
+    pub fn begin_tick(&mut self, now: Instant, has_backlog: bool) -> bool {
+        self.ticks.begin(&self.node, now, has_backlog, self.sleepers.awake().len())
+    }
+
+    pub fn end_tick(&mut self, begun: Instant) {
+        self.ticks.end(&self.node, begun, self.sleepers.awake().len());
+    }
+
+    /// Ticks every replica that is awake, or lets it fall asleep. Returns the effects of those that
+    /// have some, or something new to publish.
+    pub fn tick(&mut self, now: Instant) -> Vec<(GroupKey, Effects<Call>)> {
+        let (ticks, election_ticks) = (self.ticks.count(), self.node.options.election_ticks);
+        if ticks % election_ticks == 0 {
+            self.balance_leaders();
+        }
+        let is_down = |node_id| self.sleepers.liveness(node_id).state == NodeState::Absent;
+        self.starts.tick(&self.ticks, election_ticks, |key| {
+            let peers = self.hosted.get(&key).map_or(&[][..], |hosted| &hosted.peers[..]);
+            peers.is_empty() || peers.iter().any(|(peer, _)| is_down(peer.node_id))
+        });
+        let (mut effects, mut with_effects) = (Effects::new(), Vec::new());
+        let (mut stalled, mut late, mut falling_asleep) = (Vec::new(), Vec::new(), Vec::new());
+        let mut save_queue = None;
+        let ended_restores = std::mem::take(&mut self.ended_restores);
+        for &key in self.sleepers.awake() {
+            let Some(hosted) = self.hosted.get_mut(&key) else { continue };
+            if hosted.waiting_calls.is_late(ticks) {
+                late.push(key);
+            }
+            if let Some(terms) = hosted.try_sleep(&|node_id| self.sleepers.liveness(node_id)) {
+                falling_asleep.push((key, terms));
+                continue;
+            }
+            stalled.extend(hosted.check_restore(now, ended_restores).err().map(|it| (key, it)));
+            hosted.tick(&self.node, self.random.next(), &mut save_queue);
+            if !hosted.dirty
+                && hosted.drain(&mut effects)
+                && (!effects.is_empty() || !hosted.is_published(ticks, election_ticks))
+            {
+                with_effects.push((key, std::mem::take(&mut effects)));
+            }
+        }
+        for (key, terms) in falling_asleep {
+            self.fall_asleep(key, terms);
+        }
+        for (key, error) in stalled {
+            self.step(key, Event::MachineFailed { error });
+        }
+        for key in late {
+            self.expire_waiting(key);
+        }
+        with_effects
+    }
+
+    fn balance_leaders(&mut self) {
+        let offers = self.shares.offers(
+            |to| matches!(self.sleepers.liveness(to).state, NodeState::Live(_)),
+            |to| {
+                let led = self.hosted.iter().filter(|(_, hosted)| hosted.leads);
+                let movable =
+                    led.filter(move |(_, it)| it.replica().is_some_and(|it| it.may_balance(to)));
+                movable.map(|(key, _)| *key)
+            },
+        );
+        for (key, to) in offers {
+            self.step(key, Event::Balance { to });
+        }
+    }
+
+    pub fn set_drained(&mut self, is_drained: bool) {
+        if self.shares.set_drained(is_drained) {
+            tracing::info!(is_drained, "the node was drained of its leaders, or undrained");
+            self.step_all(|_| Event::Drain { is_drained });
+        }
+    }
+
+    /// Tells the replicas why nodes cannot be reached, so that their health and their errors name
+    /// the cause.
+    pub fn set_dial_failures(&mut self, failures: Vec<(NodeId, String)>) {
+        if failures[..] == self.dial_failures[..] {
+            return;
+        }
+        let nodes = |all: &[(NodeId, String)]| BTreeSet::from_iter(all.iter().map(|(id, _)| *id));
+        for node_id in &nodes(&failures) ^ &nodes(&self.dial_failures) {
+            self.wake_for_dial_failure(node_id);
+        }
+        self.dial_failures = failures.into();
+        for key in self.keys_where(|hosted| hosted.replica().is_some()) {
+            self.tell_of_dial_failures(key);
+        }
+    }
+
+    /// The transport can only list the conditions for an emptied node's return. Here it is known
+    /// which one applies.
+    fn tell_of_dial_failures(&mut self, key: GroupKey) {
+        let Some(hosted) = self.get(key) else { return };
+        let by_hand = "so its member must be replaced by hand, which needs a leader. `raftctl \
+                       replace` does that for a voter, and names the commands for a learner";
+        let advice = || match () {
+            () if hosted.group.options.refuse_emptied_nodes => {
+                format!("The group has `refuse_emptied_nodes`, {by_hand}")
+            }
+            () if self.node.security.is_none() => {
+                format!("It proves nothing without `cluster_key` or `certificate`, {by_hand}")
+            }
+            () => "The group takes it back by itself, but only with a leader: `raftctl health` on \
+                   that node says what is missing"
+                .to_string(),
+        };
+        let mut failures = self.dial_failures.clone();
+        if failures.iter().any(|(_, why)| why.contains(Error::TAKEN_BACK)) {
+            let advised =
+                |(id, why): &(_, String)| (*id, why.replace(Error::TAKEN_BACK, &advice()));
+            failures = failures.iter().map(advised).collect();
+        }
+        self.step(key, Event::DialFailures { failures });
+    }
+}
+
+/// What the program sees.
+impl Groups {
+    pub fn complete_all(&mut self, key: GroupKey, effects: &mut Effects<Call>) {
+        if effects.completions.is_empty() {
+            return;
+        }
+        let group = self.hosted.get(&key).map(|hosted| &hosted.group);
+        let done = effects.completions.drain(..);
+        let done = done.filter_map(|(call, result)| call.finish(result));
+        self.deliveries.extend(done.map(|delivery| Delivered::Call(group.cloned(), delivery)));
+    }
+
+    /// Completes a call that never reached a replica.
+    fn complete(&mut self, key: GroupKey, call: Call, result: Result<Completion>) {
+        let group = self.hosted.get(&key).map(|hosted| hosted.group.clone());
+        if let Some(delivery) = call.finish(result) {
+            self.deliveries.push(Delivered::Call(group, delivery));
+        }
+    }
+
+    pub fn group_event(&mut self, key: GroupKey, group_event: GroupEvent) {
+        if let Some(hosted) = self.hosted.get(&key) {
+            if let GroupEvent::Leader { .. } = group_event {
+                hosted.group.metrics.count_leader_change();
+            }
+            self.deliveries.extend(self.node.events.record(&hosted.group, group_event));
+        }
+    }
+
+    /// Updates the status that the group's handles show.
+    pub fn publish(&mut self, key: GroupKey) {
+        let Some(hosted) = self.hosted.get_mut(&key) else { return };
+        let Stage::Running(replica) = &hosted.stage else { return };
+        let (status, condition_key) = replica.status_and_key();
+        self.shares.count(&mut hosted.leads, replica.leads());
+        if status.leader.is_some() {
+            self.starts.finish(key);
+        }
+        hosted
+            .group
+            .metrics
+            .note_snapshot(status.snapshot_index, || self.node.system.unix_seconds());
+        let now = (self.ticks.count(), condition_key);
+        if hosted.published.replace(now) != Some(now) {
+            hosted.group.publish_progress(|members| replica.fill_in_progress(members));
+            hosted.group.publish_condition(replica.condition_of(condition_key));
+        }
+        hosted.group.note_move(&status, || self.node.system.now());
+        hosted.group.publish(status);
+    }
+
+    pub fn fill_in(&self, status: &mut NodeStatus) {
+        (status.groups, status.sleeping_groups) = (self.hosted.len() as u64, self.sleepers.count());
+        (status.led_groups, status.drained) = (self.shares.led(), self.shares.is_drained());
+    }
+}

@@ -1,0 +1,230 @@
+//! Admits entries before raft-rs sees them, since nothing can be undone afterwards. Tells the
+//! replicas what the log has room for.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use super::disk::Disk;
+use super::groups::Groups;
+use crate::log::{Admission, Log};
+use crate::replica::{Event, Payload};
+use crate::runtime::calls::completions::Call;
+use crate::runtime::calls::GroupKey;
+use crate::runtime::node::NodeHandle;
+use crate::types::message::{Envelope, PeerMessage};
+
+/// The log counts as full for this many election timeouts after it has last refused an entry.
+const REFUSAL_ELECTIONS: u64 = 10;
+
+pub struct Space {
+    node: Arc<NodeHandle>,
+    /// The bytes of proposals that wait in each replica to be appended, unless that is 0.
+    queued: BTreeMap<GroupKey, u64>,
+    /// Their sum.
+    queued_bytes: u64,
+    /// The size of the largest entry that the log refused and still would refuse; 0 if there is
+    /// none.
+    refused_bytes: u64,
+    /// The ticks until that is forgotten. So large an entry may never fit, nor be proposed again.
+    refused_ticks: u64,
+    /// Whether the log admits a small entry, and one of `refused_bytes`, as the replicas were last
+    /// told.
+    admission: Admission,
+    of_refused: Admission,
+    /// The group whose replica was told to use the spare space of a full log.
+    exempt: Option<GroupKey>,
+    is_scarce: bool,
+    /// As the replicas were last told.
+    compact_after_bytes: u64,
+}
+
+impl Space {
+    pub fn new(node: Arc<NodeHandle>) -> Space {
+        let admission = Admission::Admitted;
+        Space {
+            node,
+            queued: BTreeMap::new(),
+            queued_bytes: 0,
+            refused_bytes: 0,
+            refused_ticks: 0,
+            admission,
+            of_refused: admission,
+            exempt: None,
+            is_scarce: false,
+            compact_after_bytes: 0,
+        }
+    }
+
+    /// Returns as many proposals as the disk has room for, and refuses the rest.
+    pub fn admit_proposals(
+        &mut self,
+        log: &Log,
+        groups: &mut Groups,
+        key: GroupKey,
+        mut proposals: Vec<(Payload, Call)>,
+    ) -> Vec<(Payload, Call)> {
+        let bytes = proposals.iter().map(|(payload, _)| payload.len() as u64).sum();
+        let Some(error) = self.admission_of_proposals(log, bytes).cause() else { return proposals };
+        if self.exempt_group(log, groups, bytes) == Some(key) {
+            return proposals;
+        }
+        let refused = proposals.split_off(self.fitting(log, &proposals));
+        let first_bytes = refused.first().map_or(0, |(payload, _)| payload.len() as u64);
+        self.note_refusal(first_bytes, Admission::Full);
+        groups.refuse(key, Event::Propose { proposals: refused, timeout_ticks: 0 }, error);
+        proposals
+    }
+
+    /// Returns whether the log admits the entries of a message.
+    pub fn admit_message(&mut self, log: &Log, groups: &Groups, envelope: &Envelope) -> Admission {
+        let bytes = entry_bytes(envelope);
+        let admission = match (bytes, &envelope.body) {
+            (0, _) => Admission::Admitted,
+            (bytes, PeerMessage::Propose { .. }) => self.admission_of_proposals(log, bytes),
+            // A leader's entries need not leave room for locally queued proposals, which can keep
+            // waiting.
+            (bytes, _) => log.admission(bytes),
+        };
+        let is_addressed = |key| groups.key_of(envelope.group_id) == Some(key);
+        if admission == Admission::Admitted
+            || admission == Admission::Full
+                && self.exempt_group(log, groups, bytes).is_some_and(is_addressed)
+        {
+            return Admission::Admitted;
+        }
+        self.note_refusal(bytes, admission);
+        admission
+    }
+
+    fn note_refusal(&mut self, bytes: u64, admission: Admission) {
+        // A small entry that waits for a checkpoint says nothing about a large one.
+        if admission == Admission::Full || bytes >= self.refused_bytes {
+            self.refused_ticks = REFUSAL_ELECTIONS * self.node.options.election_ticks;
+        }
+        self.refused_bytes = self.refused_bytes.max(bytes);
+    }
+
+    pub fn tick(&mut self, disk: &Disk, groups: &mut Groups) {
+        self.refused_ticks = self.refused_ticks.saturating_sub(1);
+        if self.refused_ticks == 0 {
+            self.refused_bytes = 0;
+        }
+        self.update(disk, groups);
+        let bytes = disk.log().compact_after_bytes();
+        if std::mem::replace(&mut self.compact_after_bytes, bytes) != bytes {
+            groups.step_all(|_| Event::LogLimit { bytes });
+        }
+    }
+
+    /// Whether `bytes` more of proposals may be queued. They wait there while the log is behind.
+    fn admission_of_proposals(&self, log: &Log, bytes: u64) -> Admission {
+        match log.admission(self.queued_bytes + bytes) {
+            Admission::Full => Admission::Full,
+            Admission::Admitted | Admission::Behind => Admission::Admitted,
+        }
+    }
+
+    /// Returns how many of the leading proposals fit on the disk.
+    fn fitting(&self, log: &Log, proposals: &[(Payload, Call)]) -> usize {
+        let mut bytes = 0;
+        let fits = |(payload, _): &&(Payload, Call)| {
+            bytes += payload.len() as u64;
+            self.admission_of_proposals(log, bytes) == Admission::Admitted
+        };
+        proposals.iter().take_while(fits).count()
+    }
+
+    /// The group that may append `bytes` although the log is full: the catalog's, without which no
+    /// replica could be deleted or moved away.
+    fn exempt_group(&self, log: &Log, groups: &Groups, bytes: u64) -> Option<GroupKey> {
+        let key = groups.key_of(self.node.handlers.group_that_frees_space()?)?;
+        log.has_spare_for(self.queued.get(&key).unwrap_or(&0) + bytes).then_some(key)
+    }
+
+    /// Counts the proposals that a replica has not appended yet: they were admitted, and still need
+    /// their room.
+    pub fn count_queued(&mut self, key: GroupKey, bytes: u64) {
+        let counted = match bytes {
+            0 => self.queued.remove(&key),
+            _ => self.queued.insert(key, bytes),
+        };
+        self.queued_bytes = self.queued_bytes - counted.unwrap_or(0) + bytes;
+    }
+
+    /// Like `update`, but cheap enough for every turn: leaders must stop appending as soon as
+    /// the log is behind, and need not wait for a tick to resume.
+    pub fn update_backpressure(&mut self, disk: &Disk, groups: &mut Groups) {
+        let is_behind = |admission| admission == Admission::Behind;
+        if is_behind(disk.log().admission(0)) != is_behind(self.admission) {
+            self.update(disk, groups);
+        }
+    }
+
+    /// Tells every replica when the log stops admitting entries, and when it admits them again.
+    fn update(&mut self, disk: &Disk, groups: &mut Groups) {
+        let log = disk.log();
+        if disk.failure().is_some() {
+            // A node that is out of service accepts no proposals, regardless of space.
+            return;
+        }
+        let admission = log.admission(0);
+        let of_refused = log.admission(self.refused_bytes);
+        if of_refused == Admission::Admitted {
+            self.refused_bytes = 0;
+        }
+        let before = (self.admission, self.of_refused);
+        let is_scarce = log.is_space_scarce();
+        let exempt =
+            is_full(admission, of_refused).then(|| self.exempt_group(log, groups, 0)).flatten();
+        if (admission, of_refused) == before && (is_scarce, exempt) == (self.is_scarce, self.exempt)
+        {
+            return;
+        }
+        (self.is_scarce, self.exempt) = (is_scarce, exempt);
+        (self.admission, self.of_refused) = (admission, of_refused);
+        if is_full(admission, of_refused) {
+            let snapshots = self.node.snapshots.clone();
+            self.node.background.snapshots_saved.run(move || snapshots.free_partial());
+        }
+        groups.step_all(|key| self.event(key));
+        // A log that is behind only slows its callers down. Health reports it if that lasts.
+        match (is_full(before.0, before.1), is_full(admission, of_refused)) {
+            // Each retry ends the refusal for a moment. The cause is logged as a shortage.
+            _ if log.is_over_quota() => {}
+            (true, false) => tracing::info!("the log accepts proposals again"),
+            (false, true) => {
+                tracing::error!("the log has no space left: proposals are refused until it has")
+            }
+            _ => {}
+        }
+    }
+
+    /// The event that reports the log's admission state to a replica.
+    pub fn event(&self, key: GroupKey) -> Event<Call> {
+        let Space { admission, of_refused, is_scarce, exempt, .. } = *self;
+        let [admission, of_refused] = [admission, of_refused].map(|it| match it {
+            Admission::Full if exempt == Some(key) => Admission::Admitted,
+            it => it,
+        });
+        Event::Space { admission, of_refused, is_scarce }
+    }
+
+    /// The event that makes a replica refuse a forwarded proposal.
+    pub fn refusal(&self, admission: Admission) -> Event<Call> {
+        Event::Space { admission, of_refused: admission, is_scarce: self.is_scarce }
+    }
+}
+
+fn is_full(admission: Admission, of_refused: Admission) -> bool {
+    admission == Admission::Full || of_refused == Admission::Full
+}
+
+/// The bytes of entries that a message may append to the log.
+fn entry_bytes(envelope: &Envelope) -> u64 {
+    let bytes: usize = match &envelope.body {
+        PeerMessage::Raft(message) => message.entries.iter().map(|entry| entry.data.len()).sum(),
+        PeerMessage::Propose { proposals, .. } => proposals.iter().map(bytes::Bytes::len).sum(),
+        _ => return 0,
+    };
+    bytes as u64
+}
