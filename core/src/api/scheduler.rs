@@ -16,7 +16,7 @@ use async_task::Runnable;
 
 use super::pending::{Blocking, Pending, STILL_RUNNING};
 use crate::os::lock::Mutex;
-use crate::runtime::{is_library_thread, Callback, TimerId, Timers};
+use crate::runtime::{is_library_thread, Callback, Lane, TimerId, Timers};
 use crate::types::error::{Code, Error, Result};
 
 /// Long enough to mean forever, and short enough that a deadline never overflows the clock.
@@ -171,7 +171,7 @@ impl Scheduler {
         .waiting_for(|| STILL_RUNNING.to_string())
     }
 
-    /// Runs `work`, which may block, on a new thread. Closing waits for that thread.
+    /// Runs `work`, which may block, on a thread of its own. Closing waits for it.
     ///
     /// **Errors**: those of `work`; `ResourceExhausted`; `Panicked`; `Forked`.
     pub fn spawn_blocking<T: Send + 'static>(
@@ -183,12 +183,13 @@ impl Scheduler {
             timers.check_process()?;
             limits.set_home(&timers);
             // If no thread starts, the callback must be dropped without being called.
-            let (system, counted) = (timers.system.clone(), calls.count());
-            let body = move || {
-                let completer = Completer { timers, callback: Some(callback), counted };
-                let _ = catch_unwind(AssertUnwindSafe(move || completer.complete(work())));
-            };
-            system.spawn("libraft-task", Box::new(body))
+            let (supervisor, counted) = (timers.supervisor.clone(), calls.count());
+            supervisor
+                .try_run(Lane::Task, "a blocking task", move |_| {
+                    let completer = Completer { timers, callback: Some(callback), counted };
+                    let _ = catch_unwind(AssertUnwindSafe(move || completer.complete(work())));
+                })
+                .map(drop)
         })
         .waiting_for(|| STILL_RUNNING.to_string())
     }

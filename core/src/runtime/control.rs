@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use super::background::{Background, Jobs};
+use super::supervisor::{Lane, Supervisor};
 use super::system::System;
 use crate::directory::control_socket;
 use crate::os::local::{Client, Listener};
@@ -67,8 +67,7 @@ pub(super) struct Control {
     shortage: Mutex<Option<Error>>,
     /// The data directory, if another attempt is to be started.
     retry_in: Mutex<Option<PathBuf>>,
-    jobs: Arc<Jobs>,
-    jobs_of_peers: Arc<Jobs>,
+    supervisor: Arc<Supervisor>,
     system: Arc<dyn System>,
 }
 
@@ -79,14 +78,13 @@ struct Socket {
 }
 
 impl Control {
-    pub(super) fn new(background: &Background, system: Arc<dyn System>) -> Control {
+    pub(super) fn new(supervisor: Arc<Supervisor>, system: Arc<dyn System>) -> Control {
         Control {
             serve: OnceLock::new(),
             socket: Mutex::default(),
             shortage: Mutex::default(),
             retry_in: Mutex::default(),
-            jobs: background.control.clone(),
-            jobs_of_peers: background.control_of_peers.clone(),
+            supervisor,
             system,
         }
     }
@@ -101,7 +99,8 @@ impl Control {
     pub(super) fn retry(self: &Arc<Control>) {
         let Some(directory) = self.retry_in.lock().take() else { return };
         let control = self.clone();
-        self.jobs.run(move || control.listen(&directory));
+        self.supervisor
+            .run(Lane::Control, "the opening of the socket", move |_| control.listen(&directory));
     }
 
     /// Why `raftctl` cannot reach this node at present.
@@ -147,20 +146,22 @@ impl Control {
     /// Serves this connection on a background thread, or closes it if the queue is full.
     pub(super) fn serve(&self, stream: Box<dyn Stream>, origin: Origin) {
         let Some(serve) = self.serve.get().cloned() else { return };
-        let jobs = if origin.is_peer() { &self.jobs_of_peers } else { &self.jobs };
-        jobs.run_unless_full(move || serve(stream, origin));
+        let lane = if origin.is_peer() { Lane::PeerControl } else { Lane::Control };
+        if !self.supervisor.is_full(lane) {
+            self.supervisor.run(lane, "a request of raftctl", move |_| serve(stream, origin));
+        }
     }
 
     /// Whether a client of the socket waits for a thread.
     pub(super) fn is_crowded(&self) -> bool {
-        self.jobs.is_crowded()
+        self.supervisor.is_crowded(Lane::Control)
     }
 
     /// Accepts connections until the listener is shut down.
     fn accept(&self, listener: &Listener) {
         loop {
             // Further clients wait in the backlog of the socket.
-            while self.jobs.is_full() && !self.socket.lock().is_closed {
+            while self.supervisor.is_full(Lane::Control) && !self.socket.lock().is_closed {
                 self.system.sleep(QUEUE_POLL_INTERVAL);
             }
             match listener.accept() {

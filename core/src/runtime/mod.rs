@@ -11,10 +11,10 @@
 //! | `machine/` | the queue of each state machine, and the threads that empty the queues |
 //! | `connections.rs` | the blocking connections of background threads |
 //! | `connector_calls.rs` | calls the program's connector |
-//! | `watched_store.rs` | watches the program's checkpoint store for calls that hang or fail |
+//! | `watched_store.rs` | watches the program's checkpoint store for reads that keep failing |
 //! | `timers.rs`, `handlers.rs` | the program's timers, and its control and metrics handlers |
 //! | `calls/` | the handles of groups, the inbox of the event loop, completions and events |
-//! | `background.rs` | jobs that may take long, on threads of their own |
+//! | `supervisor/` | runs all work that may block, and knows which of it hangs |
 //! | `request_slots.rs` | limits the requests of `raftctl` that may take long |
 //! | `alarms.rs` | the timeouts of calls that do not watch the clock themselves |
 //! | `system/` | time and threads: what a simulator replaces |
@@ -24,7 +24,6 @@
 //! `docs/architecture.md` lists the threads, and follows a proposal through these files.
 
 mod alarms;
-mod background;
 mod calls;
 mod connections;
 mod connector_calls;
@@ -38,6 +37,7 @@ mod open;
 mod request_slots;
 mod snapshots;
 mod storage;
+mod supervisor;
 mod system;
 mod timers;
 mod watched_store;
@@ -56,6 +56,7 @@ pub use event_loop::{Observer, Turn};
 pub(crate) use handlers::{Handler, HealthReport};
 pub(crate) use node::NodeHandle;
 pub(crate) use open::open;
+pub(crate) use supervisor::Lane;
 pub use system::spawn::is_library_thread;
 #[doc(hidden)]
 pub use system::{Signal, System, Wake};

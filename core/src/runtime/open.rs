@@ -4,14 +4,13 @@ use std::sync::{mpsc, Arc};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-use super::background::catch_panic;
 use super::control::Origin;
 use super::event_loop::assembly::{make_event_loop, transport_options, Connected};
 use super::event_loop::lock::LoopLock;
 use super::event_loop::EventLoop;
 use super::node::NodeHandle;
-use super::snapshots::program_storage::ProgramStorages;
 use super::storage::{Disks, Storage};
+use super::supervisor::catch_panic;
 use super::system::random::{new_incarnation, new_secret, Random};
 use super::system::spawn::spawn;
 use super::system::OperatingSystem;
@@ -58,10 +57,10 @@ pub(crate) fn open(
         snapshots: Arc::new(FileSystem::new(directory.snapshot_directory())),
         checkpoint: CheckpointPlace::Sled(directory.log_directory().join(SLED_FOLDER)),
     };
-    let (block_sizes, seed, mask) = (BlockSizes::default(), random.next(), SignalMask::current());
-    let storages = ProgramStorages::new(Box::new(move || Arc::new(OperatingSystem::new(mask))));
+    let (block_sizes, seed) = (BlockSizes::default(), random.next());
+    let for_jobs = Arc::new(OperatingSystem::default());
     let storage =
-        Storage::open(&options, directory.identity(), disks, block_sizes, seed, storages)?;
+        Storage::open(&options, directory.identity(), disks, block_sizes, seed, for_jobs)?;
 
     directory.begin_opening(storage.opening(&mut random))?;
     let secret = Secret::load_or_store(&*directory.disk(directory.path()), new_secret()?)?;

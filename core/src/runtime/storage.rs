@@ -3,9 +3,11 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::snapshots::program_storage::{prefix_of, ProgramStorages};
-use super::snapshots::watched_storage::{StorageCalls, WatchedStorage};
+use super::snapshots::program_storage::{prefix_of, ProgramStorage};
+use super::snapshots::watched_storage::WatchedStorage;
+use super::supervisor::{Lane, Supervisor};
 use super::system::random::Random;
+use super::system::System;
 use super::watched_store::WatchedStore;
 use crate::deliberate::{is_on, Bug};
 use crate::directory::{check_snapshot_owner, Identity, Mark, Opening, Presence};
@@ -45,8 +47,7 @@ pub(super) struct Storage {
     pub(super) snapshots: Arc<SnapshotStore>,
     /// Their disk, unless the program has a storage of its own.
     pub(super) snapshot_disk: Option<Arc<dyn Disk>>,
-    pub(super) program_storages: ProgramStorages,
-    pub(super) storage_calls: Arc<StorageCalls>,
+    pub(super) supervisor: Arc<Supervisor>,
 }
 
 impl Storage {
@@ -56,13 +57,14 @@ impl Storage {
         disks: Disks,
         block_sizes: BlockSizes,
         salt_seed: u64,
-        program_storages: ProgramStorages,
+        system: Arc<dyn System>,
     ) -> Result<Storage> {
+        let supervisor = Supervisor::new(system, options.snapshot_transfers_max as usize);
         let data = disks.data;
         if let Some(mark) = Mark::find(&*data)?.filter(|_| !is_on(Bug::StartWithAMarkedDirectory)) {
             return Err(mark.refusal(&*data));
         }
-        let watch = |store| Arc::new(WatchedStore::new(store, program_storages.new_system()));
+        let watch = |store| Arc::new(WatchedStore::new(store, supervisor.clone()));
         let checkpoint_store = options.checkpoint_store.clone().map(watch);
         let checkpoint = checkpoint_store.clone().map_or(disks.checkpoint, |store| {
             CheckpointPlace::Program(ProgramStore { store, owner: identity.store_owner() })
@@ -86,17 +88,13 @@ impl Storage {
             None => RecoveredGroup::new(log.create_group(OWN_RECORDS), OWN_RECORDS),
         };
         forget_former_peers(&mut log, &mut own, &recovered);
-        let storage_calls = Arc::<StorageCalls>::default();
-        let watched = |storage| {
-            let (calls, system) = (storage_calls.clone(), program_storages.new_system());
-            Arc::new(WatchedStorage { storage, calls, system })
-        };
         let snapshot_disk = options.snapshot_storage.is_none().then(|| disks.snapshots.clone());
         let snapshots = match options.snapshot_storage.clone() {
             Some(storage) => {
-                let storage = program_storages.add(storage, prefix_of(identity));
+                let storage = ProgramStorage::new(storage, &supervisor, Lane::Storage, options)
+                    .with_prefix(prefix_of(identity));
                 // The first tick begins to read it.
-                SnapshotStore::open_later(watched(storage), &recovered, block_sizes)
+                SnapshotStore::open_later(Arc::new(storage), &recovered, block_sizes)
             }
             None => {
                 // Snapshots free space in the log, so they may use some of the space that the log
@@ -105,7 +103,8 @@ impl Storage {
                 let (disk, identity) = (disks.snapshots.clone(), identity.clone());
                 let storage = DirectoryStorage::open_exclusively(disks.snapshots, free_bytes_min)?
                     .owned(move || check_snapshot_owner(&*disk, &identity));
-                SnapshotStore::open(watched(Arc::new(storage)), &recovered, block_sizes)?
+                let storage = WatchedStorage { storage, supervisor: supervisor.clone() };
+                SnapshotStore::open(Arc::new(storage), &recovered, block_sizes)?
             }
         };
         Ok(Storage {
@@ -117,8 +116,7 @@ impl Storage {
             recovered,
             snapshots: Arc::new(snapshots),
             snapshot_disk,
-            program_storages,
-            storage_calls,
+            supervisor,
         })
     }
 

@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 use super::calls::closed;
 use super::calls::completions::{Callback, Completions};
 use super::calls::inbox::Inbox;
+use super::supervisor::Supervisor;
 use super::system::{OperatingSystem, System};
 use crate::os::fork::fork_generation;
 use crate::os::lock::{Condvar, Mutex};
@@ -20,6 +21,8 @@ pub(crate) type TimerId = (Instant, u64);
 /// See the module.
 pub(crate) struct Timers {
     pub(crate) system: Arc<dyn System>,
+    /// Runs the blocking work of tasks.
+    pub(crate) supervisor: Arc<Supervisor>,
     completions: Arc<Completions>,
     /// Whether it has a completion thread of its own, and not that of a node.
     pub(crate) is_standalone: bool,
@@ -50,9 +53,14 @@ enum Driver {
 }
 
 impl Timers {
-    pub(super) fn of_node(system: Arc<dyn System>, completions: Arc<Completions>) -> Timers {
+    pub(super) fn of_node(
+        system: Arc<dyn System>,
+        completions: Arc<Completions>,
+        supervisor: Arc<Supervisor>,
+    ) -> Timers {
         Timers {
             system,
+            supervisor,
             completions,
             is_standalone: false,
             fork_generation: fork_generation(),
@@ -64,7 +72,8 @@ impl Timers {
     /// Timers without a node. Their threads run until [`Timers::close`] and
     /// [`Timers::complete_last`].
     pub(crate) fn standalone() -> Result<Arc<Timers>> {
-        let timers = Timers::of_node(Arc::new(OperatingSystem::default()), Arc::default());
+        let system = Arc::new(OperatingSystem::default());
+        let timers = Timers::of_node(system.clone(), Arc::default(), Supervisor::new(system, 0));
         let timers = Arc::new(Timers { is_standalone: true, ..timers });
         let completions = timers.completions.clone();
         timers.system.spawn("libraft-notify", Box::new(move || completions.run()))?;

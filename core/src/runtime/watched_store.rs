@@ -4,33 +4,20 @@
 //!
 //! No call is abandoned. A late write could overtake those of the next opening.
 
-use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
-use super::background::Jobs;
-use super::system::System;
+use super::supervisor::{Lane, Supervisor, HANGS_AFTER};
 use crate::os::lock::Mutex;
 use crate::types::checkpoint_store::{guarded, CheckpointStore};
 use crate::types::error::{Code, Error, Result};
-
-/// A call counts as hanging after this long.
-pub(in crate::runtime) const CALL_MAX: Duration = Duration::from_secs(5);
-/// The pause before a read that has failed or hung is repeated as a probe.
-const PROBE_INTERVAL: Duration = Duration::from_secs(1);
-/// How often `close` checks whether the calls have ended.
-const CLOSE_POLL_INTERVAL: Duration = Duration::from_millis(5);
+use crate::types::shortage::retry_delay;
 
 pub(in crate::runtime) struct WatchedStore {
     store: Arc<dyn CheckpointStore>,
-    system: Arc<dyn System>,
-    /// Reads entries that are in the store, so that reads of the journal do not wait for it.
-    pub(in crate::runtime) background_reads: Arc<Jobs>,
-    probes: Arc<Jobs>,
-    /// The running calls, oldest first.
-    calls: Mutex<BTreeMap<u64, Call>>,
+    supervisor: Arc<Supervisor>,
     bad_read: Mutex<Option<BadRead>>,
     is_closing: AtomicBool,
 }
@@ -42,115 +29,86 @@ struct BadRead {
     since: Instant,
     /// How its last repetition ended, worded to follow the name of the method.
     symptom: String,
+    failures: u32,
     probe_at: Instant,
-}
-
-struct Call {
-    method: &'static str,
-    since: Instant,
 }
 
 impl WatchedStore {
     pub(in crate::runtime) fn new(
         store: Arc<dyn CheckpointStore>,
-        system: Arc<dyn System>,
+        supervisor: Arc<Supervisor>,
     ) -> WatchedStore {
-        WatchedStore {
-            store,
-            background_reads: Jobs::new(&system, "libraft-store", 1),
-            probes: Jobs::new(&system, "libraft-store", 1),
-            system,
-            calls: Mutex::default(),
-            bad_read: Mutex::default(),
-            is_closing: AtomicBool::new(false),
-        }
+        WatchedStore { store, supervisor, bad_read: Mutex::default(), is_closing: false.into() }
     }
 
-    /// Waits until no thread calls the store: neither its own nor those of `users`. If a call
-    /// hangs, `on_hang` is told why, once, and the wait continues.
-    pub(in crate::runtime) fn close(&self, users: &[&Arc<Jobs>], on_hang: impl FnOnce(String)) {
+    /// Fails all further reads, so that the jobs that make them end.
+    pub(in crate::runtime) fn close(&self) {
         self.is_closing.store(true, Ordering::Relaxed);
-        let all = [users, &[&self.background_reads, &self.probes]].concat();
-        all.iter().for_each(|jobs| jobs.begin_stop());
-        let mut on_hang = Some(on_hang);
-        while !all.iter().all(|jobs| jobs.is_idle()) {
-            if let Some((hang, on_hang)) =
-                self.hang().and_then(|hang| Some((hang, on_hang.take()?)))
-            {
-                on_hang(hang);
-            }
-            self.system.sleep(CLOSE_POLL_INTERVAL);
-        }
-        self.system.join();
     }
 
     /// Why the node is not healthy, if a call hangs.
     pub(in crate::runtime) fn hang(&self) -> Option<String> {
-        self.hang_of(|_| true)
-    }
-
-    fn hang_of(&self, is_method: fn(&str) -> bool) -> Option<String> {
-        let (now, calls) = (self.system.now(), self.calls.lock());
-        let Call { method, since } = calls.values().find(|call| is_method(call.method))?;
-        let age = Some(now.saturating_duration_since(*since)).filter(|age| *age >= CALL_MAX)?;
-        let seconds = age.as_secs();
+        let call = self.supervisor.hang(Lane::StoreCall)?;
+        let (method, seconds) = (call.label(), call.idle().as_secs());
         Some(format!("the checkpoint store hangs: `{method}` has not returned for {seconds} s"))
     }
 
     /// Why the node is not healthy, if some keys have been unreadable for a while.
     pub(in crate::runtime) fn lasting_failure(&self) -> Option<Error> {
-        let (now, bad_read) = (self.system.now(), self.bad_read.lock());
-        let lasts = |read: &&BadRead| now.saturating_duration_since(read.since) >= CALL_MAX;
+        let (now, bad_read) = (self.supervisor.system().now(), self.bad_read.lock());
+        let lasts = |read: &&BadRead| now.saturating_duration_since(read.since) >= HANGS_AFTER;
         let BadRead { symptom, .. } = bad_read.as_ref().filter(lasts)?;
         Some(Error::rejected(Code::Io, format!("`first` of the checkpoint store {symptom}")))
     }
 
     /// Whether a member that needs entries from the store should get them from another node.
     pub(in crate::runtime) fn is_unreadable(&self) -> bool {
-        self.hang_of(|method| method == "first").is_some() || self.lasting_failure().is_some()
+        let calls = self.supervisor.running(Lane::StoreCall);
+        calls.iter().any(|call| call.label() == "first" && call.hangs())
+            || self.lasting_failure().is_some()
     }
 
     /// Repeats the read that has failed or hung, in the background. Called at every tick.
     pub(in crate::runtime) fn probe(self: &Arc<WatchedStore>) {
-        let (now, mut bad_read) = (self.system.now(), self.bad_read.lock());
-        let is_due = |read: &&mut BadRead| read.probe_at <= now && self.probes.is_idle();
-        let Some(read) = bad_read.as_mut().filter(is_due) else { return };
-        read.probe_at = now + PROBE_INTERVAL;
+        let (now, mut bad_read) = (self.supervisor.system().now(), self.bad_read.lock());
+        let Some(read) = bad_read.as_mut() else { return };
+        if now < read.probe_at || !self.supervisor.running(Lane::StoreProbe).is_empty() {
+            return;
+        }
+        read.probe_at = now + retry_delay(read.failures);
         let (store, keys) = (self.clone(), read.keys.clone());
         drop(bad_read);
         // Without a thread, the next probe is tried as usual.
-        let _ = self.probes.try_run(move || drop(store.first(&keys.start..&keys.end)));
+        let _ = self.supervisor.try_run(Lane::StoreProbe, "a probe of the store", move |_| {
+            drop(store.first(&keys.start..&keys.end));
+        });
     }
 
     /// Records how a call of `first` has ended.
     fn note_read(&self, keys: Range<&[u8]>, begun: Instant, error: Option<&Error>) {
-        let now = self.system.now();
+        let now = self.supervisor.system().now();
         let took = now.saturating_duration_since(begun);
         let symptom = match error {
             Some(error) => Some(format!("keeps failing: {error}")),
             None => {
-                (took >= CALL_MAX).then(|| format!("is slow: a call took {} s", took.as_secs()))
+                (took >= HANGS_AFTER).then(|| format!("is slow: a call took {} s", took.as_secs()))
             }
         };
         let mut bad_read = self.bad_read.lock();
         if bad_read.as_ref().is_some_and(|it| (&it.keys.start[..]..&it.keys.end[..]) != keys) {
             return;
         }
-        let since = bad_read.as_ref().map_or(begun, |read| read.since);
+        let (since, failures) =
+            bad_read.as_ref().map_or((begun, 1), |it| (it.since, it.failures.saturating_add(1)));
         *bad_read = symptom.map(|symptom| {
             let keys = keys.start.to_vec()..keys.end.to_vec();
-            BadRead { keys, since, symptom, probe_at: now + PROBE_INTERVAL }
+            BadRead { keys, since, symptom, failures, probe_at: now + retry_delay(failures) }
         });
     }
 
     fn watch<T>(&self, method: &'static str, call: impl FnOnce() -> Result<T>) -> Result<T> {
-        let mut calls = self.calls.lock();
-        let number = calls.keys().next_back().map_or(0, |last| last + 1);
-        calls.insert(number, Call { method, since: self.system.now() });
-        drop(calls);
-        let result = guarded(call);
-        self.calls.lock().remove(&number);
-        result
+        let _watch = self.supervisor.watch(Lane::StoreCall, method);
+        guarded(call)
     }
 }
 
@@ -159,7 +117,7 @@ impl CheckpointStore for WatchedStore {
         if self.is_closing.load(Ordering::Relaxed) {
             return Err(Error::rejected(Code::Closed, "the node is closing"));
         }
-        let begun = self.system.now();
+        let begun = self.supervisor.system().now();
         let found = self.watch("first", || self.store.first(keys.clone()));
         self.note_read(keys, begun, found.as_ref().err());
         found

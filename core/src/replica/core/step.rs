@@ -155,8 +155,7 @@ impl<C> Replica<C> {
             Event::SnapshotNotStored { index, error } => {
                 self.snapshots.on_not_stored(index, &error)
             }
-            Event::SaveProgressed => self.snapshots.on_save_progressed(&self.cx),
-            Event::SaveQueued(queue) => self.snapshots.on_save_queued(&self.cx, queue),
+            Event::SaveObserved(report) => self.snapshots.on_save_observed(&self.cx, report),
             Event::SnapshotSending { to, position } => {
                 self.changes.on_snapshot_sending(to, position);
             }

@@ -172,10 +172,8 @@ pub enum Event<C> {
     StreamFailed {
         error: Error,
     },
-    /// Since the last tick, the snapshot that is being taken has grown, or has got its thread.
-    SaveProgressed,
-    /// That snapshot waits for a saving thread. Repeated at every tick while it does.
-    SaveQueued(SaveQueue),
+    /// The snapshot that is being taken has a job. Repeated at every tick while it does.
+    SaveObserved(SaveReport),
     /// The transfer to a member is running. Repeated at every tick, except while it waits for a
     /// thread, and before it is reported as failed.
     SnapshotSending {
@@ -288,13 +286,13 @@ pub struct Position {
     pub is_at_end: bool,
 }
 
-/// The state of a node's saving threads.
+/// What the node's supervisor knows of a snapshot that is being saved.
 #[derive(Clone, Debug)]
-pub struct SaveQueue {
-    /// One of them has written, or begun another job, since the last report.
-    pub has_moved: bool,
-    /// What they are working on, for messages.
-    pub holders: Arc<str>,
+pub struct SaveReport {
+    /// For how long neither the save nor the work that it waits for has made progress.
+    pub idle_ms: u64,
+    /// While it waits for a saving thread, the work that occupies them.
+    pub behind: Option<Arc<str>>,
 }
 
 /// A transfer has waited long for this node's storage or state machine. That counts as a failure

@@ -26,7 +26,7 @@ use self::transfers::{Failure, Transfers};
 use super::consensus::ReplicaStorage;
 use super::context::Context;
 use super::data::clock::Tick;
-use super::data::event::{SaveQueue, StreamWait, SAVE_WAIT_ELECTIONS_MAX};
+use super::data::event::{SaveReport, StreamWait, SAVE_WAIT_ELECTIONS_MAX};
 use super::data::snapshot::{SnapshotMeta, SnapshotTaken};
 use super::members::SnapshotActivity;
 use crate::types::error::{Code, Error, Result};
@@ -178,12 +178,8 @@ impl<C> Snapshots<C> {
         self.schedule.next_timer(cx, index)
     }
 
-    pub fn on_save_progressed(&mut self, cx: &Context<C>) {
-        self.schedule.on_progress(cx.now());
-    }
-
-    pub fn on_save_queued(&mut self, cx: &Context<C>, queue: SaveQueue) {
-        self.schedule.on_queued(cx.now(), queue);
+    pub fn on_save_observed(&mut self, cx: &Context<C>, report: SaveReport) {
+        self.schedule.on_observed(&cx.clock, report);
     }
 
     pub fn preparation(&self) -> &Preparation {

@@ -3,46 +3,36 @@
 use std::sync::Arc;
 
 use crate::replica::data::clock::{Clock, Tick};
-use crate::replica::data::event::SaveQueue;
+use crate::replica::data::event::SaveReport;
 
 pub struct SaveProgress {
-    /// When the snapshot began, wrote, or entered or left the queue.
-    progressed_at: Tick,
-    queued: Option<Queued>,
-}
-
-/// The snapshot waits for a saving thread.
-struct Queued {
-    /// When the work ahead of it last made progress.
+    /// When the snapshot began, or it or the work ahead of it last made progress.
     moved_at: Tick,
-    holders: Arc<str>,
+    /// Since when it waits for a saving thread, and behind which work.
+    queued: Option<(Tick, Arc<str>)>,
 }
 
 impl SaveProgress {
     pub fn at(now: Tick) -> SaveProgress {
-        SaveProgress { progressed_at: now, queued: None }
+        SaveProgress { moved_at: now, queued: None }
     }
 
-    pub fn on_queued(&mut self, now: Tick, SaveQueue { has_moved, holders }: SaveQueue) {
-        let moved_at = match &self.queued {
-            Some(_) if has_moved => now,
-            Some(queued) => queued.moved_at,
-            None => {
-                self.progressed_at = now;
-                now
-            }
-        };
-        self.queued = Some(Queued { moved_at, holders });
+    pub fn on_observed(&mut self, clock: &Clock, SaveReport { idle_ms, behind }: SaveReport) {
+        // It never moves back, so the time for which the process was paused does not count.
+        let moved_at = clock.now().saturating_sub(idle_ms / clock.milliseconds(1));
+        self.moved_at = self.moved_at.max(moved_at);
+        let since = self.queued.as_ref().map_or(clock.now(), |(since, _)| *since);
+        self.queued = behind.map(|holders| (since, holders));
     }
 
     /// For how long it has got no further. That matters to a member that waits for it.
     pub fn idle_ticks(&self, clock: &Clock) -> u64 {
-        clock.since(self.progressed_at)
+        clock.since(self.queued.as_ref().map_or(self.moved_at, |(since, _)| *since))
     }
 
     /// For how long the work ahead of it has not either. That tells a hang from a busy node.
     pub fn stuck_ticks(&self, clock: &Clock) -> u64 {
-        clock.since(self.queued.as_ref().map_or(self.progressed_at, |queued| queued.moved_at))
+        clock.since(self.moved_at)
     }
 
     pub fn is_queued(&self) -> bool {
@@ -52,7 +42,7 @@ impl SaveProgress {
     pub fn describe_wait(&self, clock: &Clock) -> String {
         let seconds = |ticks| clock.milliseconds(ticks) / 1000;
         let (idle, stuck) = (seconds(self.idle_ticks(clock)), seconds(self.stuck_ticks(clock)));
-        let Some(Queued { holders, .. }) = &self.queued else {
+        let Some((_, holders)) = &self.queued else {
             return format!("the save of a snapshot has made no progress for {idle} s");
         };
         let mut message = format!("a snapshot has waited {idle} s for a saving thread");

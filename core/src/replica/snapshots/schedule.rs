@@ -10,9 +10,9 @@ use super::{RETRY_ELECTIONS, SNAPSHOT_LOST};
 use crate::log::Admission;
 use crate::machine::MachineKind;
 use crate::replica::context::Context;
-use crate::replica::data::clock::Tick;
+use crate::replica::data::clock::{Clock, Tick};
 use crate::replica::data::effect::MachineWork;
-use crate::replica::data::event::SaveQueue;
+use crate::replica::data::event::SaveReport;
 use crate::replica::data::meta::snapshot_id;
 use crate::replica::data::snapshot::{SnapshotMeta, SnapshotTaken};
 use crate::types::error::{Code, Error, Result};
@@ -159,15 +159,9 @@ impl<C> Schedule<C> {
         self.taking.as_ref().map(|taking| &taking.progress)
     }
 
-    pub fn on_progress(&mut self, now: Tick) {
+    pub fn on_observed(&mut self, clock: &Clock, report: SaveReport) {
         if let Some(taking) = &mut self.taking {
-            taking.progress = SaveProgress::at(now);
-        }
-    }
-
-    pub fn on_queued(&mut self, now: Tick, queue: SaveQueue) {
-        if let Some(taking) = &mut self.taking {
-            taking.progress.on_queued(now, queue);
+            taking.progress.on_observed(clock, report);
         }
     }
 

@@ -3,7 +3,7 @@
 use super::handover::{live, live_losing, machine_fails};
 use super::world::{learner, options, options_with, space, World};
 use crate::log::Admission;
-use crate::replica::{Condition, Event, MachineWork, ReplicaOptions, SaveQueue, StreamWait};
+use crate::replica::{Condition, Event, MachineWork, ReplicaOptions, SaveReport, StreamWait};
 use crate::types::change::Change;
 use crate::types::error::{Code, Error, Outcome};
 use crate::types::ids::{NodeId, Uuid};
@@ -719,7 +719,7 @@ fn a_save_is_reported_only_while_it_makes_no_progress() {
     let (mut world, completion) = begin_save();
     for _ in 0..5 {
         live(&mut world, 20, &[], &[1]);
-        world.step(1, Event::SaveProgressed);
+        world.step(1, Event::SaveObserved(SaveReport { idle_ms: 0, behind: None }));
     }
     assert!(!world.is_done(completion));
     live(&mut world, 35, &[], &[1]);
@@ -730,7 +730,8 @@ fn a_save_is_reported_only_while_it_makes_no_progress() {
 }
 
 fn save_queued(has_moved: bool) -> Event<u64> {
-    Event::SaveQueued(SaveQueue { has_moved, holders: "the snapshot of group 9".into() })
+    let idle_ms = if has_moved { 0 } else { u64::MAX };
+    Event::SaveObserved(SaveReport { idle_ms, behind: Some("the snapshot of group 9".into()) })
 }
 
 #[test]

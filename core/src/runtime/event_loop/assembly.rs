@@ -38,7 +38,7 @@ pub(in crate::runtime) fn make_event_loop(
     random: Random,
 ) -> EventLoop {
     let Storage { data, presence, log, checkpoint_store, own, recovered, .. } = storage;
-    let Storage { snapshots, snapshot_disk, program_storages, storage_calls, .. } = storage;
+    let Storage { snapshots, snapshot_disk, supervisor, .. } = storage;
     let Connected { address, mut network, waker, system, security } = connected;
     let node = Arc::new(NodeHandle::new(node::Parts {
         system,
@@ -48,8 +48,7 @@ pub(in crate::runtime) fn make_event_loop(
         inbox: Arc::new(Inbox::new(waker)),
         snapshots,
         snapshot_disk,
-        program_storages,
-        storage_calls,
+        supervisor,
         checkpoint_store,
         recovered_groups: recovered.iter().map(|it| (it.group_id, live_lineage(it))).collect(),
         predecessors: (recovered.iter().flat_map(HeldGroup::of))

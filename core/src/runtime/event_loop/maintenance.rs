@@ -7,8 +7,8 @@ use std::time::{Duration, Instant};
 use crate::directory::Presence;
 use crate::log::{FinishedMaintenance, Log};
 use crate::os::lock::Mutex;
-use crate::runtime::background::catch_panic;
 use crate::runtime::node::NodeHandle;
+use crate::runtime::supervisor::{catch_panic, Lane};
 use crate::types::error::{Error, Result};
 
 /// The journal is sealed once the node has written nothing for this long.
@@ -107,7 +107,7 @@ impl Maintenance {
         }
         let (presence, finished) = (self.presence.clone(), self.finished.clone());
         let inbox = self.node.inbox.clone();
-        self.node.background.log_maintenance.run(move || {
+        self.node.supervisor.run(Lane::Journal, "maintenance of the log", move |_| {
             let run = || {
                 presence.check()?;
                 open_files.map_or(Ok(()), |files| files.check())?;

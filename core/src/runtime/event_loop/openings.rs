@@ -10,12 +10,12 @@ use raft::eraftpb::Entry;
 use super::groups::HostedGroup;
 use crate::log::{EntryReader, RecoveredGroup};
 use crate::replica::{Replica, ReplicaOptions, SnapshotMeta};
-use crate::runtime::background::catch_panic;
 use crate::runtime::calls::completions::Call;
 use crate::runtime::calls::group_handle::GroupHandle;
 use crate::runtime::calls::inbox::{stopped, Command};
 use crate::runtime::calls::GroupKey;
 use crate::runtime::node::NodeHandle;
+use crate::runtime::supervisor::{catch_panic, Lane};
 use crate::snapshot::SnapshotPoint;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{GroupId, Index, FEATURE_LEVEL};
@@ -84,7 +84,7 @@ impl Openings {
         let (key, group_id, inbox) = (hosted.handle().key, hosted.id(), self.node.inbox.clone());
         let reader =
             Arc::new(ReaderUntilStopped { group: Arc::downgrade(hosted.handle()), reader });
-        self.node.background.replica_openings.run(move || {
+        self.node.supervisor.run(Lane::Opening, "the opening of a replica", move |_| {
             let open = || Replica::open(options, Some(&held), reader).map(Box::new);
             let replica = catch_panic("opening a replica", open);
             // This fails only after close, when the result is no longer needed.

@@ -8,7 +8,6 @@ use super::groups::{Groups, Listing};
 use super::missed_groups::MissedGroups;
 use crate::replica::Event;
 use crate::runtime::calls::GroupKey;
-use crate::runtime::connector_calls::ConnectorCalls;
 use crate::runtime::node::NodeHandle;
 use crate::transport::Transport;
 use crate::types::ids::{GroupId, NodeId, Uuid};
@@ -19,8 +18,6 @@ use crate::wire::handshake::wrong_incarnation;
 pub struct Peers {
     node: Arc<NodeHandle>,
     network: Transport,
-    /// `None` unless the program has a connector.
-    connector_calls: Option<ConnectorCalls>,
     /// The members of some group have changed since the network was last told whom to connect to.
     changed: bool,
     /// How many groups have each list of other members. Thousands of groups share a few lists.
@@ -56,9 +53,7 @@ impl EmptiedNode {
 
 impl Peers {
     pub fn new(node: Arc<NodeHandle>, network: Transport) -> Peers {
-        let connector = node.options.connector.clone();
         Peers {
-            connector_calls: connector.map(|it| ConnectorCalls::new(it, node.inbox.clone())),
             node,
             network,
             changed: false,
@@ -77,10 +72,6 @@ impl Peers {
 
     pub fn network_mut(&mut self) -> &mut Transport {
         &mut self.network
-    }
-
-    pub fn connector_calls(&self) -> Option<&ConnectorCalls> {
-        self.connector_calls.as_ref()
     }
 
     /// Sends the messages of a replica, except for commit updates.

@@ -7,10 +7,10 @@ use std::sync::Arc;
 use raft::eraftpb::Entry;
 
 use crate::log::{Log, LogId};
-use crate::runtime::background::catch_panic;
 use crate::runtime::calls::inbox::Command;
 use crate::runtime::calls::GroupKey;
 use crate::runtime::node::NodeHandle;
+use crate::runtime::supervisor::{catch_panic, Lane};
 use crate::types::error::Result;
 use crate::types::ids::Index;
 
@@ -33,11 +33,11 @@ impl UnclaimedReads {
         (low, high, bytes_max): (Index, Index, u64),
     ) {
         let (reader, inbox, unclaimed) = (log.reader(log_id), node.inbox.clone(), self.clone());
-        let jobs = match &node.checkpoint_store {
-            Some(store) if log.is_checkpointed(log_id, low) => &store.background_reads,
-            _ => &node.background.log_reads,
+        let lane = match &node.checkpoint_store {
+            Some(_) if log.is_checkpointed(log_id, low) => Lane::StoreRead,
+            _ => Lane::LogRead,
         };
-        jobs.run(move || {
+        node.supervisor.run(lane, "a read of the log", move |_| {
             let read = || catch_panic("reading the log", || reader.read(low, high, bytes_max));
             // This fails only after close, when the result is no longer needed.
             let _ = inbox.command(match unclaimed.read(read) {

@@ -9,9 +9,8 @@ use super::disk::Disk;
 use super::groups::Groups;
 use crate::replica::Event;
 use crate::runtime::calls::completions::Call;
-use crate::runtime::node::health::STORAGE_CALL_MAX;
 use crate::runtime::node::NodeHandle;
-use crate::runtime::watched_store::CALL_MAX;
+use crate::runtime::supervisor::Lane;
 use crate::transport::Transport;
 use crate::types::error::{Code, Error};
 
@@ -42,11 +41,7 @@ impl Shortages {
             self.node.control.retry();
         }
         let mut errors = Vec::from_iter(self.node.machine_threads.relieve().err());
-        let of_store = self.node.checkpoint_store.iter().map(|store| &store.background_reads);
-        for jobs in self.node.background.all().into_iter().chain(of_store) {
-            jobs.start_missing_thread();
-            errors.extend(jobs.shortage());
-        }
+        errors.extend(self.node.supervisor.tick());
         errors.extend(disk.log().temporary_failure().cloned());
         errors.extend(network.shortage().cloned());
         errors.extend(self.node.control.shortage());
@@ -68,14 +63,12 @@ impl Shortages {
     }
 
     fn tell_replicas(&mut self, groups: &mut Groups, is_short: bool) {
+        let hangs = |lane| self.node.supervisor.hang(lane).is_some();
         // A read that is slow, or waits for other reads, makes progress, and does not count.
-        let does_read_hang = self.node.background.log_reads.running_for() >= CALL_MAX
+        let does_read_hang = hangs(Lane::LogRead)
             || self.node.checkpoint_store.as_ref().is_some_and(|it| it.is_unreadable());
-        let oldest_call =
-            || self.node.storage_calls.oldest(self.node.system.now()).map(|(_, age)| age);
         // Only if the node's health names a call that hangs.
-        let does_audit_hang = self.node.background.snapshot_audit.running_for() >= STORAGE_CALL_MAX
-            && oldest_call() >= Some(STORAGE_CALL_MAX);
+        let does_audit_hang = hangs(Lane::Audit) && hangs(Lane::Storage);
         let does_audit_fail = does_audit_hang || self.node.audit_failure.lock().is_some();
         let current = (is_short, does_read_hang, does_audit_fail);
         if (self.is_short, self.does_read_hang, self.does_audit_fail) != current {

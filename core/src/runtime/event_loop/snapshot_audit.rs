@@ -11,9 +11,9 @@ use std::time::{Duration, Instant};
 use super::groups::Groups;
 use crate::deliberate::{is_on, Bug};
 use crate::replica::Event;
-use crate::runtime::background::catch_panic;
 use crate::runtime::calls::inbox::Command;
 use crate::runtime::node::NodeHandle;
+use crate::runtime::supervisor::{catch_panic, Lane};
 use crate::snapshot::Audit;
 use crate::types::error::{Code, Result};
 use crate::types::ids::{GroupId, Uuid};
@@ -50,7 +50,7 @@ impl Audits {
             return;
         }
         let (store, inbox) = (self.node.snapshots.clone(), self.node.inbox.clone());
-        self.node.background.snapshot_audit.run(move || {
+        self.node.supervisor.run(Lane::Audit, "the audit of the snapshots", move |_| {
             let audit = catch_panic("the audit of the snapshots", || store.audit());
             // This fails only after close, when the result is no longer needed.
             let _ = inbox.command(Command::Audited(audit));

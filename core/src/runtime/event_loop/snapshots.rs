@@ -17,9 +17,9 @@ use crate::runtime::calls::GroupKey;
 use crate::runtime::machine::queue::Work;
 use crate::runtime::node::NodeHandle;
 use crate::runtime::snapshots::fetch::fetch_backup;
+use crate::runtime::supervisor::Lane;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::Uuid;
-use crate::types::storage::Storage;
 
 /// Continues a backup after its archive has been read.
 pub fn back_up(node: &NodeHandle, groups: &mut Groups, key: GroupKey, mut call: Box<BackupCall>) {
@@ -98,8 +98,8 @@ pub fn save_state(node: &NodeHandle, hosted: &mut HostedGroup, saving: SavingSta
 pub fn fetch_initial_state(node: &Arc<NodeHandle>, hosted: &HostedGroup) {
     let (of_job, group, kind) = (node.clone(), hosted.handle().clone(), hosted.queue().kind);
     let Some(archive) = group.options.restore_from.clone() else { return };
-    let archive: Arc<dyn Storage> = node.program_storages.add(archive, String::new());
-    node.background.backups.run(move || {
+    let archive = node.archive(archive);
+    node.supervisor.run(Lane::Backup, "the copy of a backup", move |_| {
         let fetched = fetch_backup(&of_job.backups, &group, &archive, kind);
         // This fails only after close, when the result is no longer needed.
         let _ = of_job.command(Command::FetchedBackup { key: group.key, fetched });
@@ -130,7 +130,7 @@ pub fn delete_if_unused(node: &NodeHandle, hosted: &HostedGroup, snapshot: Uuid)
     let store = node.snapshots.clone();
     // Forget it immediately, so that nothing offers it again while it is being deleted.
     store.forget(hosted.id(), snapshot);
-    node.background.snapshots_saved.run(move || {
+    node.supervisor.run(Lane::Save, "the deletion of snapshots", move |_| {
         if let Err(error) = store.collect() {
             tracing::warn!(%error, "an unneeded snapshot was not deleted");
         }

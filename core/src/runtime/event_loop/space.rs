@@ -11,6 +11,7 @@ use crate::replica::{Event, Payload};
 use crate::runtime::calls::completions::Call;
 use crate::runtime::calls::GroupKey;
 use crate::runtime::node::NodeHandle;
+use crate::runtime::supervisor::Lane;
 use crate::types::message::{Envelope, PeerMessage};
 
 /// The log counts as full for this many election timeouts after it has last refused an entry.
@@ -184,7 +185,9 @@ impl Space {
         (self.admission, self.of_refused) = (admission, of_refused);
         if is_full(admission, of_refused) {
             let snapshots = self.node.snapshots.clone();
-            self.node.background.snapshots_saved.run(move || snapshots.free_partial());
+            self.node
+                .supervisor
+                .run(Lane::Save, "the deletion of snapshots", move |_| snapshots.free_partial());
         }
         groups.step_all(|key| self.event(key));
         // A log that is behind only slows its callers down. Health reports it if that lasts.

@@ -7,7 +7,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::super::node::NodeHandle;
-use super::super::snapshots::program_storage::ProgramStorages;
 use super::super::storage::{Disks, Storage};
 use super::super::system::random::Random;
 use super::super::system::{System, Wake};
@@ -83,9 +82,7 @@ impl SteppedNode {
         let checkpoint = CheckpointPlace::Files;
         let disks = Disks { data, log: log_disk, snapshots: snapshot_disk, checkpoint };
         let seed = random.next();
-        let for_storages = system.clone();
-        let storages = ProgramStorages::new(Box::new(move || for_storages.clone()));
-        let storage = Storage::open(&options, &identity, disks, block_sizes, seed, storages)?;
+        let storage = Storage::open(&options, &identity, disks, block_sizes, seed, system.clone())?;
         identity.begin_opening(&*data_disk, storage.opening(&mut random))?;
         let secret = Secret::new(std::array::from_fn(|_| random.next() as u8));
         let secret = Secret::load_or_store(&*data_disk, secret)?;
@@ -210,9 +207,9 @@ impl SteppedNode {
             return false;
         }
         self.timers.close();
-        let jobs = self.event_loop.node().background.all();
-        jobs.iter().for_each(|jobs| jobs.begin_stop());
-        jobs.iter().all(|jobs| jobs.is_idle())
+        let supervisor = &self.event_loop.node().supervisor;
+        supervisor.stop();
+        supervisor.awaited().is_none()
     }
 
     /// The worker thread's final work: it deletes old snapshots, and waits for the program's
@@ -222,7 +219,7 @@ impl SteppedNode {
         let node = self.event_loop.node().clone();
         Box::new(move || {
             node.snapshots.collect_quietly();
-            node.program_storages.close();
+            node.supervisor.join();
         })
     }
 

@@ -23,6 +23,7 @@ use crate::runtime::calls::inbox::Command;
 use crate::runtime::calls::Done;
 use crate::runtime::machine::lingering;
 use crate::runtime::node::NodeHandle;
+use crate::runtime::supervisor::Lane;
 use crate::types::charter::{generation_of, Evicted, Generation, UndeletedState};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::GroupId;
@@ -348,7 +349,7 @@ impl StoppedGroups {
                 }
                 Deletion::Log(position, done) if position <= durable => {
                     let (store, inbox) = (self.node.snapshots.clone(), self.node.inbox.clone());
-                    self.node.background.snapshots_saved.run(move || {
+                    self.node.supervisor.run(Lane::Save, "the deletion of snapshots", move |_| {
                         let result = store.remove_group(group_id);
                         // This fails only after close, which has completed the call.
                         let _ = inbox.command(Command::SnapshotsDeleted { group_id, result });

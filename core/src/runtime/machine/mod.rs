@@ -2,6 +2,4 @@
 
 pub(super) mod lingering;
 pub(super) mod queue;
-pub(super) mod restore_activity;
-pub(super) mod save_activity;
 pub(super) mod threads;

@@ -14,10 +14,9 @@ use std::sync::{Arc, OnceLock, Weak};
 use super::super::calls::group_handle::GroupHandle;
 use super::super::calls::inbox::{Command, Inbox, MachineAnswer, NewMachine};
 use super::super::calls::GroupKey;
+use super::super::supervisor::LatestJob;
 use super::super::system::System;
 use super::lingering::{self, Owner, StateId};
-use super::restore_activity::RestoreActivity;
-use super::save_activity::SaveActivity;
 use super::threads::MachineThreads;
 use crate::diagnostics::metrics::GroupMetrics;
 use crate::machine::cancellable::Cancellable;
@@ -133,8 +132,11 @@ pub(in crate::runtime) struct MachineQueue {
     has_open_request: AtomicBool,
     /// Cancelled when the group stops.
     cancellation: Cancellation,
-    pub(in crate::runtime) restore_activity: Arc<RestoreActivity>,
-    pub(in crate::runtime) save_activity: SaveActivity,
+    /// The restore that the program is working on.
+    pub(in crate::runtime) restore: LatestJob,
+    pub(in crate::runtime) restore_timeout_ms: u64,
+    /// The current step of the snapshot that is being taken.
+    pub(in crate::runtime) save: LatestJob,
     /// Consecutive restores whose snapshot could not be read.
     pub(in crate::runtime) failed_restores: AtomicU32,
     machine: Mutex<Option<Box<dyn RequestHandler>>>,
@@ -191,8 +193,9 @@ impl MachineQueue {
             restores_asynchronously: machine.restores_asynchronously,
             pool: machine.pool,
             cancellation: Cancellation::default(),
-            restore_activity: Arc::default(),
-            save_activity: SaveActivity::default(),
+            restore: LatestJob::default(),
+            restore_timeout_ms: group.options.snapshot_restore_timeout_ms,
+            save: LatestJob::default(),
             failed_restores: AtomicU32::new(0),
             machine: Mutex::new(Some(machine.handler)),
             state: Mutex::default(),

@@ -6,7 +6,6 @@ use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::Instant;
 
-use super::super::background::Background;
 use super::super::calls::backup_call::{BackupCall, BackupDone};
 use super::super::calls::completions::{Completions, Delivered};
 use super::super::calls::events::Events;
@@ -23,11 +22,11 @@ use super::super::memory::Budget;
 use super::super::request_slots::RequestSlots;
 use super::super::snapshots::back_up::Backups;
 use super::super::snapshots::backup_schedule::BackupSchedule;
-use super::super::snapshots::program_storage::ProgramStorages;
+use super::super::snapshots::program_storage::ProgramStorage;
 use super::super::snapshots::rate_limit::RateLimit;
 use super::super::snapshots::transfers::Transfers;
-use super::super::snapshots::watched_storage::StorageCalls;
 use super::super::snapshots::MachineSnapshots;
+use super::super::supervisor::{Lane, Supervisor};
 use super::super::system::System;
 use super::super::timers::Timers;
 use super::super::watched_store::WatchedStore;
@@ -67,11 +66,9 @@ pub(crate) struct NodeHandle {
     pub(crate) security: Option<Arc<Security>>,
     pub(in crate::runtime) completions: Arc<Completions>,
     pub(in crate::runtime) machine_threads: Arc<MachineThreads>,
-    pub(in crate::runtime) background: Background,
+    pub(crate) supervisor: Arc<Supervisor>,
     pub(in crate::runtime) snapshots: Arc<SnapshotStore>,
     pub(in crate::runtime) machine_snapshots: Arc<MachineSnapshots>,
-    pub(in crate::runtime) program_storages: ProgramStorages,
-    pub(in crate::runtime) storage_calls: Arc<StorageCalls>,
     /// `None` unless the program has a checkpoint store of its own.
     pub(in crate::runtime) checkpoint_store: Option<Arc<WatchedStore>>,
     pub(in crate::runtime) transfers: Arc<Transfers>,
@@ -147,8 +144,7 @@ pub(in crate::runtime) struct Parts {
     pub(in crate::runtime) inbox: Arc<Inbox>,
     pub(in crate::runtime) snapshots: Arc<SnapshotStore>,
     pub(in crate::runtime) snapshot_disk: Option<Arc<dyn Disk>>,
-    pub(in crate::runtime) program_storages: ProgramStorages,
-    pub(in crate::runtime) storage_calls: Arc<StorageCalls>,
+    pub(in crate::runtime) supervisor: Arc<Supervisor>,
     pub(in crate::runtime) checkpoint_store: Option<Arc<WatchedStore>>,
     pub(in crate::runtime) recovered_groups: BTreeMap<GroupId, Lineage>,
     pub(in crate::runtime) predecessors: Predecessors,
@@ -172,8 +168,7 @@ pub(in crate::runtime) const FRAME_BYTES_MAX: usize = 36 << 20;
 impl NodeHandle {
     pub(in crate::runtime) fn new(parts: Parts) -> NodeHandle {
         let Parts { system, options, identity, address, inbox, recovered_groups, .. } = parts;
-        let Parts { snapshots, program_storages, storage_calls, security, awaited_groups, .. } =
-            parts;
+        let Parts { snapshots, supervisor, security, awaited_groups, .. } = parts;
         let advertised_address = match options.advertised_address.as_str() {
             "" => address,
             advertised => advertised.to_string(),
@@ -186,11 +181,6 @@ impl NodeHandle {
             address: advertised_address.clone(),
             ..NodeStatus::default()
         };
-        let background = Background::new(
-            &system,
-            &program_storages.new_system(),
-            options.snapshot_transfers_max as usize,
-        );
         let completions = Arc::<Completions>::default();
         let events = Arc::new(Events::new(completions.clone(), system.clone()));
         let connections = Arc::new(BlockingConnections::new(inbox.clone(), system.clone()));
@@ -213,19 +203,16 @@ impl NodeHandle {
         let backups = Arc::new(Backups {
             cluster: identity.cluster.clone(),
             store: snapshots.clone(),
-            jobs: background.backups.clone(),
-            scheduled_jobs: background.scheduled_backups.clone(),
+            supervisor: supervisor.clone(),
             delayed_fetches: Mutex::default(),
             inbox: inbox.clone(),
             system: system.clone(),
         });
         let backup_schedule =
-            BackupSchedule::new(&identity, &options.directory, &backups, &completions, &background);
-        let control = Arc::new(Control::new(&background, system.clone()));
-        let (saves, sends) = (background.snapshots_saved.clone(), background.snapshots_out.clone());
+            BackupSchedule::new(&identity, &options.directory, &backups, &completions);
+        let control = Arc::new(Control::new(supervisor.clone(), system.clone()));
         let (store, has_storage) = (snapshots.clone(), options.snapshot_storage.is_some());
-        let machine_snapshots =
-            MachineSnapshots::new(store, saves, sends, system.clone(), has_storage);
+        let machine_snapshots = MachineSnapshots::new(store, supervisor.clone(), has_storage);
         // The inbox holds groups, which hold the budget.
         let of_budget = Arc::downgrade(&inbox);
         let notify = move |key| {
@@ -243,7 +230,11 @@ impl NodeHandle {
             identity,
             advertised_address,
             inbox,
-            timers: Arc::new(Timers::of_node(system.clone(), completions.clone())),
+            timers: Arc::new(Timers::of_node(
+                system.clone(),
+                completions.clone(),
+                supervisor.clone(),
+            )),
             handlers: Handlers::default(),
             ticked_at: Mutex::new(system.now()),
             rollback_claim: Mutex::default(),
@@ -257,10 +248,8 @@ impl NodeHandle {
             wants_free_space: AtomicBool::new(false),
             completions,
             machine_threads: Arc::default(),
-            background,
+            supervisor,
             machine_snapshots: Arc::new(machine_snapshots),
-            program_storages,
-            storage_calls,
             checkpoint_store: parts.checkpoint_store,
             snapshots,
             transfers,
@@ -328,7 +317,7 @@ impl NodeHandle {
             end_group(&group, error.clone());
             return Err(error);
         }
-        self.backup_schedule.add(&group, &self.program_storages);
+        self.backup_schedule.add(&group, &self.options);
         Ok(group)
     }
 
@@ -342,12 +331,17 @@ impl NodeHandle {
         done: BackupDone,
     ) {
         group.reserve_continuation();
-        let archive = self.program_storages.add(archive, String::new());
+        let archive = self.archive(archive);
         let call = Box::new(BackupCall::new(group, self.completions.clone(), archive, done));
         match read {
             Ok(()) => self.backups.begin(call),
             Err(error) => call.finish(Err(error)),
         }
+    }
+
+    /// Wraps an archive of the program, so that its calls block only for a bounded time.
+    pub(in crate::runtime) fn archive(&self, archive: Arc<dyn Storage>) -> Arc<dyn Storage> {
+        Arc::new(ProgramStorage::new(archive, &self.supervisor, Lane::Archive, &self.options))
     }
 
     /// Passes a socket that the program has accepted to the event loop.
@@ -567,7 +561,7 @@ impl NodeHandle {
             audit_failure,
             checkpoint_hang: self.checkpoint_store.as_ref().and_then(|store| store.hang()),
             shortages: self.shortages.lock().clone(),
-            oldest_storage_call: self.storage_calls.oldest(now),
+            storage_hang: self.supervisor.hang(Lane::Storage),
             of_catalog: self.handlers.health(),
             awaited_groups,
             awaited_from_catalog,

@@ -6,13 +6,11 @@ use std::time::Duration;
 
 use super::super::calls::group_handle::GroupHandle;
 use super::super::handlers::HealthReport;
+use super::super::supervisor::Job;
 use crate::options::NodeOptions;
 use crate::types::ids::{GroupId, NodeId, Uuid};
 use crate::types::message::PeerIdentity;
 use crate::types::status::{GroupStatus, Health, MemberRole, NodeStatus};
-
-/// A snapshot storage call counts as hanging after this long. Objects are a few megabytes at most.
-pub(in crate::runtime) const STORAGE_CALL_MAX: Duration = Duration::from_secs(5);
 
 /// How long a rollback claim affects this node's health. The claiming node repeats it at every
 /// dial.
@@ -45,8 +43,8 @@ pub(super) struct NodeFacts<'a> {
     pub audit_failure: Option<String>,
     /// The call of the program's checkpoint store that hangs.
     pub checkpoint_hang: Option<String>,
-    /// The method of the snapshot storage that has been running longest, and for how long.
-    pub oldest_storage_call: Option<(&'static str, Duration)>,
+    /// The call of the snapshot storage that hangs, labelled with its method.
+    pub storage_hang: Option<Job>,
     pub of_catalog: HealthReport,
     /// The groups in which this node is a voter, and which the program has not started since it
     /// opened the node.
@@ -164,10 +162,8 @@ impl NodeFacts<'_> {
         problems.extend(self.checkpoint_hang.clone());
         problems.extend(self.storage_problem.clone());
         problems.extend(self.audit_failure.clone());
-        if let Some((method, age)) =
-            self.oldest_storage_call.filter(|(_, age)| *age >= STORAGE_CALL_MAX)
-        {
-            let seconds = age.as_secs();
+        if let Some(call) = &self.storage_hang {
+            let (method, seconds) = (call.label(), call.idle().as_secs());
             problems.push(format!(
                 "the snapshot storage hangs: `{method}` has not returned for {seconds} s"
             ));
@@ -207,7 +203,7 @@ mod tests {
             missed_groups: Vec::new(),
             lingering_groups: Vec::new(),
             peers: Vec::new(),
-            oldest_storage_call: Some(("put", Duration::from_secs(1))),
+            storage_hang: None,
         };
         change(&mut facts);
         of_node(&facts, &[Arc::new(group)])

@@ -11,12 +11,12 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::super::background::{catch_panic, Jobs};
 use super::super::calls::backup_call::BackupCall;
 use super::super::calls::group_handle::GroupHandle;
 use super::super::calls::inbox::{Command, Inbox, MachineAnswer};
 use super::super::calls::GroupKey;
 use super::super::machine::queue::MachineQueue;
+use super::super::supervisor::{catch_panic, Lane, Supervisor};
 use super::super::system::System;
 use super::save_failed;
 use crate::backup::{Backup, BackupContext, BackupWriter, Origin};
@@ -31,9 +31,7 @@ use crate::types::error::{Code, Error, Result};
 pub(in crate::runtime) struct Backups {
     pub(in crate::runtime) cluster: String,
     pub(in crate::runtime) store: Arc<SnapshotStore>,
-    pub(in crate::runtime) jobs: Arc<Jobs>,
-    /// The threads that write scheduled backups. Those never wait for the program's own.
-    pub(in crate::runtime) scheduled_jobs: Arc<Jobs>,
+    pub(in crate::runtime) supervisor: Arc<Supervisor>,
     pub(in crate::runtime) inbox: Arc<Inbox>,
     pub(in crate::runtime) system: Arc<dyn System>,
     /// The groups whose `restore_from` has met a shortage, and has not been copied yet.
@@ -44,12 +42,12 @@ impl Backups {
     /// Reads the archive on a background thread, and then passes the call to the event loop.
     pub(in crate::runtime) fn begin(&self, mut call: Box<BackupCall>) {
         let inbox = self.inbox.clone();
-        self.jobs.run(move || match catch_panic("reading the archive", || call.read_archive()) {
-            Ok(()) => {
+        self.supervisor.run(Lane::Backup, "a backup", move |_| {
+            match catch_panic("reading the archive", || call.read_archive()) {
                 // If the node is closed, the call is dropped, which fails it.
-                let _ = inbox.command(Command::BackUp { key: call.group().key, call });
+                Ok(()) => drop(inbox.command(Command::BackUp { key: call.group().key, call })),
+                Err(error) => call.finish(Err(error)),
             }
-            Err(error) => call.finish(Err(error)),
         });
     }
 
@@ -140,8 +138,8 @@ impl Backups {
         work: impl FnOnce(&Backups, &BackupCall) -> Result<Backup> + Send + 'static,
     ) {
         let backups = self.clone();
-        let jobs = if call.is_scheduled() { &self.scheduled_jobs } else { &self.jobs };
-        jobs.run(move || {
+        let lane = if call.is_scheduled() { Lane::ScheduledBackup } else { Lane::Backup };
+        self.supervisor.run(lane, "a backup", move |_| {
             let result = catch_panic("the backup", || work(&backups, &call));
             // A stop fails the state machine's request, which is not its fault.
             let cause = |error| call.group().check_in_service().err().unwrap_or(error);

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-use super::super::background::catch_panic;
 use super::super::calls::group_handle::GroupHandle;
+use super::super::supervisor::catch_panic;
 use super::back_up::Backups;
 use crate::backup::{Archive, BackupManifest};
 use crate::machine::MachineKind;

@@ -5,7 +5,8 @@ use std::sync::Arc;
 
 use super::super::calls::inbox::MachineAnswer;
 use super::super::machine::queue::MachineQueue;
-use super::saves::Purpose;
+use super::super::supervisor::Lane;
+use super::saves::save;
 use super::{prepare, save_failed, MachineSnapshots};
 use crate::machine::lent::Lent;
 use crate::machine::{MachineKind, MachineResult, Reply, Request, Saved, SnapshotWriter};
@@ -47,20 +48,17 @@ impl MachineSnapshots {
     }
 
     fn hash_beside_apply(&self, queue: &Arc<MachineQueue>) {
-        let saves = self.saves.clone();
-        prepare(
-            queue,
-            &self.saves.jobs,
-            || None,
-            move |queue, prepared| {
+        let supervisor = self.supervisor.clone();
+        let submit = move |queue: Arc<MachineQueue>, prepared: Result<_>| {
+            let label = format!("the state comparison of group {}", queue.group_id);
+            supervisor.run(Lane::Save, label, move |job| {
                 let result = prepared
-                    .and_then(|prepared| {
-                        saves.save(Purpose::Comparison, StateHasher::default(), queue, prepared)
-                    })
+                    .and_then(|prepared| save(job, StateHasher::default(), &queue, prepared))
                     .and_then(|(hasher, saved)| saved.map(|()| hasher.finish()));
                 queue.notify_event_loop(MachineAnswer::StateHashed(result));
-            },
-        );
+            });
+        };
+        prepare(queue, || None, submit);
     }
 }
 

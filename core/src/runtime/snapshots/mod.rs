@@ -7,18 +7,16 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
 
-use super::background::Jobs;
 use super::calls::inbox::MachineAnswer;
 use super::machine::queue::{describe, MachineQueue};
+use super::supervisor::{Job, Lane, Supervisor};
 use super::system::{Signal, System};
 use crate::machine::{MachineError, MachineResult, Reply, Request, SnapshotSaver};
 use crate::os::lock::Mutex;
-use crate::replica::SaveQueue;
+use crate::replica::SaveReport;
 use crate::snapshot::SnapshotStore;
 use crate::types::error::{Code, Error, Result};
 use opening::Opening;
-use saves::Saves;
-use watched_storage::StorageCalls;
 
 pub(super) mod back_up;
 pub(super) mod backup_schedule;
@@ -39,11 +37,13 @@ pub(super) mod transfers;
 pub(super) mod turns;
 pub(super) mod watched_storage;
 
+/// The label of the jobs that delete old snapshots.
+const DELETION: &str = "the deletion of snapshots";
+
 /// The snapshot facilities that the state machines of a node share.
 pub(super) struct MachineSnapshots {
     store: Arc<SnapshotStore>,
-    saves: Arc<Saves>,
-    sends: Arc<Jobs>,
+    supervisor: Arc<Supervisor>,
     system: Arc<dyn System>,
     is_storage_of_program: bool,
     opening: Mutex<Opening>,
@@ -54,54 +54,59 @@ pub(super) struct MachineSnapshots {
 impl MachineSnapshots {
     pub(super) fn new(
         store: Arc<SnapshotStore>,
-        saves: Arc<Jobs>,
-        sends: Arc<Jobs>,
-        system: Arc<dyn System>,
+        supervisor: Arc<Supervisor>,
         is_storage_of_program: bool,
     ) -> MachineSnapshots {
         // A reader or writer may be dropped on a thread that must not wait for the storage.
-        let (jobs, waits) = (saves.clone(), Arc::new(AtomicBool::new(false)));
+        let (jobs, waits) = (supervisor.clone(), Arc::new(AtomicBool::new(false)));
         store.collect_with(move |store| {
             let waits = waits.clone();
             if !waits.swap(true, Ordering::Relaxed) {
-                jobs.run(move || {
+                jobs.run(Lane::Save, DELETION, move |_| {
                     waits.store(false, Ordering::Relaxed);
                     store.collect_quietly();
                 });
             }
         });
+        let system = supervisor.system().clone();
         let for_store = system.clone();
         store.wait_with(move |signal, most| for_store.wait(signal, most));
         let (opening, opened) = Default::default();
-        let saves = Arc::new(Saves::new(saves));
-        MachineSnapshots { store, saves, sends, system, is_storage_of_program, opening, opened }
+        MachineSnapshots { store, supervisor, system, is_storage_of_program, opening, opened }
     }
 
-    /// What the saving threads have done since the last call. Called at every tick while a snapshot
-    /// waits for one.
-    pub(super) fn poll_saves(&self, storage: &StorageCalls) -> SaveQueue {
-        self.saves.poll(storage)
+    /// How the snapshot that a state machine is taking gets on, once it has begun. `holders` caches
+    /// what occupies the saving threads.
+    pub(super) fn observe_save(
+        &self,
+        queue: &MachineQueue,
+        holders: &mut Option<Arc<str>>,
+    ) -> Option<SaveReport> {
+        let job = queue.save.get()?;
+        let describe = || {
+            let running = self.supervisor.running(Lane::Save);
+            running.iter().map(Job::label).collect::<Vec<_>>().join(", ").into()
+        };
+        let behind = job.is_queued().then(|| holders.get_or_insert_with(describe).clone());
+        Some(SaveReport { idle_ms: job.idle().as_millis() as u64, behind })
     }
 }
 
-/// Asks a state machine to prepare a view of its state. `work` receives it on a background thread,
-/// while the state machine continues.
-/// The event loop gets the result of `on_prepared` as soon as the state machine is free again.
+/// Asks a state machine to prepare a view of its state. The event loop gets the result of
+/// `on_prepared` as soon as the state machine is free again. `submit` then receives the view on the
+/// program's thread, and passes it to a job.
 fn prepare(
     queue: &Arc<MachineQueue>,
-    jobs: &Arc<Jobs>,
     on_prepared: impl FnOnce() -> Option<MachineAnswer> + Send + 'static,
-    work: impl FnOnce(&Arc<MachineQueue>, Result<Box<dyn SnapshotSaver>>) + Send + 'static,
+    submit: impl FnOnce(Arc<MachineQueue>, Result<Box<dyn SnapshotSaver>>) + Send + 'static,
 ) {
-    let (jobs, queue_of_reply) = (jobs.clone(), queue.clone());
+    let queue_of_reply = queue.clone();
     let reply = Reply::new(move |prepared: MachineResult<Box<dyn SnapshotSaver>>| {
         let queue = queue_of_reply;
         let prepared = prepared.map(|prepared| queue.prepared(prepared));
         queue.answered(on_prepared());
-        jobs.run(move || {
-            let failed = |error| save_failed("prepare_snapshot", &queue, &error);
-            work(&queue, prepared.map_err(failed));
-        });
+        let prepared = prepared.map_err(|error| save_failed("prepare_snapshot", &queue, &error));
+        submit(queue, prepared);
     });
     queue.call(Request::PrepareSnapshot(reply));
 }

@@ -7,23 +7,18 @@
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
-use super::super::background::catch_panic;
 use super::super::machine::queue::MachineQueue;
+use super::super::supervisor::{catch_panic, Lane};
 use super::restore::Restore;
-use super::MachineSnapshots;
+use super::{MachineSnapshots, DELETION};
 use crate::deliberate::{is_on, Bug};
 use crate::types::shortage::retry_delay;
 
-/// The retry delay is half the time already spent waiting for the storage, within these limits.
-const RETRY_AFTER_MIN: Duration = Duration::from_secs(1);
+/// Failed listings and deletions are repeated at least this often. An idle group takes no new
+/// snapshot that would repeat a deletion.
 const RETRY_AFTER_MAX: Duration = Duration::from_secs(30);
-
-/// The delay before retrying failed deletions. An idle group takes no new snapshot that would retry
-/// them.
-const DELETE_AGAIN_AFTER: Duration = Duration::from_secs(60);
-
 /// How long opening a node waits for the storage, so that a program normally finds its snapshots
-/// available.
+/// available. A failed listing is repeated no sooner.
 const OPEN_WAIT: Duration = Duration::from_secs(1);
 
 #[derive(Default)]
@@ -56,7 +51,8 @@ impl MachineSnapshots {
         opening.begun.get_or_insert(now);
         drop(opening);
         let snapshots = self.clone();
-        self.saves.jobs.run(move || snapshots.read_storage());
+        self.supervisor
+            .run(Lane::Save, "the listing of snapshots", move |_| snapshots.read_storage());
     }
 
     /// Waits briefly for the storage to list its snapshots.
@@ -79,7 +75,7 @@ impl MachineSnapshots {
         opening.is_running = false;
         if let Err(error) = read {
             let waited = opening.begun.map_or(Duration::ZERO, |begun| now - begun);
-            let retry_after = (waited / 2).clamp(RETRY_AFTER_MIN, RETRY_AFTER_MAX);
+            let retry_after = (waited / 2).clamp(OPEN_WAIT, RETRY_AFTER_MAX);
             opening.next_attempt = Some(now + retry_after);
             let (waited_s, machines) = (waited.as_secs(), opening.waiting.len());
             tracing::warn!(
@@ -126,15 +122,15 @@ impl MachineSnapshots {
 
     fn retry_deletion(&self, now: Instant) {
         let mut opening = self.opening.lock();
-        let delete_at = opening.delete_at.get_or_insert(now + DELETE_AGAIN_AFTER);
+        let delete_at = opening.delete_at.get_or_insert(now + RETRY_AFTER_MAX);
         if now < *delete_at {
             return;
         }
-        *delete_at = now + DELETE_AGAIN_AFTER;
+        *delete_at = now + RETRY_AFTER_MAX;
         drop(opening);
         if !self.store.is_clean() && !is_on(Bug::LeaveWhatCouldNotBeDeleted) {
             let store = self.store.clone();
-            self.saves.jobs.run(move || store.collect_quietly());
+            self.supervisor.run(Lane::Save, DELETION, move |_| store.collect_quietly());
         }
     }
 

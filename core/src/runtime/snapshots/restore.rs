@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use super::super::calls::inbox::MachineAnswer;
 use super::super::machine::queue::{describe, MachineQueue, Work};
+use super::super::supervisor::{Job, Lane, POLL_INTERVAL};
 use super::MachineSnapshots;
 use crate::machine::lent::Lent;
 use crate::machine::{MachineResult, Reply, Request, SnapshotInfo, SnapshotReader};
@@ -17,8 +18,6 @@ use crate::types::shortage::retry_delay;
 
 /// A local snapshot counts as lost after this many failed restores, which take about 13 s.
 const FAILED_READS_MAX: u32 = 16;
-/// How often a read that waits for the storage checks whether its group has stopped.
-const STOP_CHECK_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Which snapshot a state machine is restored from.
 #[derive(Clone, Copy)]
@@ -34,6 +33,7 @@ struct ProgramReader {
     reader: Box<Lent<BlockReader>>,
     snapshots: Arc<MachineSnapshots>,
     queue: Arc<MachineQueue>,
+    job: Job,
 }
 
 impl Read for ProgramReader {
@@ -42,7 +42,9 @@ impl Read for ProgramReader {
         loop {
             let read = self.reader.read(buffer);
             // A failed attempt counts too, since the program is not to blame for the wait.
-            self.queue.restore_activity.advance(*read.as_ref().unwrap_or(&1) as u64);
+            if !matches!(read, Ok(0)) {
+                self.job.progress();
+            }
             failures += 1;
             if read.is_ok() || !self.queue.restores_asynchronously || !self.pause(failures) {
                 return read;
@@ -64,7 +66,7 @@ impl ProgramReader {
         let system = &self.snapshots.system;
         let end = system.now() + retry_delay(failures);
         while system.now() < end && !self.queue.is_stopped() {
-            system.sleep(STOP_CHECK_INTERVAL);
+            system.sleep(POLL_INTERVAL);
         }
         !self.queue.is_stopped()
     }
@@ -138,13 +140,21 @@ impl MachineSnapshots {
             }
         }
         let reader = Lent::new(reader);
-        let stream =
-            ProgramReader { reader: reader.share(), snapshots: self.clone(), queue: queue.clone() };
+        let watch = self.supervisor.watch(Lane::Restore, "a restore");
+        let job = watch.job.clone();
+        job.set_limit(Duration::from_millis(queue.restore_timeout_ms));
+        queue.restore.set(job.clone());
+        let stream = ProgramReader {
+            reader: reader.share(),
+            snapshots: self.clone(),
+            queue: queue.clone(),
+            job,
+        };
         let for_program = SnapshotReader::new(info, stream);
         let (snapshots, queue_of_reply) = (self.clone(), queue.clone());
         let reply = Reply::new(move |restored: MachineResult<()>| {
             let queue = queue_of_reply;
-            queue.restore_activity.end();
+            drop(watch);
             let failure = reader.take_back().ok().and_then(|reader| reader.failure().cloned());
             // Whatever the program reports, it has not seen the whole state. But after an
             // asynchronous failure, a second attempt could overlap with what is left of this one.
@@ -158,7 +168,6 @@ impl MachineSnapshots {
             });
             queue.answered(Some(answer(result)));
         });
-        queue.restore_activity.begin();
         queue.call(Request::RestoreSnapshot(for_program, reply));
     }
 

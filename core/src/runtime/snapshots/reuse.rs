@@ -9,13 +9,13 @@ use super::super::calls::group_handle::GroupHandle;
 use super::super::calls::inbox::Command;
 use super::super::calls::saving_state::SavingState;
 use super::super::machine::queue::MachineQueue;
-use super::saves::Purpose;
+use super::super::supervisor::{Lane, POLL_INTERVAL};
+use super::saves::save;
 use super::transfers::Transfers;
 use super::{prepare, MachineSnapshots};
 use crate::machine::SnapshotWriter;
 use crate::snapshot::{io_error, SnapshotPoint, StoreWriter};
-
-const LOOK_EVERY: Duration = Duration::from_millis(100);
+use crate::types::error::Result;
 
 /// Asks an on-disk state machine to save its state to the snapshot store, or joins the save that is
 /// running. Blocks until it is done, but at most for `wait_max` and while the transfer `is_wanted`;
@@ -36,12 +36,12 @@ pub(super) fn save_old_state(
             let _ = transfers.inbox.command(Command::SaveState { key: group.key, saving });
         }
         while !saved.is_over() && may_wait(end) {
-            transfers.system.wait(saved.ended(), LOOK_EVERY);
+            transfers.system.wait(saved.ended(), POLL_INTERVAL);
         }
         if !saved.is_too_early() {
             return;
         }
-        transfers.system.sleep(LOOK_EVERY);
+        transfers.system.sleep(POLL_INTERVAL);
     }
 }
 
@@ -54,30 +54,25 @@ impl MachineSnapshots {
         saving: SavingState,
         point: SnapshotPoint,
     ) {
-        let (store, saves) = (self.store.clone(), self.saves.clone());
-        prepare(
-            queue,
-            &self.saves.jobs,
-            || None,
-            move |queue, prepared| {
-                let result = prepared
-                    .and_then(|prepared| {
-                        let writer = store.begin(point)?.reporting(saves.reporter());
-                        saves.save(
-                            Purpose::OldState,
-                            WhileInService { writer, group: group.clone() },
-                            queue,
-                            prepared,
-                        )
-                    })
-                    .and_then(|(WhileInService { writer, .. }, saved)| writer.finish(saved));
-                if let Some(error) = result.err().filter(|_| group.check_in_service().is_ok()) {
+        let (store, supervisor) = (self.store.clone(), self.supervisor.clone());
+        let submit = move |queue: Arc<MachineQueue>, prepared: Result<_>| {
+            let label = format!("the save of the old state of group {}", queue.group_id);
+            supervisor.run(Lane::Save, label, move |job| {
+                let result = prepared.and_then(|prepared| {
+                    let of_blocks = job.clone();
+                    let writer = store.begin(point)?.reporting(move || of_blocks.progress());
+                    let writer = WhileInService { writer, group: group.clone() };
+                    let (writer, saved) = save(job, writer, &queue, prepared)?;
+                    writer.writer.finish(saved)
+                });
+                if let (Err(error), Ok(())) = (result, group.check_in_service()) {
                     let group = queue.group_id;
                     tracing::warn!(group, %error, "the old state is not reused: a snapshot arrives as a whole");
                 }
                 drop(saving);
-            },
-        );
+            });
+        };
+        prepare(queue, || None, submit);
     }
 }
 

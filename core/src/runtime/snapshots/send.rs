@@ -3,11 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::super::background::catch_panic;
 use super::super::calls::group_handle::Moved;
 use super::super::calls::inbox::{Command, MachineAnswer};
 use super::super::calls::GroupKey;
 use super::super::machine::queue::MachineQueue;
+use super::super::supervisor::{catch_panic, Lane};
 use super::progress::{Direction, Progress, Wait};
 use super::rate_limit::LimitedStream;
 use super::transfers::Transfers;
@@ -39,9 +39,10 @@ impl MachineSnapshots {
             Some(MachineAnswer::StreamPrepared)
         };
         queue.notify_event_loop(MachineAnswer::StreamPreparing);
-        prepare(queue, &self.sends, on_prepared, move |_, prepared| {
+        let supervisor = self.supervisor.clone();
+        prepare(queue, on_prepared, move |_, prepared| {
             let source = prepared.map(|saver| Source::Live { saver, sizes, keepalive });
-            transfer.send_live(point, source);
+            supervisor.run(Lane::Send, "a transfer", move |_| transfer.send_live(point, source));
         });
     }
 }

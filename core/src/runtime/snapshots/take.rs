@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use super::super::calls::inbox::MachineAnswer;
 use super::super::machine::queue::{describe, MachineQueue};
-use super::super::machine::save_activity::Activity;
-use super::saves::{Purpose, Saves, Watched};
-use super::{prepare, save_failed, MachineSnapshots};
+use super::super::supervisor::{Job, Lane};
+use super::saves::{save, Watched};
+use super::{prepare, save_failed, MachineSnapshots, DELETION};
 use crate::machine::lent::Lent;
 use crate::machine::{MachineKind, MachineResult, Reply, Request, Saved};
 use crate::replica::SnapshotTaken;
@@ -25,26 +25,27 @@ impl MachineSnapshots {
 
     /// The state machine writes its state itself, and applies nothing meanwhile.
     fn take_exclusively(&self, queue: &Arc<MachineQueue>, point: SnapshotPoint) {
+        let watch = self.supervisor.watch(Lane::PausingSave, label(queue));
+        queue.save.set(watch.job.clone());
         let writer = match self.store.begin(point) {
-            Ok(writer) => Lent::new(watched(writer, queue, &self.saves)),
+            Ok(writer) => Lent::new(Watched::new(reporting(writer, queue), &watch.job)),
             Err(error) => {
                 return queue.answered(Some(MachineAnswer::SnapshotTaken(Err(error))));
             }
         };
         let for_program = writer.share();
-        let (jobs, queue_of_reply) = (self.saves.jobs.clone(), queue.clone());
+        let (supervisor, queue_of_reply) = (self.supervisor.clone(), queue.clone());
         let reply = Reply::new(move |saved: MachineResult<Saved>| {
-            let queue = queue_of_reply;
+            let (queue, _watch) = (queue_of_reply.clone(), watch);
             let writer = writer.take_back();
             queue.answered(Some(MachineAnswer::SnapshotPauseEnded));
-            queue.save_activity.set(Activity::Queued);
-            jobs.run(move || {
-                queue.save_activity.set(Activity::Progressed);
+            let job = supervisor.run(Lane::Save, label(&queue), move |_| {
                 let saved =
                     saved.map(drop).map_err(|error| save_failed("save_snapshot", &queue, &error));
                 let result = writer.and_then(|writer| writer.into_inner().finish(saved));
                 queue.notify_event_loop(taken(result));
             });
+            queue_of_reply.save.set(job);
         });
         queue.call(Request::SaveSnapshot(for_program, reply));
     }
@@ -52,30 +53,26 @@ impl MachineSnapshots {
     /// The state machine returns a view of its state, which a background thread saves while it
     /// keeps applying entries.
     fn take_beside_apply(&self, queue: &Arc<MachineQueue>, point: SnapshotPoint) {
-        let (store, saves, queued) = (self.store.clone(), self.saves.clone(), queue.clone());
-        prepare(
-            queue,
-            &self.saves.jobs,
-            move || {
-                queued.save_activity.set(Activity::Queued);
-                Some(MachineAnswer::SnapshotPauseEnded)
-            },
-            move |queue, prepared| {
-                queue.save_activity.set(Activity::Progressed);
-                let begin = || store.begin(point).map(|it| watched(it, queue, &saves));
+        let (store, supervisor) = (self.store.clone(), self.supervisor.clone());
+        let on_prepared = || Some(MachineAnswer::SnapshotPauseEnded);
+        prepare(queue, on_prepared, move |submitter, prepared| {
+            let queue = submitter.clone();
+            let job = supervisor.run(Lane::Save, label(&queue), move |job| {
+                let begin = || store.begin(point).map(|writer| reporting(writer, &queue));
                 let result = prepared
-                    .and_then(|prepared| saves.save(Purpose::Snapshot, begin()?, queue, prepared))
-                    .and_then(|(writer, saved)| writer.into_inner().finish(saved));
+                    .and_then(|prepared| save(job, begin()?, &queue, prepared))
+                    .and_then(|(writer, saved)| writer.finish(saved));
                 queue.notify_event_loop(taken(result));
-            },
-        );
+            });
+            submitter.save.set(job);
+        });
     }
 
     /// The state machine makes its own state durable, so nothing is stored here. The log records
     /// the synced index, and is compacted.
     fn take_metadata(&self, queue: &Arc<MachineQueue>, point: SnapshotPoint) {
-        let (store, jobs, queue_of_reply) =
-            (self.store.clone(), self.saves.jobs.clone(), queue.clone());
+        let (store, supervisor, queue_of_reply) =
+            (self.store.clone(), self.supervisor.clone(), queue.clone());
         let reply = Reply::new(move |synced: MachineResult<()>| {
             let queue = queue_of_reply;
             if let Err(error) = synced {
@@ -85,7 +82,7 @@ impl MachineSnapshots {
             }
             let SnapshotPoint { group_id, snapshot, index, .. } = point;
             store.outdated(group_id, index);
-            jobs.run(move || store.collect_quietly());
+            supervisor.run(Lane::Save, DELETION, move |_| store.collect_quietly());
             queue.answered(None);
             queue.notify_event_loop(MachineAnswer::Synced(index));
             let taken = SnapshotTaken { snapshot, index, bytes: 0 };
@@ -95,15 +92,14 @@ impl MachineSnapshots {
     }
 }
 
-fn watched(writer: StoreWriter, queue: &Arc<MachineQueue>, saves: &Saves) -> Watched<StoreWriter> {
-    let (queue, report) = (queue.clone(), saves.reporter());
-    let on_write = move || queue.save_activity.set(Activity::Progressed);
-    let on_block = on_write.clone();
-    let writer = writer.reporting(move || {
-        on_block();
-        report();
-    });
-    Watched::new(writer, on_write)
+fn label(queue: &MachineQueue) -> String {
+    format!("the snapshot of group {}", queue.group_id)
+}
+
+/// One large write stores many blocks, and each of them is progress.
+fn reporting(writer: StoreWriter, queue: &Arc<MachineQueue>) -> StoreWriter {
+    let queue = queue.clone();
+    writer.reporting(move || queue.save.get().iter().for_each(Job::progress))
 }
 
 fn taken(result: Result<Arc<Manifest>>) -> MachineAnswer {

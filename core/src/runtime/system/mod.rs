@@ -75,17 +75,10 @@ pub(crate) struct OperatingSystem {
     signal_mask: SignalMask,
 }
 
-impl OperatingSystem {
-    /// Its threads take `signal_mask`, whichever thread starts them.
-    pub(crate) fn new(signal_mask: SignalMask) -> OperatingSystem {
-        OperatingSystem { threads: Mutex::default(), signal_mask }
-    }
-}
-
 impl Default for OperatingSystem {
-    /// With the signal mask of the calling thread.
+    /// Its threads take the signal mask of the calling thread, whichever thread starts them.
     fn default() -> OperatingSystem {
-        OperatingSystem::new(SignalMask::current())
+        OperatingSystem { threads: Mutex::default(), signal_mask: SignalMask::current() }
     }
 }
 

@@ -238,14 +238,10 @@ impl EventLoop {
         machines.wait();
         self.node.timers.close();
         self.node.control.close();
-        self.close_checkpoint_store();
-        if let Some(calls) = self.peers.connector_calls() {
-            calls.close();
-        }
-        self.node.background.stop();
+        self.stop_jobs();
         // The threads that would have deleted old snapshots have ended.
         self.node.snapshots.collect_quietly();
-        self.node.program_storages.close();
+        self.node.supervisor.join();
         self.node.system.join();
         self.node.machine_threads.stop();
         // State machines and background threads produce completions, so this thread stops last.
@@ -261,17 +257,20 @@ impl EventLoop {
         self.close_log().and(directory.release())
     }
 
-    /// Waits for the calls to the program's checkpoint store. If one hangs, `close` completes with
-    /// an error, and this thread keeps the directory locked until the call returns.
-    fn close_checkpoint_store(&self) {
-        let Some(store) = &self.node.checkpoint_store else { return };
-        let jobs = &self.node.background;
-        store.close(&[&jobs.log_maintenance, &jobs.log_reads, &jobs.replica_openings], |hang| {
+    /// Cancels the jobs, and waits for them. If the program's checkpoint store hangs, `close`
+    /// completes with an error, and this thread keeps the directory locked until the call returns.
+    fn stop_jobs(&self) {
+        let (supervisor, store) = (&self.node.supervisor, self.node.checkpoint_store.as_ref());
+        store.inspect(|store| store.close());
+        supervisor.stop();
+        supervisor.wait(|| {
+            let Some(hang) = store.and_then(|store| store.hang()) else { return false };
             let message = format!(
                 "{hang}: the node is closed, but its directory and its store stay in use until the \
                  call returns or this process ends"
             );
             self.node.set_closed_early(Error::unknown(Code::StorageFailed, message));
+            true
         });
     }
 
@@ -292,7 +291,7 @@ impl EventLoop {
         self.node.events.history().end();
         self.node.connections.cut();
         self.transfers.abort_receptions();
-        self.node.program_storages.begin_close();
+        self.node.supervisor.begin_close();
         machines
     }
 

@@ -25,6 +25,7 @@ use crate::replica::{Effects, Event, Payload};
 use crate::runtime::calls::completions::Call;
 use crate::runtime::calls::inbox::{Command, Taken};
 use crate::runtime::calls::GroupKey;
+use crate::runtime::connector_calls::call_connector;
 use crate::runtime::control::Origin;
 use crate::runtime::node::NodeHandle;
 use crate::runtime::system::random::Random;
@@ -178,7 +179,7 @@ impl EventLoop {
         self.peers.tick(&mut self.groups);
         self.transfers.tick(&mut self.groups, self.peers.network_mut(), now);
         self.begin_sendings();
-        for (key, mut effects) in self.groups.tick(now) {
+        for (key, mut effects) in self.groups.tick() {
             self.execute(key, &mut effects);
         }
         if self.groups.are_all_asleep() {
@@ -262,9 +263,7 @@ impl EventLoop {
                 self.node.control.serve(stream, Origin::Peer(peer))
             }
             Inbound::Connect(call) => {
-                if let Some(calls) = self.peers.connector_calls() {
-                    calls.begin(call);
-                }
+                call_connector(&self.node.supervisor, &self.node.inbox, &self.node.options, call)
             }
         }
     }

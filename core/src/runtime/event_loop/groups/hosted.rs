@@ -1,20 +1,17 @@
 //! A group that runs on this node, from its start until its state machine is dropped.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
 
-use super::restores::{EndedRestores, RestoreWatch};
 use super::sleep::Asleep;
 use super::waiting_calls::WaitingCalls;
 use crate::log::{Lsn, Record, RecoveredGroup};
 use crate::machine::{MachineKind, MachineResult, Opened};
-use crate::replica::{ConditionKey, Effects, Event, Liveness, Replica, SaveQueue, Sleep};
+use crate::replica::{ConditionKey, Effects, Event, Liveness, Replica, Sleep};
 use crate::runtime::calls::completions::Call;
 use crate::runtime::calls::group_handle::GroupHandle;
 use crate::runtime::calls::inbox::{MachineAnswer, NewMachine};
 use crate::runtime::calls::GroupKey;
 use crate::runtime::machine::queue::{describe, MachineQueue};
-use crate::runtime::machine::save_activity::Activity;
 use crate::runtime::memory::Account;
 use crate::runtime::node::NodeHandle;
 use crate::runtime::snapshots::restore::Restore;
@@ -47,7 +44,8 @@ pub struct HostedGroup {
     pub(super) waiting_calls: WaitingCalls,
     /// The other members, as last reported by the replica.
     pub(super) peers: Listing,
-    restore: Option<Box<RestoreWatch>>,
+    /// A restore is queued or running, and has not stalled.
+    is_restoring: bool,
     /// A received snapshot that the replica has neither installed nor refused yet.
     pub(super) offered_snapshot: Option<Uuid>,
 }
@@ -82,7 +80,7 @@ impl HostedGroup {
             published: None,
             waiting_calls: WaitingCalls::default(),
             peers: Listing::default(),
-            restore: None,
+            is_restoring: false,
             offered_snapshot: None,
         }
     }
@@ -200,29 +198,19 @@ impl HostedGroup {
 
     /// It stays awake while the event loop has a deadline for it.
     pub(super) fn try_sleep(&mut self, liveness: &dyn Fn(NodeId) -> Liveness) -> Option<Sleep> {
-        let may_sleep = !self.dirty && self.restore.is_none() && self.waiting_calls.is_empty();
+        let may_sleep = !self.dirty && !self.is_restoring && self.waiting_calls.is_empty();
         match &mut self.stage {
             Stage::Running(replica) if may_sleep => replica.try_sleep(liveness),
             _ => None,
         }
     }
 
-    /// `save_queue` is computed once for all groups of a tick.
-    pub(super) fn tick(
-        &mut self,
-        node: &NodeHandle,
-        jitter: u64,
-        save_queue: &mut Option<SaveQueue>,
-    ) {
+    /// `holders` of the saving threads are described once for all groups of a tick.
+    pub(super) fn tick(&mut self, node: &NodeHandle, jitter: u64, holders: &mut Option<Arc<str>>) {
         let Stage::Running(replica) = &mut self.stage else { return };
         if replica.is_taking_snapshot() {
-            match self.queue.save_activity.poll() {
-                Activity::Idle => {}
-                Activity::Progressed => replica.step(Event::SaveProgressed),
-                Activity::Queued => {
-                    let poll = || node.machine_snapshots.poll_saves(&node.storage_calls);
-                    replica.step(Event::SaveQueued(save_queue.get_or_insert_with(poll).clone()));
-                }
+            if let Some(report) = node.machine_snapshots.observe_save(&self.queue, holders) {
+                replica.step(Event::SaveObserved(report));
             }
         }
         replica.step(Event::Tick { jitter });
@@ -278,10 +266,9 @@ impl HostedGroup {
         &mut self,
         node: &NodeHandle,
         answer: MachineAnswer,
-        ended: &mut EndedRestores,
     ) -> Option<Event<Call>> {
         let mut restored = |event: Result<Event<Call>>| {
-            self.restore.take().into_iter().for_each(|restore| ended.add(*restore));
+            self.is_restoring = false;
             event.unwrap_or_else(|error| Event::MachineFailed { error })
         };
         Some(match answer {
@@ -347,20 +334,17 @@ impl HostedGroup {
     /// Queues a restore. It may take any time, but must not stall.
     pub fn restore(&mut self, node: &NodeHandle, restore: Restore) {
         let work = node.machine_snapshots.restore(restore);
-        self.restore = Some(Box::new(RestoreWatch::new(node.system.now())));
+        self.is_restoring = true;
         self.queue.push(work);
     }
 
-    /// Fails once if a restore has stalled for longer than the group's options allow. Call it at
-    /// every tick.
-    pub(super) fn check_restore(&mut self, now: Instant, ended: EndedRestores) -> Result<()> {
-        let Some(restore) = &mut self.restore else { return Ok(()) };
-        let timeout_ms = self.group.options.snapshot_restore_timeout_ms;
-        let stall = restore.stall(now, self.queue.restore_activity.steps(), ended);
-        if stall < Duration::from_millis(timeout_ms) {
+    /// Fails once if a restore has stalled for longer than the group's options allow.
+    pub(super) fn check_restore(&mut self) -> Result<()> {
+        if !self.is_restoring || !self.queue.restore.get().is_some_and(|job| job.hangs()) {
             return Ok(());
         }
-        self.restore = None;
+        self.is_restoring = false;
+        let timeout_ms = self.queue.restore_timeout_ms;
         let message = format!(
             "`restore_snapshot` of group {} has neither ended nor read anything for {timeout_ms} ms \
              (`snapshot_restore_timeout_ms`)",

@@ -11,6 +11,7 @@ use std::time::Duration;
 use crate::runtime::calls::inbox::Command;
 use crate::runtime::calls::GroupKey;
 use crate::runtime::node::NodeHandle;
+use crate::runtime::supervisor::Lane;
 use crate::transport::DialRequest;
 use crate::types::change::Change;
 use crate::types::error::{Code, Error, Result};
@@ -66,7 +67,7 @@ impl Identifications {
         }
         self.dials.insert(targets.clone(), Askers { current: next, next: Vec::new() });
         let node = self.node.clone();
-        self.node.background.identify.run(move || {
+        self.node.supervisor.run(Lane::Identify, "a query of identities", move |_| {
             let ask = |(node_id, address): &(_, String)| ask_incarnation(&node, *node_id, address);
             let found = targets.iter().map(ask).collect();
             // This fails only after close, when the result is no longer needed.

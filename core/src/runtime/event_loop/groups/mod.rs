@@ -7,7 +7,6 @@ mod deliveries;
 mod hosted;
 mod identify;
 mod liveness;
-mod restores;
 mod shares;
 mod sleep;
 mod starts;
@@ -21,7 +20,6 @@ use std::time::Instant;
 pub use self::deliveries::{Called, Deliveries};
 pub use self::hosted::{HostedGroup, Listing, Stage};
 use self::identify::Identifications;
-use self::restores::EndedRestores;
 use self::shares::Shares;
 use self::sleep::Sleepers;
 use self::starts::Starts;
@@ -53,7 +51,6 @@ pub struct Groups {
     starts: Starts,
     shares: Shares,
     identifications: Identifications,
-    ended_restores: EndedRestores,
     /// As the replicas were last told.
     dial_failures: DialFailures,
     deliveries: Deliveries,
@@ -71,7 +68,6 @@ impl Groups {
             starts: Starts::default(),
             shares: Shares::default(),
             identifications: Identifications::new(node.clone()),
-            ended_restores: EndedRestores::default(),
             dial_failures: DialFailures::default(),
             deliveries: Deliveries::new(node.completions.clone()),
             random,
@@ -121,7 +117,7 @@ impl Groups {
 
     pub fn on_machine_answer(&mut self, key: GroupKey, answer: MachineAnswer) {
         if let Some(hosted) = self.hosted.get_mut(&key) {
-            if let Some(event) = hosted.event_of(&self.node, answer, &mut self.ended_restores) {
+            if let Some(event) = hosted.event_of(&self.node, answer) {
                 self.step(key, event);
             }
         }
@@ -320,7 +316,7 @@ impl Groups {
 
     /// Ticks every replica that is awake, or lets it fall asleep. Returns the effects of those that
     /// have some, or something new to publish.
-    pub fn tick(&mut self, now: Instant) -> Vec<(GroupKey, Effects<Call>)> {
+    pub fn tick(&mut self) -> Vec<(GroupKey, Effects<Call>)> {
         let (ticks, election_ticks) = (self.ticks.count(), self.node.options.election_ticks);
         if ticks % election_ticks == 0 {
             self.balance_leaders();
@@ -332,8 +328,7 @@ impl Groups {
         });
         let (mut effects, mut with_effects) = (Effects::new(), Vec::new());
         let (mut stalled, mut late, mut falling_asleep) = (Vec::new(), Vec::new(), Vec::new());
-        let mut save_queue = None;
-        let ended_restores = std::mem::take(&mut self.ended_restores);
+        let mut holders = None;
         for &key in self.sleepers.awake() {
             let Some(hosted) = self.hosted.get_mut(&key) else { continue };
             if hosted.waiting_calls.is_late(ticks) {
@@ -343,8 +338,8 @@ impl Groups {
                 falling_asleep.push((key, terms));
                 continue;
             }
-            stalled.extend(hosted.check_restore(now, ended_restores).err().map(|it| (key, it)));
-            hosted.tick(&self.node, self.random.next(), &mut save_queue);
+            stalled.extend(hosted.check_restore().err().map(|it| (key, it)));
+            hosted.tick(&self.node, self.random.next(), &mut holders);
             if !hosted.dirty
                 && hosted.drain(&mut effects)
                 && (!effects.is_empty() || !hosted.is_published(ticks, election_ticks))

@@ -14,6 +14,7 @@ use crate::runtime::node::NodeHandle;
 use crate::runtime::snapshots::progress::{Direction, Progress, Wait};
 use crate::runtime::snapshots::receive;
 use crate::runtime::snapshots::turns::Turns;
+use crate::runtime::supervisor::Lane;
 use crate::transport::Transport;
 use crate::types::message::PeerIdentity;
 
@@ -103,17 +104,15 @@ impl Transfers {
         let timeout_ms = options.map(|it| it.snapshot_transfer_timeout_ms).max().unwrap_or(0);
         let stall_max = Duration::from_millis(timeout_ms);
         let transfers = self.node.transfers.clone();
+        if self.node.supervisor.is_full(Lane::Receive) {
+            let peer = peer.node_id;
+            return tracing::warn!(peer, "a snapshot was refused: too many are already waiting");
+        }
         let progress = transfers.progress(peer.node_id, Direction::In);
         self.receptions.push(Arc::downgrade(&progress));
-        let accepted = self.node.background.snapshots_in.run_unless_full(move || {
+        self.node.supervisor.run(Lane::Receive, "a transfer", move |_| {
             receive::receive(&transfers, peer, stream, stall_max, progress);
         });
-        if !accepted {
-            tracing::warn!(
-                peer = peer.node_id,
-                "a snapshot was refused: too many are already waiting"
-            );
-        }
     }
 }
 

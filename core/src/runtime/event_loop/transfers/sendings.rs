@@ -13,6 +13,7 @@ use crate::runtime::machine::queue::Work;
 use crate::runtime::snapshots::progress::{Direction, Progress, TransferStage, Wait};
 use crate::runtime::snapshots::send::SnapshotTransfer;
 use crate::runtime::snapshots::turns::Urgency;
+use crate::runtime::supervisor::Lane;
 use crate::snapshot::SnapshotPoint;
 use crate::transport::Transport;
 use crate::types::error::{Code, Error};
@@ -202,7 +203,8 @@ impl Transfers {
     ) {
         transfer.addresses = addresses_of(groups, transfer.key, transfer.order.peer);
         let Some(point) = point else {
-            return self.node.background.snapshots_out.run(move || transfer.send_stored());
+            self.node.supervisor.run(Lane::Send, "a transfer", move |_| transfer.send_stored());
+            return;
         };
         let Some(hosted) = groups.get(transfer.key) else { return };
         let snapshots = self.node.machine_snapshots.clone();

@@ -3,17 +3,17 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::super::super::background::catch_panic;
 use super::super::super::calls::backup_call::BackupCall;
 use super::super::super::calls::closed;
 use super::super::super::calls::completions::{Call, Callback};
 use super::super::super::calls::inbox::Command;
+use super::super::super::supervisor::{catch_panic, POLL_INTERVAL};
 use super::super::super::system::Signal;
 use super::super::back_up::Running;
 use super::known_archives::KnownArchive;
 use super::repairs::Repairs;
 use super::timetable::{GoodBackup, Setback, Task};
-use super::{BackupSchedule, POLL_EVERY};
+use super::BackupSchedule;
 use crate::backup::{
     is_damage, read_with_retry, recheck_blocks, remove_expired, verify_blocks, Archive,
     BackupContext, BackupManifest, Mark, Owner, Place, Retention, ScheduledBackup, Verdicts, Work,
@@ -240,7 +240,7 @@ impl Job {
         }))?;
         let mut renews = true;
         loop {
-            self.context.system.wait(&answer.arrived, POLL_EVERY);
+            self.context.system.wait(&answer.arrived, POLL_INTERVAL);
             if let Some(result) = answer.result.lock().take() {
                 return result;
             }

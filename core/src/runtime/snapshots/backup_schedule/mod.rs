@@ -1,7 +1,7 @@
 //! Backs up the groups that have `backup_to`, and prunes their archives.
 //!
-//! The leader of a group runs its schedule. The event loop takes no part in it: a timer thread,
-//! which exists only while there is such a group, starts the jobs that are due (`job.rs`), and
+//! The leader of a group runs its schedule. The event loop takes no part in it: a timer job,
+//! which runs only while there is such a group, starts the jobs that are due (`job.rs`), and
 //! publishes their outcome (`timetable.rs`). A new leader learns from the archive when the next
 //! backup is due.
 
@@ -9,17 +9,17 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
-use super::super::background::{Background, Jobs, SCHEDULED_JOBS_MAX};
 use super::super::calls::completions::Completions;
 use super::super::calls::group_handle::GroupHandle;
 use super::super::calls::GroupKey;
+use super::super::supervisor::{Lane, POLL_INTERVAL, SCHEDULED_JOBS_MAX};
 use super::back_up::{Backups, Running};
-use super::program_storage::ProgramStorages;
-use super::watched_storage::{StorageCalls, WatchedStorage};
+use super::program_storage::ProgramStorage;
 use crate::backup::{Place, Work};
 use crate::directory::Identity;
+use crate::options::NodeOptions;
 use crate::os::lock::Mutex;
 use crate::types::ids::{GroupId, NodeId, Uuid};
 use crate::types::storage::Storage;
@@ -32,12 +32,8 @@ mod pruning;
 mod repairs;
 mod timetable;
 
-/// How often the timer, and a job that waits, check whether there is something to do.
-const POLL_EVERY: Duration = Duration::from_millis(100);
 /// How many backups run at a time. Those whose archive hangs do not count.
 const BACKUPS_MAX: usize = 4;
-/// An archive hangs while one of its calls has taken this long.
-const HANGS_AFTER: Duration = Duration::from_secs(5);
 /// How many prunes run at a time, of which one may be `Pruning::Alone`.
 const PRUNES_MAX: usize = 4;
 
@@ -51,8 +47,6 @@ pub(in crate::runtime) struct BackupSchedule {
     first_id: u128,
     backups: Arc<Backups>,
     completions: Arc<Completions>,
-    timer: Arc<Jobs>,
-    jobs: Arc<Jobs>,
     /// All times of a schedule are milliseconds since this instant, so they ignore the wall clock.
     epoch: Instant,
     state: Mutex<State>,
@@ -67,7 +61,7 @@ struct State {
 
 struct ScheduledGroup {
     group: Arc<GroupHandle>,
-    archive: Arc<WatchedStorage>,
+    archive: Arc<ProgramStorage>,
     timetable: Timetable,
     /// A running job has them.
     findings: Findings,
@@ -88,11 +82,6 @@ enum Pruning {
 }
 
 impl ScheduledGroup {
-    /// The method of the archive that hangs, and for how long.
-    fn hang(&self, now: Instant) -> Option<(&'static str, Duration)> {
-        self.archive.calls.oldest(now).filter(|(_, age)| *age >= HANGS_AFTER)
-    }
-
     fn is_free_for(&self, task: Task) -> bool {
         !self.is_running
             && self.pruning.is_none_or(|it| it != Pruning::Alone && task != Task::Prune)
@@ -113,7 +102,6 @@ impl BackupSchedule {
         directory: &Path,
         backups: &Arc<Backups>,
         completions: &Arc<Completions>,
-        background: &Background,
     ) -> Arc<BackupSchedule> {
         let opening = u128::from(identity.boot_counter) << 64;
         Arc::new(BackupSchedule {
@@ -124,8 +112,6 @@ impl BackupSchedule {
             first_id: u128::from_be_bytes(identity.incarnation.0) ^ opening,
             backups: backups.clone(),
             completions: completions.clone(),
-            timer: background.backup_timer.clone(),
-            jobs: background.backup_schedule.clone(),
             epoch: backups.system.now(),
             state: Mutex::default(),
         })
@@ -135,7 +121,7 @@ impl BackupSchedule {
     pub(in crate::runtime) fn add(
         self: &Arc<Self>,
         group: &Arc<GroupHandle>,
-        storages: &ProgramStorages,
+        options: &NodeOptions,
     ) {
         let Some(storage) = &group.options.backup_to else { return };
         let interval_ms = group.options.backup_interval_ms;
@@ -146,11 +132,11 @@ impl BackupSchedule {
         };
         let archive = match state.groups.values().map(Box::as_ref).find(shares_it) {
             Some(other) => other.archive.clone(),
-            None => Arc::new(WatchedStorage {
-                storage: storages.add_scheduled(storage.clone()),
-                calls: Arc::<StorageCalls>::default(),
-                system: self.backups.system.clone(),
-            }),
+            None => {
+                let (supervisor, lane) =
+                    (&self.backups.supervisor, Lane::ScheduledArchive(group.key));
+                Arc::new(ProgramStorage::new(storage.clone(), supervisor, lane, options))
+            }
         };
         let (timetable, findings) = (Timetable::new(interval_ms), Findings::default());
         let scheduled = ScheduledGroup {
@@ -167,9 +153,9 @@ impl BackupSchedule {
         drop(state);
         if !had_timer {
             let schedule = self.clone();
-            self.timer.run(move || {
+            self.backups.supervisor.run(Lane::Timetable, "the backup schedule", move |_| {
                 while schedule.poll() {
-                    schedule.backups.system.sleep(POLL_EVERY);
+                    schedule.backups.system.sleep(POLL_INTERVAL);
                 }
             });
         }
@@ -178,46 +164,45 @@ impl BackupSchedule {
     /// Publishes the state of each schedule, and starts the jobs that are due. Returns whether any
     /// group is left.
     fn poll(self: &Arc<Self>) -> bool {
-        let (now, now_ms) = (self.backups.system.now(), self.now_ms());
+        let now_ms = self.now_ms();
         let mut state = self.state.lock();
         let ended = state.groups.iter().filter(|(_, it)| it.group.has_ended());
         let ended: Vec<GroupKey> = ended.map(|(key, _)| *key).collect();
         let ended: Vec<_> = ended.iter().filter_map(|key| state.groups.remove(key)).collect();
         for scheduled in state.groups.values_mut() {
-            let (hang, is_running) = (scheduled.hang(now), !scheduled.is_free_for(Task::BackUp));
+            let (hang, is_running) =
+                (scheduled.archive.hang(), !scheduled.is_free_for(Task::BackUp));
             let ScheduledGroup { group, timetable, pruning, .. } = &mut **scheduled;
             timetable.set_term(group.leader_term(), now_ms);
+            let hang = hang.as_ref().map(|call| (call.label(), call.idle()));
             let mut report = timetable.report(now_ms, is_running, hang);
             if let Some(Pruning::Beside { since_ms }) = *pruning {
                 report.failure = report.failure.or_else(|| timetable.slow_prune(now_ms - since_ms));
             }
             group.publish_backups(report);
         }
-        let jobs = self.take_due_jobs(&mut state, now, now_ms);
+        let jobs = self.take_due_jobs(&mut state, now_ms);
         state.has_timer = !state.groups.is_empty();
         let has_timer = state.has_timer;
         drop(state);
         // Dropping an archive runs the program's code.
         drop(ended);
         for (task, job) in jobs {
-            self.jobs.run(move || job.run(task));
+            self.backups
+                .supervisor
+                .run(Lane::Schedule, "a scheduled backup or prune", move |_| job.run(task));
         }
         has_timer
     }
 
-    fn take_due_jobs(
-        self: &Arc<Self>,
-        state: &mut State,
-        now: Instant,
-        now_ms: i64,
-    ) -> Vec<(Task, Job)> {
+    fn take_due_jobs(self: &Arc<Self>, state: &mut State, now_ms: i64) -> Vec<(Task, Job)> {
         let (mut running, mut backups, mut prunes, mut due) = (0, 0, 0, Vec::new());
         // Prunes begin one by one, since they may be those of the same archive.
         let mut prunes_alone = false;
         for (key, scheduled) in &state.groups {
             let ScheduledGroup { is_running, pruning, .. } = **scheduled;
             running += usize::from(is_running) + usize::from(pruning.is_some());
-            if scheduled.hang(now).is_some() {
+            if scheduled.archive.hang().is_some() {
                 continue;
             }
             backups += usize::from(is_running);

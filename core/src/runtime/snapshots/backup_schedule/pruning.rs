@@ -1,7 +1,8 @@
 //! The job that prunes an archive, for all groups that use it.
 
+use super::super::super::supervisor::POLL_INTERVAL;
 use super::job::Job;
-use super::{Pruning, POLL_EVERY};
+use super::Pruning;
 use crate::backup::{prune_beside_backups, Archive, BackupContext, PruneSchedule, Pruned, Work};
 use crate::types::error::Result;
 use crate::types::ids::GroupId;
@@ -74,7 +75,7 @@ impl PruneSchedule for ScheduledPrune<'_> {
         }
         for _ in 0..(count + 1).min(PAUSE_POLLS_MAX) {
             context.check_not_cancelled()?;
-            context.system.sleep(POLL_EVERY);
+            context.system.sleep(POLL_INTERVAL);
         }
         // A former leader would take the backup of the next one for dead.
         Ok(context.group.leader_term().is_some())

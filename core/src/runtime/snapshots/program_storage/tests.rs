@@ -1,37 +1,12 @@
-//! Tests with an accelerated clock, so that timeouts do not take half a minute.
+//! Tests with a clock that only the test advances.
 
+use std::collections::BTreeMap;
 use std::sync::mpsc;
 
-use super::super::super::system::OperatingSystem;
+use super::super::super::supervisor::tests::{supervisor, ManualSystem};
+use super::super::super::supervisor::HANGS_AFTER;
 use super::*;
 use crate::os::lock::Condvar;
-
-/// For tests in which calls hang.
-const FASTER: u32 = 100;
-
-struct FastSystem {
-    faster: u32,
-    real: OperatingSystem,
-    begun: Instant,
-}
-
-impl System for FastSystem {
-    fn now(&self) -> Instant {
-        self.begun + (self.real.now() - self.begun) * self.faster
-    }
-
-    fn spawn(&self, name: &'static str, body: Box<dyn FnOnce() + Send>) -> Result<()> {
-        self.real.spawn(name, body)
-    }
-
-    fn sleep(&self, length: Duration) {
-        self.real.sleep(length / self.faster);
-    }
-
-    fn spin(&self, most: Duration, came: &dyn Fn() -> bool) -> bool {
-        self.real.spin(most, came)
-    }
-}
 
 /// A faulty storage implementation.
 #[derive(Default)]
@@ -39,6 +14,7 @@ struct Defective {
     objects: Mutex<BTreeMap<String, Vec<u8>>>,
     hangs: Mutex<bool>,
     answers: Condvar,
+    has_blocked: AtomicBool,
     returned: Mutex<Option<mpsc::Sender<()>>>,
 }
 
@@ -50,6 +26,7 @@ impl Defective {
 
     fn wait(&self) {
         let mut hangs = self.hangs.lock();
+        self.has_blocked.store(*hangs, Ordering::Relaxed);
         while *hangs {
             hangs = self.answers.wait(hangs);
         }
@@ -89,59 +66,68 @@ impl Storage for Defective {
     }
 }
 
-fn defective(faster: u32) -> (Arc<Defective>, ProgramStorage) {
-    let real = OperatingSystem::default();
-    let begun = real.now();
-    let storage = Arc::new(Defective::default());
-    let system = Arc::new(FastSystem { faster, real, begun });
-    let called = ProgramStorage::new(storage.clone(), "node-1/".to_string(), system);
-    (storage, called)
+fn defective() -> (Arc<ManualSystem>, Arc<Defective>, ProgramStorage) {
+    let ((system, supervisor), storage) = (supervisor(), Arc::new(Defective::default()));
+    let called =
+        ProgramStorage::new(storage.clone(), &supervisor, Lane::Storage, &NodeOptions::default());
+    (system, storage, called.with_prefix("node-1/".to_string()))
+}
+
+/// Makes a call that hangs in `storage`, lets `length` pass, and returns the error.
+fn error_after(
+    length: Duration,
+    system: &ManualSystem,
+    storage: &Defective,
+    call: impl FnOnce() -> Result<()> + Send,
+) -> Error {
+    storage.set_hanging(true);
+    std::thread::scope(|scope| {
+        let caller = scope.spawn(call);
+        while !storage.has_blocked.swap(false, Ordering::Relaxed) {
+            assert!(!caller.is_finished(), "the storage was not called");
+            std::thread::yield_now();
+        }
+        system.advance(length);
+        caller.join().unwrap().unwrap_err()
+    })
 }
 
 #[test]
 fn a_call_that_does_not_return_fails_in_time_and_the_next_ones_sooner() {
-    let (storage, called) = defective(FASTER);
+    let (system, storage, called) = defective();
     called.put("a", b"1").unwrap();
-    storage.set_hanging(true);
-    let begun = called.system.now();
-    let error = called.put("b", b"2").unwrap_err();
+    let error = error_after(WAIT_MAX, &system, &storage, || called.put("b", b"2"));
     assert_eq!(error.code, Code::Timeout);
     assert!(error.message.contains("`put` of node-1/b has not returned"), "{error}");
-    assert!(called.system.now() - begun >= WAIT_MAX);
+    let soon = NodeOptions::default().election_timeout();
     for number in 1..ABANDONED_MAX {
-        assert_eq!(called.put(&number.to_string(), b"").unwrap_err().code, Code::Timeout);
+        let error = error_after(soon, &system, &storage, || called.put(&number.to_string(), b""));
+        assert_eq!(error.code, Code::Timeout);
     }
-    let error = called.get("a", &mut Vec::new()).unwrap_err();
-    assert_eq!(error.code, Code::Busy);
-    assert!(error.message.contains("`put` of node-1/b"), "it names the calls: {error}");
+    assert_eq!(called.get("a", &mut Vec::new()).unwrap_err().code, Code::Busy);
     storage.set_hanging(false);
     let mut content = Vec::new();
     while called.get("a", &mut content).is_err() {
         std::thread::yield_now();
     }
     assert_eq!(content, b"1");
-    called.close();
 }
 
 #[test]
 fn archives_that_hang_do_not_cost_more_and_more_threads() {
-    let begun = OperatingSystem::default().now();
-    let new_system = move || -> Arc<dyn System> {
-        Arc::new(FastSystem { faster: FASTER, real: OperatingSystem::default(), begun })
+    let (system, storage, called) = defective();
+    let archive = |storage| {
+        ProgramStorage::new(storage, &called.supervisor, Lane::Archive, &NodeOptions::default())
     };
-    let storages = ProgramStorages::new(Box::new(new_system));
-    let hanging: Vec<Arc<Defective>> = (0..ABANDONED_MAX).map(|_| Arc::default()).collect();
-    for archive in &hanging {
-        archive.set_hanging(true);
-        let called = storages.add(archive.clone(), String::new());
-        assert_eq!(called.put("a", b"").unwrap_err().code, Code::Timeout);
+    for _ in 0..ABANDONED_MAX {
+        let hanging = archive(storage.clone());
+        let error = error_after(WAIT_MAX, &system, &storage, || hanging.put("a", b""));
+        assert_eq!(error.code, Code::Timeout);
     }
-    let another = storages.add(Arc::<Defective>::default(), String::new());
-    let error = another.put("a", b"").unwrap_err();
-    assert_eq!(error.code, Code::Busy);
-    assert!(error.message.contains("those of other archives"), "{error}");
-    storages.add(Arc::<Defective>::default(), "node-1/".to_string()).put("a", b"").unwrap();
-    hanging.iter().for_each(|archive| archive.set_hanging(false));
+    let another = archive(Arc::<Defective>::default());
+    assert_eq!(another.put("a", b"").unwrap_err().code, Code::Busy);
+    called.list("").unwrap();
+    storage.set_hanging(false);
     while another.put("a", b"").is_err() {
         std::thread::yield_now();
     }
@@ -149,12 +135,11 @@ fn archives_that_hang_do_not_cost_more_and_more_threads() {
 
 #[test]
 fn an_object_is_not_put_again_while_an_old_call_may_still_remove_it() {
-    let (storage, called) = defective(FASTER);
+    let (system, storage, called) = defective();
     called.put("a", b"1").unwrap();
     let (sender, removed) = mpsc::channel();
     *storage.returned.lock() = Some(sender);
-    storage.set_hanging(true);
-    assert_eq!(called.remove("a").unwrap_err().code, Code::Timeout);
+    assert_eq!(error_after(WAIT_MAX, &system, &storage, || called.remove("a")).code, Code::Timeout);
     let error = called.put("a", b"1").unwrap_err();
     assert!(error.message.contains("must wait until `remove` of node-1/a returns"), "{error}");
     storage.set_hanging(false);
@@ -167,7 +152,7 @@ fn an_object_is_not_put_again_while_an_old_call_may_still_remove_it() {
 
 #[test]
 fn panics_and_nonsense_become_errors() {
-    let (storage, called) = defective(1);
+    let (_, storage, called) = defective();
     let error = called.put("panic", b"").unwrap_err();
     assert!(error.message.contains("`put` panicked for node-1/panic"), "{error}");
     let error = called.get("long", &mut Vec::new()).unwrap_err();
@@ -184,19 +169,11 @@ fn panics_and_nonsense_become_errors() {
 
 #[test]
 fn the_end_of_a_node_does_not_wait_for_a_storage_that_hangs() {
-    let (storage, called) = defective(FASTER);
-    storage.set_hanging(true);
-    let begun = called.system.now();
-    std::thread::scope(|scope| {
-        let waiting = scope.spawn(|| called.put("a", b""));
-        while called.threads.is_idle() {
-            std::thread::yield_now();
-        }
-        called.begin_close();
-        assert_eq!(waiting.join().unwrap().unwrap_err().code, Code::Timeout);
-    });
-    called.close();
-    assert!(called.system.now() - begun < WAIT_MAX);
+    let (system, storage, called) = defective();
+    called.supervisor.begin_close();
+    let error = error_after(HANGS_AFTER, &system, &storage, || called.put("a", b""));
+    assert_eq!(error.code, Code::Timeout);
+    called.supervisor.join();
     assert_eq!(called.put("b", b"").unwrap_err().code, Code::Closed);
     storage.set_hanging(false);
 }
