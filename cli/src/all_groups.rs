@@ -3,12 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use libraft::control::Request;
+use libraft::Change;
 use serde_json::{json, Value};
 
 use crate::arguments::Target;
-use crate::ask::{ask, lines};
+use crate::ask::{ask, each_group};
 use crate::catalog::{is_on, Catalog};
-use crate::members::{members_of, step, submit};
+use crate::members::{members_of, submit};
 use crate::text::{number, print_table, text};
 use crate::Outcome;
 
@@ -16,8 +18,7 @@ use crate::Outcome;
 pub const DRAIN_TIMEOUT: Duration = Duration::from_secs(60);
 
 pub fn drain(target: &Target, timeout: Option<Duration>) -> Outcome<()> {
-    let timeout_ms = timeout.unwrap_or(DRAIN_TIMEOUT).as_millis().min(u32::MAX.into());
-    let answer = ask(&target.directory, &["drain", &timeout_ms.to_string()])?;
+    let answer = ask(&target.directory, Request::Drain(timeout.unwrap_or(DRAIN_TIMEOUT)))?;
     match target.json {
         true => println!("{answer}"),
         false => println!("the node is drained: it leads no group that has another voter"),
@@ -26,7 +27,7 @@ pub fn drain(target: &Target, timeout: Option<Duration>) -> Outcome<()> {
 }
 
 pub fn undrain(target: &Target) -> Outcome<()> {
-    let answer = ask(&target.directory, &["undrain"])?;
+    let answer = ask(&target.directory, Request::Undrain)?;
     match target.json {
         true => println!("{answer}"),
         false => println!("the node may lead again"),
@@ -39,7 +40,7 @@ pub fn undrain(target: &Target) -> Outcome<()> {
 pub fn set_address(target: &Target, node: u64, address: &str) -> Outcome<Value> {
     let (mut first, mut count, mut outdated) = (None, 0, Vec::new());
     let (mut seen, mut unseen) = (BTreeSet::new(), BTreeSet::new());
-    for group in lines(&target.directory, &["groups"])? {
+    for group in each_group(&target.directory)? {
         let group = group?;
         let (status, is_open) = (&group["status"], !members_of(&group).is_empty());
         let ids = if is_open { &mut seen } else { &mut unseen };
@@ -56,10 +57,10 @@ pub fn set_address(target: &Target, node: u64, address: &str) -> Outcome<Value> 
         }
     }
     let first = first.ok_or_else(|| format!("node {node} is in none of this node's groups"))?;
-    let steps = [step("set_address", node, address, "", false)];
+    let steps = [Change::set_address(node, address)];
     outdated.sort_unstable();
     for (done, (_, group_id)) in outdated.iter().enumerate() {
-        submit(&target.directory, group_id, &steps).inspect_err(|_| {
+        submit(&target.directory, *group_id, &steps).inspect_err(|_| {
             let all = outdated.len();
             eprintln!("{done} of {all} groups were changed before group {group_id} failed: repeat the command");
         })?;
@@ -98,7 +99,7 @@ struct Share {
 /// Prints one row for each node. The groups are read one by one, so their number does not matter.
 pub fn members(target: &Target) -> Outcome<()> {
     let (mut shares, mut groups, mut led) = (BTreeMap::<u64, Share>::new(), 0, 0);
-    for group in lines(&target.directory, &["groups"])? {
+    for group in each_group(&target.directory)? {
         let group = group?;
         groups += 1;
         led += u64::from(group["status"]["role"] == "leader");

@@ -3,33 +3,71 @@
 use std::fmt;
 use std::path::Path;
 
-use libraft::control::{self, Answer};
-use serde_json::Value;
+use libraft::control::{Answer, GroupCommand, Request, Session};
+use serde_json::{json, Value};
 
 use crate::arguments::GroupTarget;
 use crate::status::groups;
-use crate::text::{listed, number, shown, text};
+use crate::text::{listed, number, shown};
 use crate::Outcome;
 
-/// Sends a request with a single answer. [`libraft::control`] defines the requests and answers.
-pub fn ask(directory: &Path, words: &[&str]) -> Outcome<Value> {
-    let first = lines(directory, words)?.next();
-    first.ok_or("the node has closed the connection without an answer, so the outcome is unknown; its log may say why")?
+/// Makes one request, and returns the content of its answer as JSON.
+pub fn ask(directory: &Path, request: Request) -> Outcome<Value> {
+    ask_in(&Session::open(directory)?, request)
 }
 
-/// The status of the node, with at most 16 of its groups. An older node sends all.
-pub fn summary(directory: &Path) -> Outcome<Value> {
-    match ask(directory, &["summary"]) {
-        Err(error) if is_unknown_request(&*error) => ask(directory, &["status"]),
-        answer => answer,
+pub fn ask_in(session: &Session, request: Request) -> Outcome<Value> {
+    let answer = session.ask(request).map_err(NodeError)?;
+    // The metrics are one multi-line string, and contain nothing that a peer supplies.
+    if let Answer::Metrics(metrics) = answer {
+        return Ok(metrics.into());
     }
+    let (_, mut content) = variant(serde_json::to_value(answer)?);
+    escape(&mut content);
+    Ok(content)
 }
 
-pub fn is_unknown_request(error: &dyn std::error::Error) -> bool {
-    error.to_string().contains("does not know the request")
+/// Has the leader of a group execute a command.
+pub fn ask_leader(directory: &Path, group_id: u64, command: GroupCommand) -> Outcome<Value> {
+    ask(directory, Request::ToLeader(group_id, command))
 }
 
-/// How many groups a node runs, of which its `status` or `summary` may list only some.
+/// The name and the content of a value of an enum.
+pub fn variant(value: Value) -> (Value, Value) {
+    let Value::Object(fields) = value else { return (value, json!({})) };
+    fields.into_iter().next().map(|(name, content)| (name.into(), content)).unwrap_or_default()
+}
+
+/// The node and its health, with all of its groups.
+pub fn whole_status(directory: &Path) -> Outcome<Value> {
+    let mut status = ask(directory, Request::Node)?;
+    status["groups"] = each_group(directory)?.collect::<Outcome<_>>()?;
+    Ok(status)
+}
+
+/// The same, with at most 16 groups.
+pub fn summary(directory: &Path) -> Outcome<Value> {
+    ask(directory, Request::Summary)
+}
+
+/// All groups of the node. Only one page of them is held at a time.
+pub fn each_group(directory: &Path) -> Outcome<impl Iterator<Item = Outcome<Value>>> {
+    let (session, mut after) = (Session::open(directory)?, None);
+    let mut page = Vec::new().into_iter();
+    Ok(std::iter::from_fn(move || {
+        if page.len() == 0 {
+            page = match ask_in(&session, Request::Groups { after }) {
+                Ok(Value::Array(groups)) => groups.into_iter(),
+                other => return other.err().map(Err),
+            };
+        }
+        let group = page.next()?;
+        after = Some(number(&group["status"]["group_id"]));
+        Some(Ok(group))
+    }))
+}
+
+/// How many groups a node runs, of which its summary may list only some.
 pub fn group_count(status: &Value) -> u64 {
     status["counts"]["groups"].as_u64().unwrap_or(groups(status).len() as u64)
 }
@@ -38,46 +76,17 @@ pub fn runs_several_groups(directory: &Path) -> Outcome<bool> {
     Ok(group_count(&summary(directory)?) > 1)
 }
 
-/// Sends a request whose answer has several lines.
-pub fn lines(directory: &Path, words: &[&str]) -> Outcome<Lines> {
-    Ok(Lines { is_metrics: words == ["metrics"], answer: control::ask(directory, words)? })
-}
-
-/// An error that a node has answered with: its `code`, `outcome` and `message`.
+/// The error of a request. Other members supply parts of its message.
 #[derive(Debug)]
-pub struct NodeError(pub Value);
+pub struct NodeError(pub libraft::Error);
 
 impl fmt::Display for NodeError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(text(&self.0["message"]))
+        f.write_str(&shown(&self.0.message))
     }
 }
 
 impl std::error::Error for NodeError {}
-
-pub struct Lines {
-    is_metrics: bool,
-    answer: Answer,
-}
-
-impl Iterator for Lines {
-    type Item = Outcome<Value>;
-
-    fn next(&mut self) -> Option<Outcome<Value>> {
-        let line = self.answer.next()?;
-        Some(line.map_err(Into::into).and_then(|line| {
-            let mut value: Value = serde_json::from_str(&line)?;
-            // The metrics are one multi-line string, and contain nothing that a peer supplies.
-            if !self.is_metrics {
-                escape(&mut value);
-            }
-            match value["error"]["message"].is_string() {
-                true => Err(NodeError(value["error"].take()).into()),
-                false => Ok(value),
-            }
-        }))
-    }
-}
 
 /// Escapes every string of an answer for the terminal. Other members supply some of them, or
 /// the whole answer.
@@ -85,16 +94,7 @@ fn escape(value: &mut Value) {
     match value {
         Value::String(text) if !is_plain(text) => *text = shown(text),
         Value::Array(values) => values.iter_mut().for_each(escape),
-        Value::Object(fields) if fields.keys().all(|name| is_plain(name)) => {
-            fields.values_mut().for_each(escape)
-        }
-        Value::Object(fields) => {
-            *fields = std::mem::take(fields)
-                .into_iter()
-                .map(|(name, value)| (shown(&name), value))
-                .collect();
-            fields.values_mut().for_each(escape);
-        }
+        Value::Object(fields) => fields.values_mut().for_each(escape),
         _ => {}
     }
 }
@@ -105,16 +105,16 @@ fn is_plain(text: &str) -> bool {
 }
 
 /// The target group: the only one, if none is named.
-pub fn group_id(target: &GroupTarget) -> Outcome<String> {
+pub fn group_id(target: &GroupTarget) -> Outcome<u64> {
     if let Some(group_id) = target.group {
-        return Ok(group_id.to_string());
+        return Ok(group_id);
     }
     let status = summary(&target.target.directory)?;
     let ids: Vec<u64> =
         groups(&status).iter().map(|group| number(&group["status"]["group_id"])).collect();
     let several = match (group_count(&status), &ids[..]) {
         (0, _) => return Err("no group runs on this node".into()),
-        (1, [only]) => return Ok(only.to_string()),
+        (1, [only]) => return Ok(*only),
         (count, _) if count == ids.len() as u64 => format!("the groups {}", listed(&ids)),
         (count, _) => format!("{count} groups"),
     };

@@ -5,11 +5,13 @@ use std::net::{TcpStream, ToSocketAddrs};
 use std::path::Path;
 use std::time::Duration;
 
+use libraft::control::GroupCommand;
+use libraft::{Change, Uuid};
 use serde_json::Value;
 
 use crate::all_groups;
 use crate::arguments::GroupTarget;
-use crate::ask::{ask, group_id, runs_several_groups};
+use crate::ask::{ask_leader, group_id, runs_several_groups};
 use crate::catalog::Catalog;
 use crate::text::{confirm, explain, number, print_table, size, text};
 use crate::Outcome;
@@ -30,7 +32,7 @@ pub fn show(group: &GroupTarget) -> Outcome<()> {
 }
 
 pub fn of_group(group: &GroupTarget) -> Outcome<Value> {
-    ask(&group.target.directory, &["group", &group_id(group)?])
+    ask_leader(&group.target.directory, group_id(group)?, GroupCommand::View)
 }
 
 pub fn members_of(group: &Value) -> &[Value] {
@@ -171,23 +173,17 @@ pub fn pending_upgrades(group: &Value) -> Vec<String> {
     lines
 }
 
-/// One step of a change, in the five words that a node reads.
-pub type Step = [String; 5];
-
-pub fn step(kind: &str, node: u64, address: &str, incarnation: &str, force: bool) -> Step {
-    let force = if force { "force" } else { "" };
-    [kind, &node.to_string(), address, incarnation, force].map(str::to_string)
-}
-
 /// Makes a membership change, and waits until it is in effect.
-pub fn submit(directory: &Path, group_id: impl ToString, steps: &[Step]) -> Outcome<Value> {
-    let group_id = group_id.to_string();
-    let mut words = vec!["change", &group_id];
-    words.extend(steps.iter().flatten().map(String::as_str));
-    ask(directory, &words)
+pub fn submit(directory: &Path, group_id: u64, steps: &[Change]) -> Outcome<Value> {
+    ask_leader(directory, group_id, GroupCommand::Change(steps.to_vec()))
 }
 
-fn change(group: &GroupTarget, steps: &[Step], done: &str) -> Outcome<()> {
+/// The incarnation of a member in an answer.
+pub fn incarnation_of(member: &Value) -> Uuid {
+    text(&member["incarnation"]).parse().unwrap_or_default()
+}
+
+fn change(group: &GroupTarget, steps: &[Change], done: &str) -> Outcome<()> {
     let changed = submit(&group.target.directory, group_id(group)?, steps)?;
     match group.target.json {
         true => println!("{changed}"),
@@ -197,12 +193,15 @@ fn change(group: &GroupTarget, steps: &[Step], done: &str) -> Outcome<()> {
 }
 
 pub fn add(group: &GroupTarget, node: u64, address: &str, learner: bool) -> Outcome<()> {
-    let (kind, role) = if learner { ("add_learner", "learner") } else { ("add_voter", "voter") };
-    change(group, &[step(kind, node, address, "", false)], &format!("node {node} is a {role}"))
+    let (step, role) = match learner {
+        true => (Change::add_learner(node, address), "learner"),
+        false => (Change::add_voter(node, address), "voter"),
+    };
+    change(group, &[step], &format!("node {node} is a {role}"))
 }
 
 pub fn promote(group: &GroupTarget, node: u64) -> Outcome<()> {
-    change(group, &[step("promote", node, "", "", false)], &format!("node {node} is a voter"))
+    change(group, &[Change::promote(node)], &format!("node {node} is a voter"))
 }
 
 pub fn remove(
@@ -211,7 +210,8 @@ pub fn remove(
     incarnation: Option<&str>,
     force: bool,
 ) -> Outcome<()> {
-    let steps = [step("remove", node, "", incarnation.unwrap_or(""), force)];
+    let named = incarnation.filter(|it| !it.is_empty()).map(str::parse).transpose()?;
+    let steps = [Change { force, ..Change::remove(node).of(named.unwrap_or(Uuid::NIL)) }];
     let done = match incarnation {
         Some(incarnation) => format!("incarnation {incarnation} of node {node} is not a member"),
         None => format!("node {node} is not a member"),
@@ -225,7 +225,7 @@ pub fn replace(group: &GroupTarget, old: u64, new: u64, address: &str) -> Outcom
 }
 
 /// The change that replaces a voter of the group that was `found`.
-pub fn replacement(found: &Value, old: u64, new: u64, address: &str) -> Outcome<[Step; 2]> {
+pub fn replacement(found: &Value, old: u64, new: u64, address: &str) -> Outcome<[Change; 2]> {
     let of_node: Vec<_> =
         members_of(found).iter().filter(|member| member["node_id"] == old).collect();
     if let [earlier, later] = of_node[..] {
@@ -261,8 +261,8 @@ pub fn replacement(found: &Value, old: u64, new: u64, address: &str) -> Outcome<
         );
     }
     // The id of a node that replaces itself is ambiguous. Any other leaves with all its members.
-    let incarnation = if old == new { text(&leaving["incarnation"]) } else { "" };
-    Ok([step("add_voter", new, address, "", false), step("remove", old, "", incarnation, false)])
+    let incarnation = if old == new { incarnation_of(leaving) } else { Uuid::NIL };
+    Ok([Change::add_voter(new, address), Change::remove(old).of(incarnation)])
 }
 
 pub fn set_address(group: &GroupTarget, node: u64, address: &str) -> Outcome<()> {
@@ -272,7 +272,7 @@ pub fn set_address(group: &GroupTarget, node: u64, address: &str) -> Outcome<()>
     let found = if is_for_all {
         all_groups::set_address(&group.target, node, address)?
     } else {
-        let steps = [step("set_address", node, address, "", false)];
+        let steps = [Change::set_address(node, address)];
         change(group, &steps, &format!("node {node} has the address {address}"))?;
         of_group(group).unwrap_or_default()
     };
@@ -299,7 +299,7 @@ fn connect(address: &str) -> io::Result<()> {
 
 pub fn transfer(group: &GroupTarget, node: u64) -> Outcome<()> {
     let group_id = group_id(group)?;
-    ask(&group.target.directory, &["transfer", &group_id, &node.to_string()])?;
+    ask_leader(&group.target.directory, group_id, GroupCommand::Transfer(node))?;
     match group.target.json {
         true => println!("{{}}"),
         false => println!("node {node} leads group {group_id}"),
@@ -317,7 +317,7 @@ pub fn skip(group: &GroupTarget, index: u64, yes: bool) -> Outcome<()> {
             return Err("nothing was changed".into());
         }
     }
-    let skipped = ask(&group.target.directory, &["skip", &group_id, &index.to_string()])?;
+    let skipped = ask_leader(&group.target.directory, group_id, GroupCommand::Skip(index))?;
     match group.target.json {
         true => println!("{skipped}"),
         false => println!("group {group_id} skips entry {index}: start the programs again"),

@@ -12,13 +12,14 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use libraft::catalog::{CatalogGroup, Request};
-use libraft::Code;
+use libraft::control::GroupCommand;
+use libraft::{Change, Code};
 use serde_json::{json, Value};
 
 use crate::arguments::{GroupTarget, Replacement};
-use crate::ask::{ask, lines, runs_several_groups, NodeError};
+use crate::ask::{ask_leader, each_group, runs_several_groups, NodeError};
 use crate::catalog::{is_on, Catalog};
-use crate::members::{self, members_of, replacement, step, submit, Step};
+use crate::members::{self, incarnation_of, members_of, replacement, submit};
 use crate::text::{number, some_of, text};
 use crate::Outcome;
 
@@ -45,9 +46,6 @@ pub fn run(arguments: &Replacement) -> Outcome<()> {
         (_, Ok(Some(catalog))) => Some((catalog.id_and_evictions()?.0, catalog)),
         (true, Ok(None)) => None,
         (false, Ok(None)) => return in_one_group(),
-        (false, Err(error)) if error.to_string().contains("libraft is older") => {
-            return in_one_group()
-        }
         (_, Err(error)) => return Err(error),
     };
     let plan = Plan::make(arguments, catalog.as_ref())?;
@@ -99,7 +97,7 @@ impl<'a> Plan<'a> {
             with_both.extend(groups.iter().filter(has_both).map(|group| group.group_id));
         }
         let address = address.ok_or(NEEDS_ADDRESS)?;
-        for group in lines(directory, &["groups"])? {
+        for group in each_group(directory)? {
             let group = group?;
             let group_id = number(&group["status"]["group_id"]);
             if number(&group["generation"]) != 0 || catalog.is_some_and(|(id, _)| *id == group_id) {
@@ -178,7 +176,7 @@ impl<'a> Plan<'a> {
     fn move_replicas(&self, catalog_id: u64, catalog: &Catalog) -> Outcome<usize> {
         let Plan { directory, old, new, .. } = *self;
         let join = |own: &Value| {
-            let add = || step("add_learner", new, &self.address, "", false);
+            let add = || Change::add_learner(new, &self.address);
             Ok(member(own, new).is_none().then(add).into_iter().collect())
         };
         self.change(catalog_id, join)
@@ -210,7 +208,7 @@ impl<'a> Plan<'a> {
         Ok(moved)
     }
 
-    fn replacement(&self, group: &Value) -> Outcome<Vec<Step>> {
+    fn replacement(&self, group: &Value) -> Outcome<Vec<Change>> {
         match member(group, self.old).is_none() && votes(group, self.new) {
             true => Ok(Vec::new()),
             false => Ok(replacement(group, self.old, self.new, &self.address)?.into()),
@@ -218,7 +216,7 @@ impl<'a> Plan<'a> {
     }
 
     /// The successor of a learner stays a learner.
-    fn replacement_in_catalog(&self, own: &Value) -> Outcome<Vec<Step>> {
+    fn replacement_in_catalog(&self, own: &Value) -> Outcome<Vec<Change>> {
         if votes(own, self.old) {
             return self.replacement(own);
         }
@@ -226,25 +224,24 @@ impl<'a> Plan<'a> {
             let of_node = members_of(own).iter().filter(|member| member["node_id"] == self.old);
             let (live, silent): (Vec<_>, Vec<_>) =
                 of_node.partition(|it| text(&it["problem"]).is_empty());
-            let remove =
-                |it: &&Value| step("remove", self.old, "", text(&it["incarnation"]), false);
+            let remove = |it: &&Value| Change::remove(self.old).of(incarnation_of(it));
             // Its present directory was added already.
             if let ([_], [earlier]) = (&live[..], &silent[..]) {
                 return Ok(vec![remove(earlier)]);
             }
-            let add = step("add_learner", self.new, &self.address, "", false);
+            let add = Change::add_learner(self.new, &self.address);
             // A node has at most two members, so one of two goes first.
-            let mut steps: Vec<Step> = live.iter().chain(&silent).rev().map(remove).collect();
+            let mut steps: Vec<Change> = live.iter().chain(&silent).rev().map(remove).collect();
             steps.insert(steps.len().saturating_sub(1), add);
             return Ok(steps);
         }
-        let removal = member(own, self.old).map(|_| step("remove", self.old, "", "", false));
+        let removal = member(own, self.old).map(|_| Change::remove(self.old));
         Ok(removal.into_iter().collect())
     }
 
     /// Makes the change that a group still needs, if any. Among many groups some always change
     /// their leaders, which must not end the command.
-    fn change(&self, group_id: u64, plan: impl Fn(&Value) -> Outcome<Vec<Step>>) -> Outcome<()> {
+    fn change(&self, group_id: u64, plan: impl Fn(&Value) -> Outcome<Vec<Change>>) -> Outcome<()> {
         let mut first_failed_at = None;
         loop {
             let steps = plan(&view(self.directory, group_id)?)?;
@@ -262,7 +259,7 @@ impl<'a> Plan<'a> {
                 }
                 true
             } else {
-                codes.iter().any(|code| cause["code"] == code.to_string())
+                codes.contains(&cause.code)
             };
             if !may_repeat || failed_at.elapsed() > ELECTION_PATIENCE {
                 return Err(error);
@@ -332,13 +329,13 @@ fn call(catalog: &Catalog, group_id: u64, request: &Request) -> Result<(), Strin
 }
 
 /// The members do not show whether a node has replaced itself already, but this refusal does.
-fn is_same_directory(error: &Value) -> bool {
-    text(&error["message"]).contains("runs with the data directory of this member")
+fn is_same_directory(error: &libraft::Error) -> bool {
+    error.message.contains("runs with the data directory of this member")
 }
 
 /// A node learns only as a member of the catalog that it is to delete its replicas.
 fn wait_for_deletions(catalog: &Catalog) -> Outcome<()> {
-    let (mut fewest, mut fallen_at) = (u64::MAX, Instant::now());
+    let (mut fewest, mut fallen_at) = (usize::MAX, Instant::now());
     while fallen_at.elapsed() < DELETION_PATIENCE {
         match catalog.id_and_evictions()?.1 {
             0 => break,
@@ -352,7 +349,7 @@ fn wait_for_deletions(catalog: &Catalog) -> Outcome<()> {
 
 /// A group as its leader sees it.
 fn view(directory: &Path, group_id: u64) -> Outcome<Value> {
-    ask(directory, &["group", &group_id.to_string()])
+    ask_leader(directory, group_id, GroupCommand::View)
 }
 
 fn member(group: &Value, node_id: u64) -> Option<&Value> {

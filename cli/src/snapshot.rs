@@ -5,6 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use libraft::backup::{self, ArchivedBackup};
+use libraft::control::Request;
 use libraft::disk::FileSystem;
 use libraft::snapshot::DirectoryStorage;
 use libraft::{Backup, Uuid};
@@ -19,7 +20,7 @@ use crate::text::{number, shown, size, utc};
 use crate::Outcome;
 
 pub fn take(group: &GroupTarget) -> Outcome<()> {
-    let taken = ask(&group.target.directory, &["snapshot", &group_id(group)?])?;
+    let taken = ask(&group.target.directory, Request::Snapshot(group_id(group)?))?;
     match group.target.json {
         true => println!("{taken}"),
         false => println!("the state at index {} is saved", taken["index"]),
@@ -29,7 +30,8 @@ pub fn take(group: &GroupTarget) -> Outcome<()> {
 
 pub fn back_up(group: &GroupTarget, archive: &Path) -> Outcome<()> {
     let archive = absolute(archive)?;
-    let backup = ask(&group.target.directory, &["backup", &group_id(group)?, &archive])?;
+    let request = Request::Backup { group_id: group_id(group)?, directory: archive.clone() };
+    let backup = ask(&group.target.directory, request)?;
     match group.target.json {
         true => println!("{backup}"),
         false => println!(

@@ -4,11 +4,12 @@ use std::path::Path;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
+use libraft::control::{GroupCommand, Request, Session};
 use libraft::Code;
 use serde_json::{json, Value};
 
 use crate::arguments::Target;
-use crate::ask::{ask, group_count, is_unknown_request, lines, summary};
+use crate::ask::{ask, ask_in, ask_leader, group_count, summary, variant, whole_status};
 use crate::members;
 use crate::text::{number, print_table, size, text, utc};
 use crate::Outcome;
@@ -21,7 +22,7 @@ const PROBLEMS_MAX: usize = 20;
 
 fn status_of(target: &Target, all: bool) -> Outcome<Value> {
     match all {
-        true => ask(&target.directory, &["status"]),
+        true => whole_status(&target.directory),
         false => summary(&target.directory),
     }
 }
@@ -52,7 +53,7 @@ pub fn leader_views<'a>(
         let status = &group["status"];
         let is_led_elsewhere = status["role"] != "leader" && !status["leader"].is_null();
         let asked = (is_led_elsewhere && begun.elapsed() < LEADERS_TIME_MAX)
-            .then(|| ask(directory, &["group", &status["group_id"].to_string()]));
+            .then(|| ask_leader(directory, number(&status["group_id"]), GroupCommand::View));
         asked.and_then(Result::ok).unwrap_or_else(|| group.clone())
     })
 }
@@ -173,10 +174,7 @@ pub fn groups(status: &Value) -> &[Value] {
 
 /// The problems of the node and its groups, as sentences.
 fn problems(status: &Value, all: bool) -> Vec<String> {
-    let Some(problems) = status["health"]["problems"].as_array() else {
-        let old = "the libraft of this node is older than raftctl, and does not report its health";
-        return vec![old.to_string()];
-    };
+    let problems = status["health"]["problems"].as_array().map_or(&[][..], |problems| problems);
     let count = status["problem_count"].as_u64().map_or(problems.len(), |count| count as usize);
     let shown = problems.iter().take(if all { count } else { PROBLEMS_MAX });
     let mut lines: Vec<String> = shown.map(|problem| text(problem).to_string()).collect();
@@ -205,11 +203,7 @@ pub fn health(target: &Target, all: bool) -> Outcome<ExitCode> {
 
 /// Prints which groups need the node, and why. The exit code is 0 if none does.
 pub fn can_stop(target: &Target, all: bool) -> Outcome<ExitCode> {
-    // A node that does not know the request has no sleeping groups.
-    match ask(&target.directory, &["refresh"]) {
-        Err(error) if !is_unknown_request(&*error) => return Err(error),
-        _ => {}
-    }
+    ask(&target.directory, Request::Refresh)?;
     let status = status_of(target, all)?;
     let can_stop = status["health"]["can_stop"] == true;
     let listed = status["needing"].as_array().map_or(groups(&status), |needing| needing);
@@ -265,7 +259,7 @@ fn cannot_stop_reason(own: &Value, group: &Value) -> String {
 }
 
 pub fn metrics(target: &Target) -> Outcome<()> {
-    let metrics = ask(&target.directory, &["metrics"])?;
+    let metrics = ask(&target.directory, Request::Metrics)?;
     match target.json {
         true => println!("{metrics}"),
         false => print!("{}", text(&metrics)),
@@ -274,20 +268,30 @@ pub fn metrics(target: &Target) -> Outcome<()> {
 }
 
 pub fn events(target: &Target, follow: bool) -> Outcome<()> {
-    let words: &[&str] = if follow { &["events", "0", "follow"] } else { &["events", "0"] };
-    for event in lines(&target.directory, words)? {
-        let event = event?;
-        if target.json {
-            println!("{event}");
-            continue;
+    let (session, mut after) = (Session::open(&target.directory)?, 0);
+    loop {
+        let mut events = ask_in(&session, Request::Events { after, wait: follow })?;
+        for event in events.as_array_mut().into_iter().flatten() {
+            after = number(&event["number"]);
+            print_event(event, target.json);
         }
-        let (what, at) = (&event["what"], utc(number(&event["at_seconds"])));
-        println!("{at}  group {}: {}", event["group_id"], describe_event(what));
+        if !follow {
+            return Ok(());
+        }
     }
-    match follow {
-        true => Err("the node has closed the connection, so no more events follow".into()),
-        false => Ok(()),
+}
+
+fn print_event(event: &mut Value, is_json: bool) {
+    let (name, fields) = variant(event["what"].take());
+    event["what"] = json!({ "event": name });
+    for (field, value) in fields.as_object().into_iter().flatten() {
+        event["what"][field] = value.clone();
     }
+    if is_json {
+        return println!("{event}");
+    }
+    let (what, at) = (&event["what"], utc(number(&event["at_seconds"])));
+    println!("{at}  group {}: {}", event["group_id"], describe_event(what));
 }
 
 /// A human-readable description of an event. An event that this version does not know

@@ -5,7 +5,7 @@ use std::thread;
 use std::time::Duration;
 
 use crate::arguments::Target;
-use crate::ask::{ask, summary};
+use crate::ask::{summary, whole_status};
 use crate::timeout::{Timeout, NO_ANSWER, OF_QUESTIONS};
 use crate::Outcome;
 use crate::{members, status};
@@ -19,7 +19,7 @@ pub fn run(target: &Target, seconds: f64, times: u64, timeout: Option<Duration>)
     loop {
         let screen = Timeout::start(timeout.unwrap_or(OF_QUESTIONS), NO_ANSWER)?;
         if target.json {
-            println!("{}", ask(&target.directory, &["status"])?);
+            println!("{}", whole_status(&target.directory)?);
         } else {
             let found = summary(&target.directory)?;
             if std::io::stdout().is_terminal() {

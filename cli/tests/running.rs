@@ -11,6 +11,7 @@ use std::process::{Command, Output, Stdio};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
+use libraft::control::{Answer, Request, Session};
 use libraft::machine::{AppliedEntry, MachineResult, SnapshotReader, SnapshotWriter, StateMachine};
 use libraft::Bytes;
 use libraft::{CheckpointStore, Group, GroupOptions, InitialMember, Node, NodeOptions};
@@ -522,17 +523,20 @@ fn events_are_followed_as_they_happen() {
 #[test]
 fn health_is_answered_however_many_follow_the_events() {
     let cluster = Cluster::start("followers");
-    let follow = || {
-        let mut answer = libraft::control::ask(&cluster.directory(1), &["events", "0", "follow"])
-            .expect("it is asked");
-        (answer.next().expect("it is answered").expect("it is read"), answer)
+    let session = Session::open(&cluster.directory(1)).expect("it runs");
+    let events = |after, wait| match session.ask(Request::Events { after, wait }) {
+        Ok(Answer::Events(events)) => events,
+        other => panic!("{other:?}"),
     };
-    let followers: Vec<_> = (0..50).map(|_| follow()).collect();
-    let refused =
-        followers.iter().filter(|(line, _)| line.contains("16 commands follow the events"));
-    assert_eq!(refused.count(), 50 - 16);
-    cluster.raftctl(1, &["health"]);
-    cluster.raftctl(1, &["snapshot"]);
+    let last = events(0, false).last().expect("there was an election").number;
+    std::thread::scope(|scope| {
+        let followers: Vec<_> = (0..50).map(|_| scope.spawn(|| events(last, true))).collect();
+        cluster.raftctl(1, &["health"]);
+        cluster.raftctl(1, &["snapshot"]);
+        for follower in followers {
+            assert!(follower.join().expect("it is answered")[0].number > last);
+        }
+    });
 }
 
 #[test]
@@ -803,7 +807,7 @@ fn the_page_for_operators_shows_what_raftctl_prints() {
     }
     // Members report their feature levels in heartbeat responses.
     let deadline = Instant::now() + TIMEOUT;
-    while cluster.raftctl(1, &["status"]).matches(" has 4").count() < 3 {
+    while cluster.raftctl(1, &["status"]).matches(" has 1").count() < 3 {
         assert!(Instant::now() < deadline, "{}", cluster.raftctl(1, &["status"]));
     }
     let address =

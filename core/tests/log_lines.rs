@@ -5,6 +5,7 @@ mod support;
 
 use std::net::TcpStream;
 
+use libraft::control::{GroupCommand, Request, Session};
 use libraft::{Node, NodeOptions};
 use support::log::{lines, write_down};
 use support::membership::waiting;
@@ -48,12 +49,15 @@ fn what_is_wrong_is_said_in_a_sentence_and_not_again_and_again() {
     // An operator sends a change to a follower, which forwards it.
     let leading = support::leader(&members) as u64 + 1;
     let follower = leading % 3 + 1;
-    let words = ["transfer", "1", &leading.to_string()];
-    libraft::control::ask(&folder.node(follower), &words).unwrap().for_each(drop);
+    let request = Request::ToLeader(1, GroupCommand::Transfer(leading));
+    drop(Session::open(&folder.node(follower)).unwrap().ask(request));
     for asked_by in
         [format!("(process {})", std::process::id()), format!("asked_by=node {follower}")]
     {
-        wait_for(&["INFO raftctl asks for a change", &asked_by, "transfer 1"], 1);
+        wait_for(
+            &["INFO raftctl asks for a change", &asked_by, &format!("Transfer({leading})")],
+            1,
+        );
     }
 
     // An unauthenticated client exceeds the limit of pending handshakes by one. The

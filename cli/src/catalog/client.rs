@@ -1,19 +1,17 @@
 //! A connection to the catalog of a running node.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use libraft::catalog::{CatalogGroup, Request, HANDLER_NAME};
 use libraft::{Code, ControlClient, Scheduler};
 
-use crate::ask::ask;
-use crate::text::{shown, text};
+use crate::text::shown;
 use crate::timeout::OF_QUESTIONS;
 use crate::Outcome;
 
 /// Any number of threads may make calls at once.
 pub struct Catalog {
     client: ControlClient,
-    directory: PathBuf,
 }
 
 impl Catalog {
@@ -28,7 +26,7 @@ impl Catalog {
     /// `None` if the node runs no catalog.
     pub fn find(directory: &Path) -> Outcome<Option<Catalog>> {
         match ControlClient::connect(&Scheduler::new()?, directory, HANDLER_NAME, OF_QUESTIONS) {
-            Ok(client) => Ok(Some(Catalog { client, directory: directory.to_path_buf() })),
+            Ok(client) => Ok(Some(Catalog { client })),
             Err(error) if error.code == Code::NotFound => Ok(None),
             Err(error) => Err(error.message.into()),
         }
@@ -51,13 +49,7 @@ impl Catalog {
     }
 
     /// The id of the catalog's own group, and how many replicas its nodes have yet to delete.
-    pub fn id_and_evictions(&self) -> Outcome<(u64, u64)> {
-        let metrics = ask(&self.directory, &["metrics"])?;
-        let parse = |line: &str| {
-            let rest = line.strip_prefix("libraft_catalog_evictions{catalog=\"")?;
-            let (group_id, count) = rest.split_once("\"} ")?;
-            group_id.parse().ok().zip(count.parse().ok())
-        };
-        text(&metrics).lines().find_map(parse).ok_or_else(|| "the catalog has stopped".into())
+    pub fn id_and_evictions(&self) -> Outcome<(u64, usize)> {
+        Ok(Request::decode_own(&self.client.call(&Request::Own.encode()).wait()?)?)
     }
 }

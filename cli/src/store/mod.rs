@@ -41,7 +41,7 @@ pub fn run(command: StoreCommand, timeout: Option<Duration>) -> Outcome<ExitCode
 }
 
 fn attach(group: &GroupTarget) -> Outcome<Store> {
-    Ok(Store::attach(&group.target.directory, group_id(group)?.parse()?)?)
+    Ok(Store::attach(&group.target.directory, group_id(group)?)?)
 }
 
 fn get(group: &GroupTarget, keys: &Keys, query: Query) -> Outcome<ExitCode> {

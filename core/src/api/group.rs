@@ -160,7 +160,7 @@ impl Group {
     /// Changes the membership. All steps take effect together, and the call completes when the new
     /// membership has taken effect. Before a node can be added, it must be running, and the group
     /// must be started on it without `initial_members`. Any member may make the call: a follower
-    /// forwards it to the leader, up to 16 at a time on each node.
+    /// forwards it to the leader.
     ///
     /// The leader makes the change only when it is safe: the new voters must have caught up, and a
     /// majority of the future voters must respond. The timeout is paused while a new voter makes
@@ -198,12 +198,8 @@ impl Group {
     fn forward_change(&self, changes: Vec<Change>, callback: Callback) -> Result<()> {
         check_changes(&changes, Asker::Program)?;
         let (group, scheduler) = (self.clone(), self.scheduler());
-        let forward = {
-            let (group, changes) = (self.clone(), changes.clone());
-            scheduler.spawn_blocking(move || forward_change(&group.node, &group, &changes))
-        };
         let change = async move {
-            match forward.await? {
+            match forward_change(&group.node, &group, changes.clone()).await? {
                 Some(completion) => Ok(completion),
                 None => group.change_here(changes).await,
             }

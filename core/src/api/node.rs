@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
+use crate::api::control;
 use crate::api::group::Group;
 use crate::api::pending::{Blocking, Pending};
 use crate::api::scheduler::Scheduler;
@@ -44,11 +45,22 @@ impl Node {
     /// `InsecureAddress`; `Forked` if this process was forked from one that had opened a node,
     /// unless either node has a `checkpoint_store`.
     pub fn open(options: NodeOptions) -> Result<Node> {
-        let handle = crate::runtime::open(options, crate::api::control::serve)?;
-        Ok(Node::of_handle(handle))
+        let node = Node::of_handle(crate::runtime::open(options)?);
+        let handle = node.handle();
+        // The process may change its working directory.
+        let directory = &handle.options.directory;
+        handle.control.listen(std::path::absolute(directory).unwrap_or_else(|_| directory.clone()));
+        Ok(node)
     }
 
     fn of_handle(handle: Arc<NodeHandle>) -> Node {
+        // The node owns the closure, so a strong reference would form a cycle.
+        let weak = Arc::downgrade(&handle);
+        handle.control.serve_with(Box::new(move |stream, admitted| {
+            if let Some(node) = weak.upgrade() {
+                control::serve(node, stream, admitted);
+            }
+        }));
         Node { inner: Arc::new(Inner { handle }) }
     }
 
@@ -58,6 +70,13 @@ impl Node {
     #[doc(hidden)]
     pub fn of_stepped(node: &SteppedNode) -> Node {
         Node::of_handle(node.handle().clone())
+    }
+
+    /// For a simulator: answers a request of `raftctl`.
+    #[cfg(feature = "internals")]
+    #[doc(hidden)]
+    pub fn answer(&self, request: control::Request) -> Pending<'static, control::Answer> {
+        control::answer_locally(self.inner.handle.clone(), request)
     }
 
     /// Starts a group on this node, or resumes the group stored in the data directory. Returns at
@@ -211,8 +230,9 @@ impl Node {
     /// [`ControlClient`](crate::ControlClient). They use the socket in the data directory, which
     /// only root and the user of this process can open.
     ///
-    /// **Threads**: `handler` is called on one thread for each client, in the order of its
-    /// requests. It must not block: [`Scheduler::spawn`] makes a [`Pending`] of a future.
+    /// **Threads**: `handler` is called on one thread for all clients, in the order of each one's
+    /// requests. It must not block: [`Scheduler::spawn`] makes a [`Pending`] of a future. That call
+    /// is cancelled if the client gives up or disconnects.
     ///
     /// **Errors**: `InvalidArgument` if another handler has this name; `Forked`.
     pub fn add_control_handler(
@@ -220,7 +240,8 @@ impl Node {
         name: &str,
         handler: impl Fn(Bytes) -> Pending<'static, Bytes> + Send + Sync + 'static,
     ) -> Result<Registration> {
-        let handler = Arc::new(move |request, callback| handler(request).start(callback));
+        let handler =
+            Arc::new(move |request, callback| handler(request).start_with_cancel(callback));
         self.register(Handler::Control { name: name.to_string(), handler })
     }
 

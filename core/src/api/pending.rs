@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use super::canceller::{CallLimits, Canceller, Reason};
 use super::group::Group;
 use crate::os::lock::{Condvar, Mutex};
-use crate::runtime::{is_library_thread, Callback, NodeHandle, Timers};
+use crate::runtime::{is_library_thread, Callback, Cancel, NodeHandle, Timers};
 use crate::types::error::{Code, Error, Outcome, Result};
 
 /// A call that takes time. Choose how to get its result:
@@ -217,6 +217,12 @@ impl<'a, T: Send + 'static> Pending<'a, T> {
             return self.start_cancellable(callback);
         }
         self.start.run(self.limits, callback)
+    }
+
+    pub(super) fn start_with_cancel(self, callback: Callback<T>) -> Result<Cancel> {
+        let (call, canceller) = self.cancellable();
+        call.start(callback)?;
+        Ok(Box::new(move || canceller.cancel()))
     }
 
     /// The result, the alarm and the canceller race for the callback.

@@ -9,6 +9,8 @@
 
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
+use serde::{Deserialize, Serialize};
+
 use crate::types::error::Result;
 use crate::types::ids::{GroupId, Index, Term, Uuid};
 use crate::types::storage::Storage;
@@ -40,7 +42,7 @@ pub use upkeep::{list, verify, ArchivedBackup};
 pub(crate) use writer::{BackupContext, BackupWriter, ScheduledBackup};
 
 /// A backup of a group.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(not(feature = "internals"), non_exhaustive)]
 pub struct Backup {
     /// The group's id.

@@ -408,11 +408,16 @@ impl Agent {
         Error::rejected(code.unwrap_or(Code::Stopped), "the catalog has ended on this node")
     }
 
-    pub fn metrics(&self) -> Vec<Metric> {
+    /// The groups, those that have not settled, and the replicas that members have yet to delete.
+    pub fn counts(&self) -> (usize, usize, usize) {
         // A node that has left the catalog never reports a deletion, which must raise no alert.
         let nodes: Vec<NodeId> =
             self.group.members().iter().flatten().map(|it| it.node_id).collect();
-        let (groups, unsettled, evictions) = self.applied.state().counts(&nodes);
+        self.applied.state().counts(&nodes)
+    }
+
+    pub fn metrics(&self) -> Vec<Metric> {
+        let (groups, unsettled, evictions) = self.counts();
         let barred = self.node.count_barred_groups();
         let gauges = [
             ("libraft_catalog_groups", "Groups in the catalog.", groups),
@@ -420,7 +425,6 @@ impl Agent {
             ("libraft_catalog_evictions", "Replicas that nodes have yet to delete.", evictions),
             ("libraft_catalog_barred_groups", "Group ids that this process cannot run.", barred),
         ];
-        // `raftctl` finds the catalog's own group by this label.
         let own = |metric: Metric| metric.with_label("catalog", self.group.group_id());
         gauges.map(|(name, help, count)| own(Metric::gauge(name, help, count as f64))).into()
     }

@@ -44,6 +44,8 @@ pub enum Request {
     Adopt(GroupId),
     /// The replicas that nodes are yet to delete. Each has its node in `leaving`.
     ListEvicted,
+    /// The one call with another answer: see [`Request::decode_own`].
+    Own,
 }
 
 impl Request {
@@ -54,6 +56,11 @@ impl Request {
 
     /// The answer of the control handler.
     pub fn decode_answer(answer: &[u8]) -> Result<Vec<CatalogGroup>> {
+        decode(answer).ok_or_else(other_version)
+    }
+
+    /// The id of the catalog's own group, and how many replicas its members have yet to delete.
+    pub fn decode_own(answer: &[u8]) -> Result<(GroupId, usize)> {
         decode(answer).ok_or_else(other_version)
     }
 }
@@ -75,6 +82,7 @@ impl Agent {
             }
             Request::Probe { group_id, node_id } => vec![self.probe(group_id, node_id).await?],
             Request::Adopt(group_id) => vec![self.adopt(group_id).await?],
+            Request::Own => return Ok(encode(&(self.group.group_id(), self.counts().2))),
             Request::List => self.list().await?,
             Request::ListEvicted => {
                 self.read().await?;

@@ -3,6 +3,8 @@
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 
+use serde::{Deserialize, Serialize};
+
 use super::metrics::GroupMetrics;
 use crate::types::status::{GroupStatus, Member, MemberRole, Role};
 
@@ -32,7 +34,7 @@ pub struct GroupView<'a> {
 }
 
 /// Sums over all groups of a node.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub struct GroupCounts {
     pub groups: u64,
     pub led: u64,

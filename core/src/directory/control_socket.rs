@@ -6,14 +6,14 @@ use std::path::Path;
 use std::time::Duration;
 
 use crate::os::local::{self, Listener};
-use crate::os::stream::Stream;
+use crate::os::stream::{Stream, Watch};
 
 /// The socket's name in the data directory.
 pub const FILE: &str = "control";
 
 /// The caller has locked the directory.
-pub fn listen(directory: &Path) -> io::Result<Listener> {
-    Listener::bind(directory, FILE, &directory.join("tmp"))
+pub fn listen(directory: &Path, watch: &Watch) -> io::Result<Listener> {
+    Listener::bind(directory, FILE, &directory.join("tmp"), watch)
 }
 
 /// **Errors**: those of [`local::connect`].

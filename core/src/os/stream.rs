@@ -1,4 +1,4 @@
-//! A blocking connection for snapshot transfers and `raftctl`.
+//! A blocking connection for snapshot transfers, which a control connection makes non-blocking.
 //!
 //! A node uses a TCP or Unix socket, and the simulator has its own implementation. As in
 //! [`crate::disk`], each method is one system call and returns the OS error.
@@ -6,6 +6,8 @@
 use std::fmt;
 use std::io;
 use std::net::{Shutdown, TcpStream};
+use std::sync::Arc;
+use std::task::Waker;
 use std::time::{Duration, Instant};
 
 use socket2::{Socket, TcpKeepalive};
@@ -46,6 +48,11 @@ pub trait Stream: Send {
     fn write_unmetered(&mut self, bytes: &[u8], timeout: Duration) -> io::Result<usize> {
         self.write(bytes, timeout)
     }
+    /// From now on no call blocks, and the timeout must be zero. After a call has failed with
+    /// `WouldBlock`, `watch` is woken when it may succeed.
+    fn watch(&mut self, _watch: &Watch) -> io::Result<()> {
+        Err(io::ErrorKind::Unsupported.into())
+    }
     /// Whether a read would return immediately, with data or at the end of the stream.
     fn has_input(&self) -> bool;
     /// Shuts down one or both directions. A thread blocked in `read` or `write` returns
@@ -53,6 +60,39 @@ pub trait Stream: Send {
     fn shut_down(&self, how: Shutdown) -> io::Result<()>;
     /// Returns a second handle, with which another thread can shut the connection down.
     fn try_clone(&self) -> io::Result<Box<dyn Stream>>;
+}
+
+/// How a stream tells the thread that polls it that it is ready: a socket through the system's
+/// event queue, and any other stream through the waker.
+#[derive(Clone)]
+pub struct Watch {
+    id: usize,
+    waker: Waker,
+    registry: Option<Arc<mio::Registry>>,
+}
+
+impl Watch {
+    pub(crate) fn new(id: usize, waker: Waker, registry: Option<Arc<mio::Registry>>) -> Watch {
+        Watch { id, waker, registry }
+    }
+
+    pub(crate) fn id(&self) -> usize {
+        self.id
+    }
+
+    pub fn waker(&self) -> Waker {
+        self.waker.clone()
+    }
+
+    pub(super) fn registry(&self) -> io::Result<&mio::Registry> {
+        self.registry.as_deref().ok_or(io::ErrorKind::Unsupported.into())
+    }
+
+    /// The registration ends when the socket is closed.
+    pub(super) fn register(&self, socket: &mut impl mio::event::Source) -> io::Result<()> {
+        let both = mio::Interest::READABLE | mio::Interest::WRITABLE;
+        self.registry()?.register(socket, mio::Token(self.id), both)
+    }
 }
 
 /// Whether a read or write is to be repeated: it was interrupted, or it timed out.

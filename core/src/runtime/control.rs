@@ -1,23 +1,25 @@
-//! Accepts `raftctl` requests, from the socket in the data directory and from nodes that forward
-//! them.
+//! Admits control connections, from the socket in the data directory and from other nodes, and
+//! gives them to the node's polling thread.
 
 use std::fmt;
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
-use std::time::Duration;
+use std::task::Waker;
 
-use super::supervisor::{Lane, Supervisor};
-use super::system::System;
+use super::poller::{Poller, Source};
 use crate::directory::control_socket;
 use crate::os::local::{Client, Listener};
 use crate::os::lock::Mutex;
-use crate::os::stream::Stream;
+use crate::os::stream::{Stream, Watch};
 use crate::types::error::{Code, Error};
 use crate::types::message::PeerIdentity;
 
-/// Serves the requests of one connection, on a dedicated thread.
-type Serve = Arc<dyn Fn(Box<dyn Stream>, Origin) + Send + Sync>;
+/// The limit for processes of this host, and that for other nodes: neither locks the other out.
+const CONNECTIONS_MAX: usize = 4096;
+
+/// Adds a connection to the poller.
+type Serve = Box<dyn Fn(Box<dyn Stream>, Admitted) + Send + Sync>;
 
 /// The origin of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -54,122 +56,117 @@ impl fmt::Display for Origin {
     }
 }
 
-/// How long to wait after `accept` fails, typically for lack of file descriptors.
-const ACCEPT_AGAIN: Duration = Duration::from_millis(100);
-/// How often a full queue is checked for room.
-const QUEUE_POLL_INTERVAL: Duration = Duration::from_millis(5);
+/// Counts as a connection until it is dropped.
+pub(crate) struct Admitted {
+    origin: Origin,
+    _counted: Arc<()>,
+}
 
-pub(super) struct Control {
-    serve: OnceLock<Serve>,
-    socket: Mutex<Socket>,
-    /// Why the socket is not open yet. The lock of `socket` is held during disk I/O, so the event
-    /// loop uses only this field and the next.
-    shortage: Mutex<Option<Error>>,
-    /// The data directory, if another attempt is to be started.
-    retry_in: Mutex<Option<PathBuf>>,
-    supervisor: Arc<Supervisor>,
-    system: Arc<dyn System>,
+impl Admitted {
+    pub(crate) fn origin(&self) -> Origin {
+        self.origin
+    }
 }
 
 #[derive(Default)]
-struct Socket {
-    open: Option<(Arc<Listener>, PathBuf)>,
-    is_closed: bool,
+pub(crate) struct Control {
+    poller: Arc<Poller>,
+    serve: OnceLock<Serve>,
+    /// Each connection holds a clone of one of these.
+    local_connections: Arc<()>,
+    peer_connections: Arc<()>,
+    /// Why the socket cannot be opened or accept at present, and what makes it try again.
+    shortage: Mutex<Option<(Error, Waker)>>,
 }
 
 impl Control {
-    pub(super) fn new(supervisor: Arc<Supervisor>, system: Arc<dyn System>) -> Control {
-        Control {
-            serve: OnceLock::new(),
-            socket: Mutex::default(),
-            shortage: Mutex::default(),
-            retry_in: Mutex::default(),
-            supervisor,
-            system,
+    pub(crate) fn poller(&self) -> &Arc<Poller> {
+        &self.poller
+    }
+
+    pub(crate) fn serve_with(&self, serve: Serve) {
+        self.serve.get_or_init(|| serve);
+    }
+
+    /// Opens the socket. It is removed when the polling thread exits.
+    pub(crate) fn listen(self: &Arc<Control>, directory: PathBuf) {
+        let watch = self.poller.new_watch();
+        let mut socket =
+            Socket { control: self.clone(), directory, watch: watch.clone(), listener: None };
+        if socket.poll() {
+            self.poller.add(&watch, socket);
         }
-    }
-
-    /// Opens the socket. Failure is not fatal, since some file systems do not support sockets.
-    pub(super) fn begin(self: &Arc<Control>, directory: &Path, serve: Serve) {
-        let _ = self.serve.set(serve);
-        self.listen(directory);
-    }
-
-    /// Tries again to open the socket, on a background thread, if a shortage prevented that.
-    pub(super) fn retry(self: &Arc<Control>) {
-        let Some(directory) = self.retry_in.lock().take() else { return };
-        let control = self.clone();
-        self.supervisor
-            .run(Lane::Control, "the opening of the socket", move |_| control.listen(&directory));
     }
 
     /// Why `raftctl` cannot reach this node at present.
     pub(super) fn shortage(&self) -> Option<Error> {
-        self.shortage.lock().clone()
+        self.shortage.lock().as_ref().map(|(error, _)| error.clone())
     }
 
-    fn listen(self: &Arc<Control>, directory: &Path) {
-        let mut socket = self.socket.lock();
-        if socket.is_closed {
-            return;
-        }
-        let listening = control_socket::listen(directory)
-            .map_err(|error| Error::from_io("open a socket in", directory.display(), &error));
-        let started = listening.and_then(|listener| {
-            let listener = Arc::new(listener);
-            let (control, accepting) = (self.clone(), listener.clone());
-            let accept = Box::new(move || control.accept(&accepting));
-            self.system.spawn("libraft-control", accept).map(|()| listener)
-        });
-        *self.shortage.lock() = None;
-        match started {
-            Ok(listener) => socket.open = Some((listener, directory.join(control_socket::FILE))),
-            Err(error) if matches!(error.code, Code::ResourceExhausted | Code::NoSpace) => {
-                *self.shortage.lock() = Some(error);
-                *self.retry_in.lock() = Some(directory.to_path_buf());
-            }
-            Err(error) => tracing::warn!(%error, "raftctl cannot reach this node while it runs"),
+    /// Repeats what a shortage has prevented.
+    pub(super) fn retry(&self) {
+        if let Some((_, socket)) = &*self.shortage.lock() {
+            socket.wake_by_ref();
         }
     }
 
-    /// Ends the thread that accepts connections, and removes the socket. The directory is still
-    /// locked.
-    pub(super) fn close(&self) {
-        let mut socket = self.socket.lock();
-        socket.is_closed = true;
-        let Some((listener, path)) = socket.open.take() else { return };
-        listener.close();
-        // This fails only if an operator has removed the socket, or the disk is gone.
-        let _ = std::fs::remove_file(path);
-    }
-
-    /// Serves this connection on a background thread, or closes it if the queue is full.
-    pub(super) fn serve(&self, stream: Box<dyn Stream>, origin: Origin) {
-        let Some(serve) = self.serve.get().cloned() else { return };
-        let lane = if origin.is_peer() { Lane::PeerControl } else { Lane::Control };
-        if !self.supervisor.is_full(lane) {
-            self.supervisor.run(lane, "a request of raftctl", move |_| serve(stream, origin));
+    /// Serves this connection, or closes it if there are too many.
+    pub(super) fn admit(&self, stream: Box<dyn Stream>, origin: Origin) {
+        let count = if origin.is_peer() { &self.peer_connections } else { &self.local_connections };
+        if let (Some(serve), ..=CONNECTIONS_MAX) = (self.serve.get(), Arc::strong_count(count)) {
+            serve(stream, Admitted { origin, _counted: count.clone() });
         }
     }
+}
 
-    /// Whether a client of the socket waits for a thread.
-    pub(super) fn is_crowded(&self) -> bool {
-        self.supervisor.is_crowded(Lane::Control)
+/// The socket in the data directory.
+struct Socket {
+    control: Arc<Control>,
+    directory: PathBuf,
+    watch: Watch,
+    listener: Option<Listener>,
+}
+
+impl Socket {
+    fn accept_all(&mut self) -> io::Result<()> {
+        let listener = match &mut self.listener {
+            Some(listener) => listener,
+            none => none.insert(control_socket::listen(&self.directory, &self.watch)?),
+        };
+        while let Some((stream, client)) = listener.accept()? {
+            self.control.admit(stream, Origin::Socket(client));
+        }
+        Ok(())
     }
+}
 
-    /// Accepts connections until the listener is shut down.
-    fn accept(&self, listener: &Listener) {
-        loop {
-            // Further clients wait in the backlog of the socket.
-            while self.supervisor.is_full(Lane::Control) && !self.socket.lock().is_closed {
-                self.system.sleep(QUEUE_POLL_INTERVAL);
+impl Source for Socket {
+    fn poll(&mut self) -> bool {
+        let error = self.accept_all().err();
+        let error =
+            error.map(|it| Error::from_io("use a socket in", self.directory.display(), &it));
+        let is_shortage = |it: &Error| matches!(it.code, Code::ResourceExhausted | Code::NoSpace);
+        match error {
+            // Some file systems do not support sockets. The node works without one.
+            Some(error) if self.listener.is_none() && !is_shortage(&error) => {
+                tracing::warn!(%error, "raftctl cannot reach this node while it runs");
+                *self.control.shortage.lock() = None;
+                false
             }
-            match listener.accept() {
-                Ok((stream, client)) => self.serve(stream, Origin::Socket(client)),
-                Err(_) if self.socket.lock().is_closed => return,
-                Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-                Err(_) => self.system.sleep(ACCEPT_AGAIN),
+            error => {
+                *self.control.shortage.lock() = error.map(|error| (error, self.watch.waker()));
+                true
             }
+        }
+    }
+}
+
+impl Drop for Socket {
+    /// The directory is still locked.
+    fn drop(&mut self) {
+        if self.listener.take().is_some() {
+            // This fails only if an operator has removed the socket, or the disk is gone.
+            let _ = std::fs::remove_file(self.directory.join(control_socket::FILE));
         }
     }
 }

@@ -14,7 +14,10 @@ use crate::types::error::{Code, Error, Result};
 use crate::types::ids::GroupId;
 
 /// Begins to answer a request. If it returns an error, it has dropped the callback.
-pub(crate) type ControlHandler = Arc<dyn Fn(Bytes, Callback<Bytes>) -> Result<()> + Send + Sync>;
+pub(crate) type ControlHandler =
+    Arc<dyn Fn(Bytes, Callback<Bytes>) -> Result<Cancel> + Send + Sync>;
+/// Ends a call that has begun, unless it has completed.
+pub(crate) type Cancel = Box<dyn FnOnce() + Send>;
 type ChangeCheck = Arc<dyn Fn(&[Change]) -> Result<()> + Send + Sync>;
 pub(crate) type MetricsHandler = Arc<dyn Fn() -> Vec<Metric> + Send + Sync>;
 

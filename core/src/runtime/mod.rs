@@ -7,7 +7,8 @@
 //! | `node/` | the handle of an open node, which owns the parts below, and its health |
 //! | `storage.rs` | opens the log and the snapshots |
 //! | `snapshots/` | taking, sending, receiving, restoring and backing up snapshots |
-//! | `control.rs` | the socket through which `raftctl` reaches a running node |
+//! | `control.rs` | admits control connections, from the socket in the directory and from peers |
+//! | `poller.rs` | the thread that polls control connections |
 //! | `machine/` | the queue of each state machine, and the threads that empty the queues |
 //! | `connections.rs` | the blocking connections of background threads |
 //! | `connector_calls.rs` | calls the program's connector |
@@ -15,7 +16,6 @@
 //! | `timers.rs`, `handlers.rs` | the program's timers, and its control and metrics handlers |
 //! | `calls/` | the handles of groups, the inbox of the event loop, completions and events |
 //! | `supervisor/` | runs all work that may block, and knows which of it hangs |
-//! | `request_slots.rs` | limits the requests of `raftctl` that may take long |
 //! | `alarms.rs` | the timeouts of calls that do not watch the clock themselves |
 //! | `system/` | time and threads: what a simulator replaces |
 //!
@@ -34,7 +34,7 @@ mod machine;
 mod memory;
 mod node;
 mod open;
-mod request_slots;
+mod poller;
 mod snapshots;
 mod storage;
 mod supervisor;
@@ -42,20 +42,21 @@ mod system;
 mod timers;
 mod watched_store;
 
-pub(crate) use self::connections::ConnectionGuard;
 pub(crate) use alarms::Alarm;
 pub(crate) use calls::completions::{Asker, Batch, Call, Callback};
 pub(crate) use calls::group_handle::{ticks, GroupHandle};
+pub(crate) use calls::history::PastEvent;
 pub(crate) use calls::inbox::Command;
 pub(crate) use calls::subscriptions::Subscription;
-pub(crate) use control::Origin;
+pub(crate) use control::{Admitted, Origin};
 #[doc(hidden)]
 pub use event_loop::stepped::{Environment, SteppedNode};
 #[doc(hidden)]
 pub use event_loop::{Observer, Turn};
-pub(crate) use handlers::{Handler, HealthReport};
+pub(crate) use handlers::{Cancel, Handler, HealthReport};
 pub(crate) use node::NodeHandle;
 pub(crate) use open::open;
+pub(crate) use poller::{Poller, Source};
 pub(crate) use supervisor::Lane;
 pub use system::spawn::is_library_thread;
 #[doc(hidden)]

@@ -4,7 +4,6 @@ use std::sync::{mpsc, Arc};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-use super::control::Origin;
 use super::event_loop::assembly::{make_event_loop, transport_options, Connected};
 use super::event_loop::lock::LoopLock;
 use super::event_loop::EventLoop;
@@ -19,7 +18,6 @@ use crate::disk::FileSystem;
 use crate::log::{check_sled_usable, CheckpointPlace, SLED_FOLDER};
 use crate::options::NodeOptions;
 use crate::os::process::SignalMask;
-use crate::os::stream::Stream;
 use crate::security::Security;
 use crate::snapshot::BlockSizes;
 use crate::transport::{TcpSockets, Transport};
@@ -30,11 +28,7 @@ use crate::types::status::NodeStatus;
 /// that is shorter.
 const STANDBY_AFTER: Duration = Duration::from_millis(20);
 
-/// `serve` handles `raftctl` requests.
-pub(crate) fn open(
-    options: NodeOptions,
-    serve: fn(&Arc<NodeHandle>, Box<dyn Stream>, Origin),
-) -> Result<Arc<NodeHandle>> {
+pub(crate) fn open(options: NodeOptions) -> Result<Arc<NodeHandle>> {
     options.check()?;
     let security = security(&options)?;
     // Before the directory is locked, which would keep out a process that can open it.
@@ -77,16 +71,7 @@ pub(crate) fn open(
     let identity = directory.identity().clone();
     let event_loop = make_event_loop(options, identity, storage, connected, random);
     let node = event_loop.node().clone();
-    let path = directory.path().to_path_buf();
     start_threads(&node, event_loop, directory)?;
-    // The node owns this closure, so a strong reference would form a cycle.
-    let weak = Arc::downgrade(&node);
-    let serve = move |stream, origin| {
-        if let Some(node) = weak.upgrade() {
-            serve(&node, stream, origin);
-        }
-    };
-    node.control.begin(&path, Arc::new(serve));
     node.machine_snapshots.wait_for_storage();
     let NodeStatus { node_id, cluster, address, boot_counter, .. } = node.status();
     tracing::info!(
@@ -177,6 +162,8 @@ fn start_auxiliary_threads(
     match start_machines_and_standby(node, loop_lock) {
         Ok(standby) => Ok(AuxiliaryThreads { completion, standby }),
         Err(error) => {
+            node.control.poller().close();
+            node.system.join();
             node.machine_threads.stop();
             node.completions.stop();
             let _ = completion.join();
@@ -192,6 +179,7 @@ fn start_machines_and_standby(
     for _ in 0..node.options.apply_threads {
         node.machine_threads.add_thread()?;
     }
+    node.control.poller().start(&node.system)?;
     let (loop_lock, node) = (loop_lock.clone(), node.clone());
     spawn("libraft-standby", SignalMask::current(), move || loop_lock.stand_by(&node))
 }

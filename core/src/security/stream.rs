@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 
 use super::session::{Session, SessionError};
 use super::{Security, Trust};
-use crate::os::stream::Stream;
+use crate::os::stream::{Stream, Watch};
 
 const CHECK_AGAIN_AFTER: Duration = Duration::from_secs(1);
 
@@ -126,6 +126,10 @@ impl Stream for TlsStream {
             // The next call sends whatever timed out here.
             _ => Ok(written),
         }
+    }
+
+    fn watch(&mut self, watch: &Watch) -> io::Result<()> {
+        self.stream.watch(watch)
     }
 
     fn has_input(&self) -> bool {

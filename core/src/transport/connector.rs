@@ -15,6 +15,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::io;
 use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock, Weak};
+use std::task::{Context, Poll, Waker};
 
 use super::connection::{Connection, Phase};
 use super::peer::{Loss, Peer};
@@ -68,6 +69,7 @@ pub struct DialRequest {
     result: Mutex<Option<Result<Dialed>>>,
     opening: OnceLock<u64>,
     done: Signal,
+    task: Mutex<Option<Waker>>,
 }
 
 /// A connection whose handshake is done, and the node that answered.
@@ -77,8 +79,8 @@ impl DialRequest {
     /// `addresses` are tried after those at which the transport knows the node. But a question for
     /// the node's identity goes only to them.
     pub fn new(expected: PeerIdentity, intent: Intent, addresses: Vec<String>) -> Arc<DialRequest> {
-        let (result, opening, done) = Default::default();
-        Arc::new(DialRequest { expected, intent, addresses, result, opening, done })
+        let (result, opening, done, task) = Default::default();
+        Arc::new(DialRequest { expected, intent, addresses, result, opening, done, task })
     }
 
     /// Given when there is a result.
@@ -90,6 +92,12 @@ impl DialRequest {
     /// another code with which the node refused.
     pub fn take_result(&self) -> Option<Result<Dialed>> {
         self.result.lock().take()
+    }
+
+    /// Like `take_result`, for a task.
+    pub fn poll_result(&self, context: &Context<'_>) -> Poll<Result<Dialed>> {
+        *self.task.lock() = Some(context.waker().clone());
+        self.take_result().map_or(Poll::Pending, Poll::Ready)
     }
 
     /// The run of the node that has answered: see [`Transport::opening_of`].
@@ -105,6 +113,8 @@ impl DialRequest {
     fn finish(&self, result: Result<Dialed>) {
         *self.result.lock() = Some(result);
         self.done.give();
+        let task = self.task.lock().take();
+        task.into_iter().for_each(Waker::wake);
     }
 }
 

@@ -8,12 +8,12 @@
 use std::fmt;
 use std::io;
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::types::ids::NodeId;
 
 /// The cause of an error.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[repr(i32)]
 #[cfg_attr(not(feature = "internals"), non_exhaustive)]
 pub enum Code {
@@ -170,6 +170,7 @@ pub enum Code {
 
 /// Whether a call had an effect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
 #[repr(i32)]
 pub enum Outcome {
     /// The proposal was committed and applied. An error never has this outcome.
@@ -246,9 +247,6 @@ pub struct Error {
 pub type Result<T, E = Error> = std::result::Result<T, E>;
 
 impl Error {
-    /// How the refusal of a call that only a leader can begin starts.
-    pub(crate) const ONLY_THE_LEADER: &'static str = "only the leader of the group can do this";
-
     /// Advice for a node that has lost acknowledged data. It must never lead an operator to delete
     /// the last copy.
     pub(crate) const REPLACE_NODE: &'static str =
@@ -492,6 +490,22 @@ impl fmt::Display for Code {
             name.push(letter.to_ascii_uppercase());
         }
         f.pad(&name)
+    }
+}
+
+/// Its name in JSON. Otherwise its number, since its position changes when codes are added.
+impl Serialize for Code {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        match serializer.is_human_readable() {
+            true => serializer.collect_str(self),
+            false => serializer.serialize_i32(self.number()),
+        }
+    }
+}
+
+impl<'de> Deserialize<'de> for Code {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Code, D::Error> {
+        Ok(Code::from_number(i32::deserialize(deserializer)?).unwrap_or(Code::Internal))
     }
 }
 

@@ -3,12 +3,15 @@
 //! `make generate` reads this file and writes the events of C, C++, Python, Node.js and Java from
 //! it.
 
+use serde::{Deserialize, Serialize};
+
 use crate::types::error::Code;
 use crate::types::ids::{Index, NodeId, Term};
 use crate::types::status::Role;
 
 /// Something that happened to a group on this node.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
 #[repr(i32)]
 #[allow(missing_docs)] // The fields are documented once, in `EVENT_FIELDS`.
 #[cfg_attr(not(feature = "internals"), non_exhaustive)]

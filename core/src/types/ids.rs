@@ -74,8 +74,18 @@ impl RaftId {
 
 /// Sixteen bytes that permanently identify one thing: an incarnation of a data directory, a
 /// formation of a group, or a snapshot.
-#[derive(Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Default, Serialize, Deserialize)]
+#[derive(Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Default, Deserialize)]
 pub struct Uuid(pub [u8; 16]);
+
+/// Text in JSON, and otherwise the bytes.
+impl Serialize for Uuid {
+    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        match serializer.is_human_readable() {
+            true => serializer.collect_str(self),
+            false => self.0.serialize(serializer),
+        }
+    }
+}
 
 impl Uuid {
     /// All zeros: no identity.

@@ -10,7 +10,7 @@ use crate::types::error::{Error, Leader};
 use crate::types::ids::{GroupId, Index, NodeId, RawRaftId, Term, Uuid};
 
 /// Whether a node is healthy, and if not, why. `raftctl health` reports the same.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(not(feature = "internals"), non_exhaustive)]
 pub struct Health {
     /// Whether the node and all of its groups are in service. If so, a rolling restart can proceed
@@ -23,7 +23,7 @@ pub struct Health {
 }
 
 /// The status of a node.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[cfg_attr(not(feature = "internals"), non_exhaustive)]
 pub struct NodeStatus {
     /// The cluster's name.
@@ -163,6 +163,7 @@ pub struct GroupStatus {
 
 /// The role of a replica in its group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
 #[repr(i32)]
 #[cfg_attr(not(feature = "internals"), non_exhaustive)]
 pub enum Role {
@@ -231,6 +232,7 @@ pub struct Member {
 
 /// Whether a member votes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
 #[repr(i32)]
 #[cfg_attr(not(feature = "internals"), non_exhaustive)]
 pub enum MemberRole {

@@ -12,6 +12,7 @@ mod catalog;
 mod checkpoint_stores;
 mod comparisons;
 mod completions;
+mod control;
 mod damaged_snapshots;
 mod deadlines;
 mod directories;

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use libraft::control::{Answer, GroupCommand, Request, Session};
 use libraft::ids::Uuid;
 use libraft::message::PeerIdentity;
 use libraft::security::Security;
@@ -12,8 +13,8 @@ use libraft::{Change, Code, Credentials, Error, GroupOptions, Node};
 
 use crate::support::membership::roles;
 use crate::support::{
-    change, cluster, eventually, group_options, leader, members_of, node_options, propose, start,
-    status, Behaviour, Folder, TIMEOUT,
+    change, cluster, eventually, group_options, leader, members_of, node_options, start, status,
+    Behaviour, Folder, TIMEOUT,
 };
 
 /// Dials node `to` as `own`, with a valid certificate.
@@ -50,14 +51,9 @@ fn dial(
     }
 }
 
-/// Sends a control request, and returns the answer.
-fn ask(mut stream: Box<dyn Stream>, words: &[&str]) -> String {
-    stream.write(format!("{}\0\0", words.join("\0")).as_bytes(), TIMEOUT).unwrap();
-    let (mut answer, mut buffer) = (Vec::new(), [0; 4096]);
-    while let Ok(count @ 1..) = stream.read(&mut buffer, TIMEOUT) {
-        answer.extend(&buffer[..count]);
-    }
-    String::from_utf8(answer).unwrap()
+/// Sends a command for group 1, and returns the answer.
+fn ask(stream: Box<dyn Stream>, command: GroupCommand) -> Result<Answer, Error> {
+    Session::over(stream).unwrap().ask(Request::ToLeader(1, command))
 }
 
 fn identity_of(node: &Node) -> PeerIdentity {
@@ -83,20 +79,25 @@ fn only_members_of_a_group_may_ask_about_it_or_change_it() {
     let options = GroupOptions { group_id: 2, ..group_options(&members_of(&both)) };
     let others = both.map(|node| start(node, options.clone(), Behaviour::default()));
     others.iter().for_each(|member| member.group.wait_ready(TIMEOUT).wait().unwrap());
-    let (before, victim) = (roles(&leading.group), follower.node_id.to_string());
-    let remove = ["change", "1", "remove", &victim, "", "", "force"];
-    for words in [&remove[..], &["group", "1"], &["transfer", "1", &victim], &["skip", "1", "2"]] {
-        let answer =
-            ask(dial(&folder, identity_of(&outsider), to, Intent::Control).unwrap(), words);
-        assert!(answer.contains("node 4 is not a member of group 1"), "{words:?}: {answer}");
+    let (before, victim) = (roles(&leading.group), follower.node_id);
+    let remove = GroupCommand::Change(vec![Change::remove(victim).forced()]);
+    let connect = |own| dial(&folder, own, to, Intent::Control).unwrap();
+    for command in
+        [remove, GroupCommand::View, GroupCommand::Transfer(victim), GroupCommand::Skip(2)]
+    {
+        let refused = ask(connect(identity_of(&outsider)), command).unwrap_err();
+        assert!(refused.message.contains("node 4 is not a member of group 1"), "{refused}");
     }
     assert_eq!(roles(&leading.group), before);
-    let answer = ask(dial(&folder, follower, to, Intent::Control).unwrap(), &["group", "1"]);
-    assert!(answer.contains("\"members\""), "{answer}");
+    assert!(matches!(ask(connect(follower), GroupCommand::View), Ok(Answer::Group(_))));
+    // Not even a member may ask for anything else.
+    let (session, handler) = (Session::over(connect(follower)).unwrap(), "store-1/1".to_string());
+    for request in [Request::Summary, Request::Call { handler, request: "put".into() }] {
+        assert_eq!(session.ask(request).unwrap_err().code, Code::PermissionDenied);
+    }
     // Only the leader answers for the group.
     let stream = dial(&folder, identity_of(&leading.node), follower.node_id, Intent::Control);
-    let answer = ask(stream.unwrap(), &["group", "1"]);
-    assert!(answer.contains("does not lead the group"), "{answer}");
+    assert_eq!(ask(stream.unwrap(), GroupCommand::View).unwrap_err().code, Code::NotLeader);
 }
 
 #[test]
@@ -111,32 +112,6 @@ fn a_node_that_is_no_member_cannot_occupy_the_threads_that_receive_snapshots() {
 }
 
 #[test]
-fn a_request_whose_sender_has_gone_before_it_was_read_has_no_effect() {
-    // On a slow host a thread may become free, and rightly serve the request before its sender has
-    // gone. A node that serves abandoned requests passes no trial.
-    assert!((0..20).any(|_| is_abandoned_request_dropped()));
-}
-
-fn is_abandoned_request_dropped() -> bool {
-    let folder = Folder::with_key();
-    let members = cluster(&folder, 3, |_| Behaviour::default());
-    let at = leader(&members);
-    let follower = identity_of(&members[(at + 1) % 3].node);
-    let connect = || dial(&folder, follower, at as u64 + 1, Intent::Control).unwrap();
-    // These occupy all threads for forwarded requests, for ten seconds.
-    let slow: Vec<_> = (0..24).map(|_| connect()).collect();
-    let (mut abandoned, before) = (connect(), roles(&members[at].group));
-    let words = ["change", "1", "remove", &follower.node_id.to_string(), "", "", "force"];
-    abandoned.write(format!("{}\0\0", words.join("\0")).as_bytes(), TIMEOUT).unwrap();
-    abandoned.shut_down(std::net::Shutdown::Write).unwrap();
-    // The connections queue in order, so this one's end has arrived when the next has been made.
-    drop((connect(), slow));
-    while let Ok(1..) = abandoned.read(&mut [0; 4096], TIMEOUT) {}
-    propose(&members[at].group, "after it").unwrap();
-    roles(&members[at].group) == before
-}
-
-#[test]
 fn a_change_that_waits_ends_when_the_node_that_asked_for_it_is_removed() {
     let folder = Folder::with_key();
     let members = cluster(&folder, 3, |_| Behaviour::default());
@@ -146,10 +121,10 @@ fn a_change_that_waits_ends_when_the_node_that_asked_for_it_is_removed() {
     let idle = Node::open(node_options(&folder, 4)).unwrap();
     change(group, vec![Change::add_learner(4, idle.status().unwrap().address)]).unwrap();
     let stream = dial(&folder, follower, at as u64 + 1, Intent::Control).unwrap();
-    let asking = std::thread::spawn(|| ask(stream, &["change", "1", "promote", "4", "", "", ""]));
+    let asking = std::thread::spawn(|| ask(stream, GroupCommand::Change(vec![Change::promote(4)])));
     eventually("it waits", || (!status(group).pending_change.is_empty()).then_some(()));
     change(group, vec![Change::remove(follower.node_id)]).unwrap();
-    let answer = asking.join().unwrap();
+    let answer = asking.join().unwrap().unwrap_err().message;
     assert!(answer.contains("is no longer a member"), "{answer}");
 }
 
@@ -160,7 +135,6 @@ fn slow_members_do_not_keep_the_operator_waiting() {
     let slow: Vec<_> = (0..80)
         .map(|_| dial(&folder, identity_of(&members[1].node), 1, Intent::Control).unwrap())
         .collect();
-    let answer = libraft::control::ask(&folder.node(1), &["status"]).unwrap().next();
-    assert!(answer.expect("the connection is closed").unwrap().contains("\"groups\""));
+    Session::open(&folder.node(1)).unwrap().ask(Request::Summary).unwrap();
     drop(slow);
 }

@@ -1,13 +1,13 @@
-//! The node's clock and timers, and the program's handlers for the control socket and for metrics.
+//! The node's clock and timers, and the program's handlers for metrics.
 
 use std::sync::mpsc;
 use std::time::Duration;
 
-use libraft::{Bytes, Code, ControlClient, Error, Metric, Node, Outcome, Result, Scheduler};
+use libraft::{Code, Metric, Node, Outcome, Result, Scheduler};
 
-use crate::support::{node_options, Folder, TIMEOUT};
+use crate::support::{node_options, Folder};
 
-fn open(folder: &Folder) -> (Node, Scheduler) {
+pub fn open(folder: &Folder) -> (Node, Scheduler) {
     let node = Node::open(node_options(folder, 1)).unwrap();
     let scheduler = node.scheduler().unwrap();
     (node, scheduler)
@@ -45,42 +45,6 @@ fn a_task_that_panics_fails_only_its_own_call() {
     let panicking = scheduler.spawn::<()>(async move { nap.await.map(|()| panic!("on purpose")) });
     assert_eq!(panicking.wait().unwrap_err().code, Code::Panicked);
     scheduler.spawn(scheduler.sleep(Duration::ZERO)).wait().unwrap();
-}
-
-#[test]
-fn a_control_handler_answers_out_of_order_and_with_its_errors() {
-    let folder = Folder::new();
-    let (node, scheduler) = open(&folder);
-    let tasks = scheduler.clone();
-    let handler = move |request: Bytes| {
-        let never = tasks.sleep(Duration::MAX);
-        tasks.spawn(async move {
-            match &request[..] {
-                b"hang" => never.await.map(|()| request),
-                b"fail" => Err(Error::rejected(Code::NoSpace, "no room")),
-                _ => Ok(request),
-            }
-        })
-    };
-    let _registration = node.add_control_handler("echo", handler).unwrap();
-    let own = Scheduler::new().unwrap();
-    let connect = |name| ControlClient::connect(&own, &folder.node(1), name, TIMEOUT);
-    assert_eq!(connect("other").unwrap_err().code, Code::NotFound);
-
-    let client = connect("echo").unwrap();
-    let hanging = client.call(b"hang").submit().unwrap();
-    let large = vec![7; 3 << 20];
-    assert_eq!(client.call(&large).wait().unwrap(), large);
-    let error = client.call(b"fail").wait().unwrap_err();
-    assert_eq!((error.code, error.outcome), (Code::NoSpace, Outcome::Rejected));
-    assert_eq!(error.message, "no room");
-
-    node.close().wait().unwrap();
-    client.closed().wait().unwrap();
-    hanging.wait().unwrap_err();
-    assert_eq!(client.call(b"late").wait().unwrap_err().outcome, Outcome::Rejected);
-    assert_eq!(connect("echo").unwrap_err().code, Code::Unreachable);
-    own.close_after(async { Ok(()) }).wait().unwrap();
 }
 
 #[test]

@@ -12,15 +12,10 @@ use socket2::{Domain, SockAddr, Socket, Type};
 
 use super::file::private_folders;
 use super::fork::CloseOnFork;
-use super::socket::wait_readable;
-use crate::os::stream::{self, Stream};
+use crate::os::stream::{self, Stream, Watch};
 
 /// Limit on the length of a socket path. Linux allows 107 bytes, other systems slightly fewer.
 const PATH_BYTES_MAX: usize = 100;
-
-/// On macOS a shutdown wakes no thread that waits for a client.
-const ACCEPT_TIMEOUT: Duration =
-    if cfg!(target_os = "linux") { Duration::MAX } else { Duration::from_millis(50) };
 
 /// The process that has connected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,12 +24,21 @@ pub struct Client {
     pub process_id: i32,
 }
 
-pub struct Listener(CloseOnFork<Socket>);
+pub struct Listener {
+    socket: CloseOnFork<Socket>,
+    /// A descriptor with which a client can reach a process that has run out of them.
+    reserve: Option<CloseOnFork<Socket>>,
+}
 
 impl Listener {
     /// Creates the file `name` in `folder`, replacing one that a killed process left behind.
-    /// `temporary` is a folder on the same file system.
-    pub fn bind(folder: &Path, name: &str, temporary: &Path) -> io::Result<Listener> {
+    /// `temporary` is a folder on the same file system. `watch` is woken for new clients.
+    pub fn bind(
+        folder: &Path,
+        name: &str,
+        temporary: &Path,
+        watch: &Watch,
+    ) -> io::Result<Listener> {
         // Bind in a private folder, so that no other user can connect before the mode is set.
         let private = temporary.join(name);
         match fs::remove_dir_all(&private) {
@@ -47,29 +51,31 @@ impl Listener {
         // The kernel reduces the backlog to its own limit.
         listener.listen(i32::MAX)?;
         listener.set_nonblocking(true)?;
+        super::socket::register(&listener, watch)?;
         fs::set_permissions(private.join(name), Permissions::from_mode(0o600))?;
         fs::rename(private.join(name), folder.join(name))?;
-        Ok(Listener(listener))
+        Ok(Listener { socket: listener, reserve: None })
     }
 
-    /// Waits for the next client. Fails soon after `close`, and may fail with `Interrupted` at any
-    /// time.
-    pub fn accept(&self) -> io::Result<(Box<dyn Stream>, Client)> {
-        // Reserve a descriptor, so that a client can reach a process that has run out since.
-        let reserved = new_socket()?;
-        // A fork waits while a connection is accepted, so that call must not block.
-        if !wait_readable(&self.0, ACCEPT_TIMEOUT)? {
-            return Err(io::ErrorKind::Interrupted.into());
-        }
-        drop(reserved);
-        let socket = CloseOnFork::create(|| Ok(self.0.accept()?.0))?;
+    /// The next client that waits, if there is one. Never blocks.
+    pub fn accept(&mut self) -> io::Result<Option<(Box<dyn Stream>, Client)>> {
+        self.reserve = None;
+        let accepted = CloseOnFork::create(|| Ok(self.socket.accept()?.0));
+        self.reserve = new_socket().ok();
+        let socket = match accepted {
+            Err(error) if error.kind() == io::ErrorKind::WouldBlock => return Ok(None),
+            accepted => accepted?,
+        };
         let client = client_of(&socket)?;
-        Ok((stream::of_socket(socket), client))
+        Ok(Some((stream::of_socket(socket), client)))
     }
+}
 
-    pub fn close(&self) {
+impl Drop for Listener {
+    /// Refuses clients even if a child has a copy of the socket, as it does until it first runs.
+    fn drop(&mut self) {
         // macOS cannot shut a listener down.
-        let _ = self.0.shutdown(Shutdown::Both);
+        let _ = self.socket.shutdown(Shutdown::Both);
     }
 }
 
@@ -156,7 +162,9 @@ mod tests {
         let root = std::env::temp_dir().join(format!("libraft-local-{}", std::process::id()));
         let folder = root.join("x".repeat(PATH_BYTES_MAX));
         fs::create_dir_all(folder.join("tmp")).unwrap();
-        let _listener = Listener::bind(&folder, "socket", &folder.join("tmp")).unwrap();
+        let registry = mio::Poll::new().unwrap().registry().try_clone().unwrap();
+        let watch = Watch::new(1, std::task::Waker::noop().clone(), Some(registry.into()));
+        let _listener = Listener::bind(&folder, "socket", &folder.join("tmp"), &watch).unwrap();
         let mut used = PathBuf::new();
         let connect = |short: &Path| {
             used = short.to_path_buf();

@@ -1,7 +1,7 @@
 //! TCP and Unix stream sockets.
 
 use std::io::{self, Read};
-use std::mem::MaybeUninit;
+use std::mem::{ManuallyDrop, MaybeUninit};
 use std::net::Shutdown;
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, FromRawFd, IntoRawFd, OwnedFd};
 use std::time::{Duration, Instant};
@@ -10,7 +10,7 @@ use rustix::event::{poll, PollFd, PollFlags, Timespec};
 use socket2::{Domain, Socket, Type};
 
 use super::fork::CloseOnFork;
-use crate::os::stream::{self, Stream};
+use crate::os::stream::{self, Stream, Watch};
 
 /// Whether a node can listen on a port that another socket is bound to, but does not listen on.
 #[cfg(feature = "internals")]
@@ -74,6 +74,13 @@ pub fn wait_readable(socket: &impl AsFd, timeout: Duration) -> io::Result<bool> 
     Ok(poll(&mut [PollFd::new(socket, PollFlags::IN)], timeout.as_ref())? > 0)
 }
 
+/// Has the event queue of `watch` report a non-blocking socket of any kind.
+pub(super) fn register(socket: &Socket, watch: &Watch) -> io::Result<()> {
+    // SAFETY: the socket is open while it is borrowed, and this second owner never closes it.
+    let source = unsafe { mio::net::UnixStream::from_raw_fd(socket.as_raw_fd()) };
+    watch.register(&mut *ManuallyDrop::new(source))
+}
+
 /// Limits how long sent bytes may stay unacknowledged, and how many the kernel holds unsent. `None`
 /// lifts both limits. Only Linux has them.
 pub fn limit_backlog(socket: &Socket, limits: Option<(Duration, u32)>) -> io::Result<()> {
@@ -107,13 +114,16 @@ pub fn round_trip(_socket: &Socket) -> Option<Duration> {
 }
 
 /// A socket as a [`Stream`].
-pub(in crate::os) struct Blocking(CloseOnFork<Socket>);
+pub(in crate::os) struct Blocking {
+    socket: CloseOnFork<Socket>,
+    is_watched: bool,
+}
 
 impl Blocking {
     pub(in crate::os) fn new(socket: CloseOnFork<Socket>) -> Blocking {
         // This fails only for a socket that is not open, as every later call then does.
         let _ = socket.set_nonblocking(false);
-        Blocking(socket)
+        Blocking { socket, is_watched: false }
     }
 }
 
@@ -152,7 +162,7 @@ fn resume_after_signals(
 #[allow(clippy::disallowed_methods)] // A socket uses the real clock.
 impl Stream for Blocking {
     fn prepare(&self) -> io::Result<()> {
-        unless_closed(stream::prepare(&self.0))
+        unless_closed(stream::prepare(&self.socket))
     }
 
     fn now(&self) -> Instant {
@@ -160,31 +170,44 @@ impl Stream for Blocking {
     }
 
     fn read(&mut self, buffer: &mut [u8], timeout: Duration) -> io::Result<usize> {
+        if self.is_watched {
+            return self.socket.read(buffer);
+        }
         resume_after_signals(timeout, |left| {
-            unless_closed(self.0.set_read_timeout(Some(left)))?;
-            self.0.read(buffer)
+            unless_closed(self.socket.set_read_timeout(Some(left)))?;
+            self.socket.read(buffer)
         })
     }
 
     fn write(&mut self, bytes: &[u8], timeout: Duration) -> io::Result<usize> {
+        if self.is_watched {
+            return self.socket.send_with_flags(bytes, SEND_FLAGS);
+        }
         resume_after_signals(timeout, |left| {
-            unless_closed(self.0.set_write_timeout(Some(left)))?;
-            self.0.send_with_flags(bytes, SEND_FLAGS)
+            unless_closed(self.socket.set_write_timeout(Some(left)))?;
+            self.socket.send_with_flags(bytes, SEND_FLAGS)
         })
+    }
+
+    fn watch(&mut self, watch: &Watch) -> io::Result<()> {
+        self.socket.set_nonblocking(true)?;
+        self.is_watched = true;
+        register(&self.socket, watch)
     }
 
     fn has_input(&self) -> bool {
         let flags = libc::MSG_PEEK | libc::MSG_DONTWAIT;
-        let peeked = self.0.recv_with_flags(&mut [MaybeUninit::uninit()], flags);
+        let peeked = self.socket.recv_with_flags(&mut [MaybeUninit::uninit()], flags);
         peeked.map_or_else(|error| stream::is_lost(&error), |_| true)
     }
 
     fn shut_down(&self, how: Shutdown) -> io::Result<()> {
-        self.0.shutdown(how)
+        self.socket.shutdown(how)
     }
 
     fn try_clone(&self) -> io::Result<Box<dyn Stream>> {
-        Ok(Box::new(Blocking(CloseOnFork::create(|| self.0.try_clone())?)))
+        let socket = CloseOnFork::create(|| self.socket.try_clone())?;
+        Ok(Box::new(Blocking { socket, is_watched: self.is_watched }))
     }
 }
 

@@ -3,18 +3,20 @@
 //! The file has the port and two secrets. The client sends the first, followed by its process id.
 //! The listener answers with the second, since another program may have got a stale file's port.
 
+use std::collections::VecDeque;
 use std::fs;
 use std::io::{self, Read, Write};
-use std::net::{Ipv4Addr, TcpListener, TcpStream};
+use std::net::{Ipv4Addr, TcpStream};
 use std::path::Path;
 use std::time::Duration;
 
-use super::socket::{wait_readable, LOOK_EVERY};
-use crate::os::stream::Stream;
+use mio::net::TcpListener;
+
+use crate::os::stream::{Stream, Watch};
 
 const SECRET_BYTES: usize = 16;
-/// How long a client may keep others waiting before it has sent its secret.
-const GREETING_TIMEOUT: Duration = Duration::from_secs(1);
+/// How many clients may have yet to send their secret. The oldest gives way to a new one.
+const STRANGERS_MAX: usize = 64;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Client {
@@ -25,41 +27,65 @@ pub struct Client {
 pub struct Listener {
     socket: TcpListener,
     secrets: [u8; 2 * SECRET_BYTES],
+    strangers: VecDeque<mio::net::TcpStream>,
+    watch: Watch,
 }
 
 impl Listener {
-    pub fn bind(folder: &Path, name: &str, temporary: &Path) -> io::Result<Listener> {
-        let socket = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
-        socket.set_nonblocking(true)?;
+    pub fn bind(
+        folder: &Path,
+        name: &str,
+        temporary: &Path,
+        watch: &Watch,
+    ) -> io::Result<Listener> {
+        let mut socket = TcpListener::bind((Ipv4Addr::LOCALHOST, 0).into())?;
+        watch.register(&mut socket)?;
         let mut secrets = [0; 2 * SECRET_BYTES];
         getrandom::fill(&mut secrets).map_err(|error| io::Error::other(error.to_string()))?;
         let port = socket.local_addr()?.port().to_le_bytes();
         fs::write(temporary.join(name), [&port[..], &secrets].concat())?;
         fs::rename(temporary.join(name), folder.join(name))?;
-        Ok(Listener { socket, secrets })
+        Ok(Listener { socket, secrets, strangers: VecDeque::new(), watch: watch.clone() })
     }
 
-    pub fn accept(&self) -> io::Result<(Box<dyn Stream>, Client)> {
-        if !wait_readable(&self.socket, LOOK_EVERY)? {
-            return Err(io::ErrorKind::Interrupted.into());
+    pub fn accept(&mut self) -> io::Result<Option<(Box<dyn Stream>, Client)>> {
+        loop {
+            for _ in 0..self.strangers.len() {
+                let Some(mut socket) = self.strangers.pop_front() else { break };
+                match self.greet(&mut socket) {
+                    Ok(process_id) => {
+                        self.watch.registry()?.deregister(&mut socket)?;
+                        let client = Client { user_id: None, process_id };
+                        return Ok(Some((TcpStream::from(socket).into(), client)));
+                    }
+                    Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
+                        self.strangers.push_back(socket)
+                    }
+                    Err(_) => {}
+                }
+            }
+            let (mut socket, _) = match self.socket.accept() {
+                Err(error) if error.kind() == io::ErrorKind::WouldBlock => return Ok(None),
+                accepted => accepted?,
+            };
+            self.watch.register(&mut socket)?;
+            if self.strangers.len() == STRANGERS_MAX {
+                self.strangers.pop_front();
+            }
+            self.strangers.push_back(socket);
         }
-        let (mut socket, _) = self.socket.accept()?;
-        let process_id = self.greet(&mut socket).map_err(|_| io::ErrorKind::Interrupted)?;
-        Ok((socket.into(), Client { user_id: None, process_id }))
     }
 
-    /// Returns the client's process id.
-    fn greet(&self, socket: &mut TcpStream) -> io::Result<i32> {
+    /// Returns the client's process id. The greeting is one write, so it arrives whole.
+    fn greet(&self, socket: &mut mio::net::TcpStream) -> io::Result<i32> {
         let (expected, answer) = self.secrets.split_at(SECRET_BYTES);
-        socket.set_nonblocking(false)?;
-        expect(socket, expected, GREETING_TIMEOUT)?;
+        expect(socket, expected)?;
         let mut process_id = [0; 4];
         socket.read_exact(&mut process_id)?;
+        socket.set_nodelay(true)?;
         socket.write_all(answer)?;
         Ok(i32::from_le_bytes(process_id))
     }
-
-    pub fn close(&self) {}
 }
 
 pub fn connect(folder: &Path, name: &str, timeout: Duration) -> io::Result<Box<dyn Stream>> {
@@ -70,7 +96,8 @@ pub fn connect(folder: &Path, name: &str, timeout: Duration) -> io::Result<Box<d
     let mut socket = TcpStream::connect((Ipv4Addr::LOCALHOST, u16::from_le_bytes(*port)))?;
     socket.set_nodelay(true)?;
     socket.write_all(&[secret, &std::process::id().to_le_bytes()].concat())?;
-    match expect(&mut socket, expected, timeout) {
+    socket.set_read_timeout(Some(timeout))?;
+    match expect(&mut socket, expected) {
         Ok(()) => Ok(socket.into()),
         Err(error) if error.kind() == io::ErrorKind::TimedOut => {
             Err(io::ErrorKind::WouldBlock.into())
@@ -79,9 +106,8 @@ pub fn connect(folder: &Path, name: &str, timeout: Duration) -> io::Result<Box<d
     }
 }
 
-fn expect(socket: &mut TcpStream, secret: &[u8], timeout: Duration) -> io::Result<()> {
+fn expect(socket: &mut impl Read, secret: &[u8]) -> io::Result<()> {
     let mut received = [0; SECRET_BYTES];
-    socket.set_read_timeout(Some(timeout))?;
     socket.read_exact(&mut received)?;
     // Hashes are compared in constant time.
     match blake3::hash(&received) == blake3::hash(secret) {

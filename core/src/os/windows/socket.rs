@@ -12,7 +12,7 @@ use socket2::{SockRef, Socket};
 use windows_sys::Win32::Networking::WinSock::{WSAPoll, POLLRDNORM, POLLWRNORM, WSAPOLLFD};
 
 use super::fork::CloseOnFork;
-use crate::os::stream::{self, Stream};
+use crate::os::stream::{self, Stream, Watch};
 
 /// Whether a node can listen on a port that another socket is bound to, but does not listen on.
 #[cfg(feature = "internals")]
@@ -27,7 +27,7 @@ pub const SEND_FLAGS: i32 = 0;
 pub const SHORT_READ_DRAINS: bool = false;
 
 /// A shutdown wakes no waiting thread, so that looks for one this often.
-pub(super) const LOOK_EVERY: Duration = Duration::from_millis(50);
+const LOOK_EVERY: Duration = Duration::from_millis(50);
 
 pub fn number_of(socket: &impl AsSocket) -> i32 {
     socket.as_socket().as_raw_socket() as i32
@@ -97,7 +97,10 @@ pub fn round_trip(_socket: &Socket) -> Option<Duration> {
 }
 
 /// The socket is non-blocking, because its state is undefined after a timeout of a blocking call.
-pub(in crate::os) struct Blocking(Arc<Shared>);
+pub(in crate::os) struct Blocking(Arc<Shared>, Option<Watched>);
+
+/// A second handle of the socket. mio reports only those whose calls it has seen fail.
+type Watched = mio::net::TcpStream;
 
 struct Shared {
     socket: CloseOnFork<Socket>,
@@ -109,7 +112,7 @@ impl Blocking {
     pub(in crate::os) fn new(socket: CloseOnFork<Socket>) -> Blocking {
         // This fails only for a socket that is not open, as every later call then does.
         let _ = socket.set_nonblocking(true);
-        Blocking(Arc::new(Shared { socket, is_input_shut: false.into() }))
+        Blocking(Arc::new(Shared { socket, is_input_shut: false.into() }), None)
     }
 
     fn repeat(
@@ -118,6 +121,9 @@ impl Blocking {
         timeout: Duration,
         mut call: impl FnMut(&Socket) -> io::Result<usize>,
     ) -> io::Result<usize> {
+        if let Some(watched) = &self.1 {
+            return watched.try_io(|| call(&self.0.socket));
+        }
         let begun = Instant::now();
         loop {
             let left = timeout.saturating_sub(begun.elapsed());
@@ -154,6 +160,11 @@ impl Stream for Blocking {
         self.repeat(POLLWRNORM, timeout, |socket| socket.send(bytes))
     }
 
+    fn watch(&mut self, watch: &Watch) -> io::Result<()> {
+        let socket = TcpStream::from(self.0.socket.try_clone()?);
+        watch.register(self.1.insert(Watched::from_std(socket)))
+    }
+
     fn has_input(&self) -> bool {
         let peeked = self.0.socket.peek(&mut [MaybeUninit::uninit()]);
         peeked.map_or_else(|error| stream::is_lost(&error), |_| true)
@@ -165,6 +176,6 @@ impl Stream for Blocking {
     }
 
     fn try_clone(&self) -> io::Result<Box<dyn Stream>> {
-        Ok(Box::new(Blocking(self.0.clone())))
+        Ok(Box::new(Blocking(self.0.clone(), None)))
     }
 }

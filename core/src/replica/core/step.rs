@@ -294,7 +294,7 @@ impl<C> Replica<C> {
                 let leader = reports.as_ref().and_then(|reports| reports.leader());
                 let message = match (&leader, reports) {
                     _ if self.phase.is_removed() => Removal::error(&self.cx).message,
-                    (Some(_), _) => Error::ONLY_THE_LEADER.to_string(),
+                    (Some(_), _) => "only the leader of the group can do this".to_string(),
                     (None, Some(reports)) => diagnosis.describe_missing_leader(&reports),
                     (None, None) => "this node knows of no leader".to_string(),
                 };

@@ -77,7 +77,7 @@ impl<'a, C> Diagnosis<'a, C> {
             (Some(roster), None) => (Code::NoLeader, self.describe_missing_leader(&roster)),
             (None, _) => (Code::Forming, self.describe_delay()),
         };
-        let message = format!("{}, but {why}", Error::ONLY_THE_LEADER);
+        let message = format!("only the leader of the group can do this, but {why}");
         Err(Error::rejected(code, message).with_leader(leader))
     }
 

@@ -1,38 +1,39 @@
 //! The recent events of all groups of a node, for operators who investigate after the fact.
 
 use std::collections::VecDeque;
-use std::time::Duration;
 
-use crate::os::lock::{Condvar, Mutex};
+use futures_channel::oneshot;
+use serde::{Deserialize, Serialize};
+
+use crate::os::lock::Mutex;
 use crate::types::event::GroupEvent;
 use crate::types::ids::GroupId;
 
 /// How many events are kept.
 const EVENTS_MAX: usize = 256;
 
-#[derive(Clone, Debug)]
-pub(crate) struct PastEvent {
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct PastEvent {
     /// The event's sequence number on this node, starting at 1.
-    pub(crate) number: u64,
+    pub number: u64,
     /// Unix time in seconds.
-    pub(crate) at_seconds: u64,
-    pub(crate) group_id: GroupId,
-    pub(crate) event: GroupEvent,
+    pub at_seconds: u64,
+    pub group_id: GroupId,
+    #[serde(rename = "what")]
+    pub event: GroupEvent,
 }
 
 #[derive(Default)]
 pub(crate) struct History {
     state: Mutex<State>,
-    changed: Condvar,
 }
 
 #[derive(Default)]
 struct State {
     events: VecDeque<PastEvent>,
     last: u64,
-    has_ended: bool,
-    /// Threads that wait for an event. Without any, a notification would waste a system call.
-    waiters: usize,
+    /// The tasks that wait for the next event. Dropping a sender wakes its task.
+    waiting: Vec<oneshot::Sender<()>>,
 }
 
 impl History {
@@ -50,29 +51,29 @@ impl History {
             state.events.pop_front();
         }
         state.events.push_back(PastEvent { number, at_seconds, group_id, event });
-        if state.waiters > 0 {
-            self.changed.notify_all();
-        }
+        let waiting = std::mem::take(&mut state.waiting);
+        // They run at once, and read the events.
+        drop(state);
+        drop(waiting);
     }
 
-    /// The retained events after `number`. If there are none, waits up to `most` for one. `None`
-    /// once the history has ended.
-    pub(crate) fn after(&self, number: u64, most: Duration) -> Option<Vec<PastEvent>> {
-        let mut state = self.state.lock();
-        if state.last <= number && !state.has_ended && !most.is_zero() {
-            state.waiters += 1;
-            state = self.changed.wait_timeout(state, most);
-            state.waiters -= 1;
-        }
-        let later: Vec<PastEvent> =
-            state.events.iter().filter(|past| past.number > number).cloned().collect();
-        (!later.is_empty() || !state.has_ended).then_some(later)
+    /// The retained events after `number`.
+    pub(crate) fn after(&self, number: u64) -> Vec<PastEvent> {
+        self.state.lock().events.iter().filter(|past| past.number > number).cloned().collect()
     }
 
-    /// No more events will come.
-    pub(in crate::runtime) fn end(&self) {
-        self.state.lock().has_ended = true;
-        self.changed.notify_all();
+    /// Completes at the next event, or at once if there is one after `number`.
+    pub(crate) async fn wait_beyond(&self, number: u64) {
+        let (sender, woken) = oneshot::channel();
+        {
+            let mut state = self.state.lock();
+            if state.last > number {
+                return;
+            }
+            state.waiting.retain(|sender| !sender.is_canceled());
+            state.waiting.push(sender);
+        }
+        woken.await.unwrap_or(());
     }
 }
 
@@ -98,24 +99,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_newest_events_are_kept_and_the_end_is_reported() {
+    fn the_newest_events_are_kept() {
         let history = History::default();
         for at in 0..1000 {
             history.add(at, 1, GroupEvent::Warning);
         }
-        let numbers = |after| -> Option<Vec<u64>> {
-            let later = history.after(after, Duration::ZERO)?;
-            Some(later.iter().map(|past| past.number).collect())
-        };
-        assert_eq!(numbers(0).map(|kept| (kept.len(), kept[0])), Some((EVENTS_MAX, 745)));
-        assert_eq!(numbers(998), Some(vec![999, 1000]));
-        assert_eq!(numbers(1000), Some(vec![]));
+        let numbers = |after| Vec::from_iter(history.after(after).iter().map(|past| past.number));
+        assert_eq!(numbers(0), Vec::from_iter(745..=1000));
+        assert_eq!(numbers(998), [999, 1000]);
+        assert!(numbers(1000).is_empty());
         let sent =
             |bytes| GroupEvent::SnapshotSending { node_id: 2, index: 7, bytes, total_bytes: 9 };
         (1..9).for_each(|bytes| history.add(0, 1, sent(bytes)));
-        assert_eq!(numbers(998), Some(vec![999, 1000, 1008]));
-        history.end();
-        assert_eq!(numbers(1007), Some(vec![1008]));
-        assert_eq!(numbers(1008), None);
+        assert_eq!(numbers(998), [999, 1000, 1008]);
     }
 }

@@ -61,6 +61,7 @@ impl Drop for Remains {
     fn drop(&mut self) {
         self.0.inbox.close();
         self.0.timers.close();
+        self.0.control.poller().clear();
         self.0.inbox.take(&mut Default::default());
         self.0.groups().iter().for_each(|group| drop(group.set_ended()));
         drop(self.0.completions.try_take());
@@ -95,6 +96,7 @@ impl SteppedNode {
         let (timers, _remains) =
             (event_loop.node().timers.clone(), Remains(event_loop.node().clone()));
         timers.leave_to_simulator(event_loop.node().inbox.clone());
+        event_loop.node().control.poller().leave_to_simulator(event_loop.node().inbox.clone());
         Ok(SteppedNode { event_loop, machines: None, timers, _remains })
     }
 
@@ -170,9 +172,10 @@ impl SteppedNode {
     }
 
     /// Runs one turn of the event loop, as the worker thread does, or the standby thread while a
-    /// barrier runs. The program's timers fire before it.
+    /// barrier runs. The program's timers fire before it, and the control connections are polled.
     pub fn turn(&mut self) -> Turn {
         self.timers.fire();
+        self.event_loop.node().control.poller().turn([]);
         self.event_loop.turn()
     }
 
@@ -207,6 +210,7 @@ impl SteppedNode {
             return false;
         }
         self.timers.close();
+        self.event_loop.node().control.poller().clear();
         let supervisor = &self.event_loop.node().supervisor;
         supervisor.stop();
         supervisor.awaited().is_none()

@@ -19,7 +19,6 @@ use super::super::handlers::Handlers;
 use super::super::machine::lingering::{self, Owner, StateId};
 use super::super::machine::threads::MachineThreads;
 use super::super::memory::Budget;
-use super::super::request_slots::RequestSlots;
 use super::super::snapshots::back_up::Backups;
 use super::super::snapshots::backup_schedule::BackupSchedule;
 use super::super::snapshots::program_storage::ProgramStorage;
@@ -114,8 +113,7 @@ pub(crate) struct NodeHandle {
     rollback_claim: Mutex<Option<(NodeId, Instant)>>,
     /// Why the last audit of the snapshot directory has failed.
     pub(in crate::runtime) audit_failure: Mutex<Option<String>>,
-    pub(in crate::runtime) control: Arc<Control>,
-    pub(crate) request_slots: RequestSlots,
+    pub(crate) control: Arc<Control>,
     pub(crate) events: Arc<Events>,
     pub(crate) timers: Arc<Timers>,
     pub(crate) handlers: Handlers,
@@ -210,7 +208,6 @@ impl NodeHandle {
         });
         let backup_schedule =
             BackupSchedule::new(&identity, &options.directory, &backups, &completions);
-        let control = Arc::new(Control::new(supervisor.clone(), system.clone()));
         let (store, has_storage) = (snapshots.clone(), options.snapshot_storage.is_some());
         let machine_snapshots = MachineSnapshots::new(store, supervisor.clone(), has_storage);
         // The inbox holds groups, which hold the budget.
@@ -267,8 +264,7 @@ impl NodeHandle {
             shortages: Mutex::default(),
             next_key: AtomicU64::new(1),
             status: Mutex::new(status),
-            control,
-            request_slots: RequestSlots::default(),
+            control: Arc::default(),
             events,
             fork_generation: fork_generation(),
             end: Mutex::default(),
@@ -626,11 +622,6 @@ impl NodeHandle {
 
     pub(in crate::runtime) fn note_tick(&self, now: Instant) {
         *self.ticked_at.lock() = now;
-    }
-
-    /// Whether a client of the control socket waits for a thread.
-    pub(crate) fn is_control_crowded(&self) -> bool {
-        self.control.is_crowded()
     }
 
     /// Requests a measurement of the free space for the next status. Measuring may block, so this

@@ -1,7 +1,6 @@
 //! The lanes of blocking work. Jobs that could wait for each other are in different lanes, since
 //! they would deadlock in one pool.
 
-use super::super::request_slots;
 use crate::transport::CONNECTOR_CALLS_MAX;
 
 /// Limit on scheduled backups and prunes in progress, including those whose archive hangs.
@@ -52,10 +51,6 @@ pub(crate) enum Lane {
     Connect,
     /// Queries the identity of nodes that are to be added.
     Identify,
-    /// Serves `raftctl` requests, which may block indefinitely.
-    Control,
-    /// Serves requests that other nodes forward.
-    PeerControl,
     /// Runs the work of `Scheduler::spawn_blocking`.
     Task,
 }
@@ -82,8 +77,6 @@ impl Lane {
             }
             Lane::Connect => ("libraft-connect", CONNECTOR_CALLS_MAX),
             Lane::Identify => ("libraft-peer-id", 16),
-            Lane::Control => ("libraft-control", request_slots::THREADS_MAX),
-            Lane::PeerControl => ("libraft-remote", request_slots::THREADS_OF_PEERS_MAX),
             Lane::Task => ("libraft-task", usize::MAX),
         }
     }

@@ -151,12 +151,6 @@ impl Supervisor {
         self.state.lock().lanes.get(&lane).is_some_and(|it| it.sender.len() >= WAITING_MAX)
     }
 
-    /// Whether a job of a lane waits until another one ends.
-    pub(crate) fn is_crowded(&self, lane: Lane) -> bool {
-        let state = self.state.lock();
-        state.lanes.get(&lane).is_some_and(|it| state.jobs_of(lane).count() > it.thread_count)
-    }
-
     /// Notes the progress of all jobs, and starts the threads that a shortage has prevented.
     /// Returns an error for each lane that still has none. Called at every tick.
     pub(super) fn tick(self: &Arc<Self>) -> Vec<Error> {

@@ -30,7 +30,7 @@ use crate::{Code, Error, Group, Outcome, Result, Scheduler};
 
 const FIRST_PAUSE: Duration = Duration::from_millis(2);
 const PAUSE_MAX: Duration = Duration::from_millis(100);
-/// A long wait for changes is renewed this often. A member does not notice that a client has gone.
+/// A long wait for changes is renewed this often, so that a member that hangs is noticed.
 const WAIT_MAX: Duration = Duration::from_secs(15);
 /// How long a close waits for the locks that are being released.
 const RELEASE_TIMEOUT: Duration = Duration::from_secs(1);

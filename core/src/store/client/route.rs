@@ -1,5 +1,6 @@
 //! Where a client's requests go at present.
 
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -85,7 +86,7 @@ pub(super) async fn call(
     timeout: Duration,
 ) -> Result<Answer> {
     let margin = (timeout / 4).min(ANSWER_MARGIN_MAX);
-    let sent = control.call(&encode(&(request, timeout - margin))).submit()?;
+    let sent = pin!(control.send(encode(&(request, timeout - margin)))?);
     let patience = timeout.saturating_add(request.wait());
     let silent = "the process that runs the node has not answered in time: it may lack a \
                   quorum, or be stopped or overloaded";

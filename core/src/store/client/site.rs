@@ -17,9 +17,8 @@ use crate::{
     Scheduler,
 };
 
+/// How long a process waits for the one that runs the node to answer, or for one to take over.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
-/// How long a process that attaches waits for another to run the node.
-const TAKEOVER_MAX: Duration = Duration::from_secs(2);
 /// The pause after another process has won the directory, and does not serve yet.
 const RACE_PAUSE: Duration = Duration::from_millis(20);
 /// The pause after the node has failed to open, which may have been expensive.
@@ -93,7 +92,7 @@ impl Site {
 
     async fn reach_first(self: &Arc<Site>, client: &Client) -> Result<Backend> {
         let (deadline, mut pauses) = (client.deadline(), Pauses::new(&client.scheduler));
-        let takeover = deadline.at_most(TAKEOVER_MAX);
+        let takeover = deadline.at_most(CONNECT_TIMEOUT);
         loop {
             match self.reach(&client.scheduler).await {
                 Err(error) if self.may_be_takeover(&error) && pauses.next(takeover).await => {}

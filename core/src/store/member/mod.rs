@@ -30,7 +30,7 @@ use super::{invalid, without_effect, Command, LeaseId, LeaseInfo, Response};
 use crate::deliberate::{is_on, Bug};
 use crate::os::lock::Mutex;
 use crate::{
-    Bytes, Code, Error, Group, GroupOptions, GroupStatus, Index, Machine, Node, Outcome,
+    Bytes, Code, Error, Group, GroupOptions, GroupStatus, Index, Machine, Node, Outcome, Pending,
     Registration, Result, Scheduler,
 };
 
@@ -213,7 +213,11 @@ impl Member {
 
     fn add_handlers(self: &Arc<Member>) -> Result<Vec<Registration>> {
         let (member, scheduler) = (Arc::downgrade(self), self.scheduler.clone());
-        let serve = move |request| scheduler.spawn(Member::serve_encoded(member.clone(), request));
+        let serve = move |request| {
+            let (scheduler, work) =
+                (scheduler.clone(), Member::serve_encoded(member.clone(), request));
+            Pending::with_limits(move |limits| scheduler.spawn(limits.unless_ended(work)))
+        };
         let (applied, group_id) = (self.applied.clone(), self.group.group_id());
         Ok(vec![
             self.node.add_control_handler(&handler_name(group_id), serve)?,

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use crate::cluster::{Cluster, Settings};
 use crate::failing_calls::{kinds, FailingCalls, Failures};
 use crate::fresh_directory;
-use libraft::control;
+use libraft::control::{Request, Session};
 use libraft_rig::TIMEOUT;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
@@ -89,7 +89,7 @@ impl Trial {
         for member in 0..self.members {
             let directory = self.cluster.directory(member);
             self.until(member, "raftctl gets an answer", |_| {
-                control::ask(&directory, &["status"]).is_ok_and(|lines| lines.flatten().count() > 0)
+                Session::open(&directory).and_then(|it| it.ask(Request::Summary)).is_ok()
             });
         }
         self.cluster.set_keys(0, &self.key);

@@ -62,6 +62,7 @@ const MINIMUMS: &[(&str, u64)] = &[
     ("followers woken", 112),
     ("formations that meet", 39),
     ("founders started without their list", 800),
+    ("forwarded transfers", 10),
     ("full disks", 1_000),
     ("groups forgotten", 1_400),
     ("groups of one that grew", 900),

@@ -237,7 +237,7 @@ impl EventLoop {
         let machines = self.end_groups();
         machines.wait();
         self.node.timers.close();
-        self.node.control.close();
+        self.node.control.poller().close();
         self.stop_jobs();
         // The threads that would have deleted old snapshots have ended.
         self.node.snapshots.collect_quietly();
@@ -288,7 +288,6 @@ impl EventLoop {
                 self.groups.close_machine(&hosted, machines.add());
             }
         }
-        self.node.events.history().end();
         self.node.connections.cut();
         self.transfers.abort_receptions();
         self.node.supervisor.begin_close();

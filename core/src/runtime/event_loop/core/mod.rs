@@ -260,7 +260,7 @@ impl EventLoop {
                 self.transfers.receive(&self.groups, peer, stream)
             }
             Inbound::Control { peer, stream } => {
-                self.node.control.serve(stream, Origin::Peer(peer))
+                self.node.control.admit(stream, Origin::Peer(peer))
             }
             Inbound::Connect(call) => {
                 call_connector(&self.node.supervisor, &self.node.inbox, &self.node.options, call)

@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 use std::io;
+use std::task::Waker;
 
 use libraft::ids::NodeId;
 use libraft::log::Lsn;
@@ -77,6 +78,8 @@ pub struct End {
     pub awaits_room: bool,
     /// The tasks that block on it.
     pub waiting: Vec<Pause>,
+    /// How the poller of control connections watches it.
+    pub waker: Option<Waker>,
     pub arrived: VecDeque<u8>,
     /// The latest position among the frames that have arrived.
     pub position: Lsn,
@@ -183,10 +186,15 @@ impl Core {
         let Ok(end) = self.end(connection, side) else { return };
         let (is_readable, is_closed) = (!end.arrived.is_empty(), end.has_ended || end.is_reset);
         let (node, run, slot) = (end.node, end.run, end.slot);
+        let waker = end.waker.clone();
         let is_writable = std::mem::take(&mut end.awaits_room);
         for pause in std::mem::take(&mut end.waiting) {
             let delay = self.random.below(50);
             self.after(delay, pause.event());
+        }
+        if let (Some(waker), true) = (waker, self.nodes[node].run == run) {
+            self.net.hosts[node].woken.push(waker);
+            self.turn_soon(node);
         }
         if let Some(slot) = slot.filter(|_| self.nodes[node].run == run) {
             self.report_ready(node, Ready::Socket { slot, is_readable, is_writable, is_closed });

@@ -58,6 +58,8 @@ pub struct Host {
     pub node_id: NodeId,
     /// The events for the next turn of its loop.
     ready: Vec<Ready>,
+    /// Those of its control connections. Waking one needs the lock of the world, so it waits too.
+    woken: Vec<std::task::Waker>,
     /// The connections that it has not accepted yet.
     backlog: VecDeque<ConnectionId>,
     /// The answers to its hellos that it has read, until they are judged.

@@ -8,7 +8,7 @@ use std::time::Duration;
 use bytes::BytesMut;
 use libraft::error::{Code, Error};
 use libraft::ids::NodeId;
-use libraft::stream::Stream;
+use libraft::stream::{Stream, Watch};
 use libraft::transport::{Ready, Resolved, Socket, Sockets};
 
 use super::arrivals::Arrivals;
@@ -42,6 +42,8 @@ impl Sockets for SimulatedSockets {
 
     fn take_ready(&mut self, ready: &mut Vec<Ready>) {
         ready.append(&mut self.run.hub.core().net.hosts[self.run.node].ready);
+        let woken = std::mem::take(&mut self.run.hub.core().net.hosts[self.run.node].woken);
+        woken.into_iter().for_each(std::task::Waker::wake);
     }
 
     fn accept(&mut self) -> io::Result<(Box<dyn Socket>, SocketAddr)> {
@@ -97,11 +99,19 @@ struct Handle {
     connection: ConnectionId,
     side: usize,
     arrivals: Arrivals,
+    /// It carries the control protocol, and never blocks.
+    is_polled: bool,
 }
 
 impl Handle {
     fn new(run: &NodeRun, connection: ConnectionId, side: usize) -> Handle {
-        Handle { run: run.clone(), connection, side, arrivals: Arrivals::default() }
+        Handle {
+            run: run.clone(),
+            connection,
+            side,
+            arrivals: Arrivals::default(),
+            is_polled: false,
+        }
     }
 
     fn close_directions(&self, how: Shutdown) -> io::Result<()> {
@@ -151,7 +161,7 @@ impl Handle {
         while !self.run.is_over() {
             let mut core = self.run.hub.core();
             match attempt(&mut core) {
-                Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
+                Err(error) if error.kind() == io::ErrorKind::WouldBlock && !self.is_polled => {}
                 done => return done,
             }
             let now = core.now;
@@ -259,12 +269,22 @@ impl Stream for Handle {
 
     fn read(&mut self, buffer: &mut [u8], timeout: Duration) -> io::Result<usize> {
         let count = self.block_on(timeout, |core| core.read(self.connection, self.side, buffer))?;
-        self.report(&buffer[..count]);
+        if !self.is_polled {
+            self.report(&buffer[..count]);
+        }
         Ok(count)
     }
 
     fn write(&mut self, bytes: &[u8], timeout: Duration) -> io::Result<usize> {
         self.block_on(timeout, |core| core.write_snapshot(self.connection, self.side, bytes))
+    }
+
+    fn watch(&mut self, watch: &Watch) -> io::Result<()> {
+        self.is_polled = true;
+        let mut core = self.run.hub.core();
+        core.end(self.connection, self.side)?.waker = Some(watch.waker());
+        core.net.connections.entry(self.connection).and_modify(|it| it.carries_snapshot = false);
+        Ok(())
     }
 
     fn has_input(&self) -> bool {

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use libraft::control::{GroupCommand, Request};
 use libraft::error::Code;
 use libraft::{Change, Completion, Group, Member, MemberRole};
 
@@ -137,10 +138,25 @@ impl World {
     pub fn transfer(&mut self, group: usize, node: usize) {
         let Some(asked) = self.addressee(group, node) else { return };
         let to = self.any_node() as u64 + 1;
+        if asked.status.role != libraft::Role::Leader {
+            return self.forward_transfer(&asked, to);
+        }
         let call = self.counted("transfers", Some(2 * self.election_timeout()));
         let make =
             |group: &Group, finish| self.caller.submit(group.transfer_leadership(to), finish);
         self.caller.other(&asked.run, asked.status.group_id, call, make);
+    }
+
+    /// As `raftctl transfer` on a follower, which reaches the leader with the control protocol.
+    fn forward_transfer(&self, asked: &ReplicaStatus, to: u64) {
+        let Some(running) = &self.nodes[asked.run.node].running else { return };
+        let group_id = asked.status.group_id;
+        let make = |_: &Group, finish| {
+            let answer =
+                running.node.answer(Request::ToLeader(group_id, GroupCommand::Transfer(to)));
+            self.caller.submit(answer.map(|answer| answer.map(|_| Completion::default())), finish)
+        };
+        self.caller.other(&asked.run, group_id, self.counted("forwarded transfers", None), make);
     }
 
     pub fn take_snapshot(&self, group: usize, node: usize) {

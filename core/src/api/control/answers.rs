@@ -1,0 +1,264 @@
+//! What a node does for each request. A process of its host may ask for anything; another node only
+//! for a command to a group that it is a member of, and that this node leads.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_channel::oneshot;
+
+use super::forwarding::{forward, leads, VIEW_TIMEOUT};
+use super::messages::{Answer, GroupCommand, GroupView, Request, Summary};
+use crate::api::group::Group;
+use crate::api::node::drain;
+use crate::api::pending::Pending;
+use crate::api::scheduler::Scheduler;
+use crate::deliberate::{is_on, Bug};
+use crate::diagnostics::overview::{Overview, LISTED_GROUPS_MAX};
+use crate::diagnostics::printable::printable;
+use crate::disk::FileSystem;
+use crate::os::local::Client;
+use crate::runtime::{Asker, Callback, Cancel, Command, GroupHandle, NodeHandle, Origin};
+use crate::snapshot::DirectoryStorage;
+use crate::types::cancellation::Cancellation;
+use crate::types::error::{Code, Error, Result};
+use crate::types::ids::GroupId;
+use crate::types::message::{Completion, PeerIdentity};
+use crate::types::status::Member;
+
+/// How many problems a summary has.
+const PROBLEMS_MAX: usize = 64;
+/// Other requests wait while a page is made, which takes about a millisecond.
+const GROUPS_PER_PAGE: usize = 256;
+/// How much of a command is repeated in the log.
+const SHOWN_BYTES_MAX: usize = 512;
+
+/// Begins to answer a request. If it returns an error, it has dropped the callback.
+pub(super) fn begin(
+    node: &Arc<NodeHandle>,
+    origin: Origin,
+    request: Request,
+    callback: Callback<Answer>,
+) -> Result<Cancel> {
+    match request {
+        // These are frequent, so they get no task besides the handler's own.
+        Request::Call { handler, request } if !origin.is_peer() => {
+            let removed = |error: Error| Error::rejected(Code::Stopped, error.message);
+            let handler = node.handlers.control(&handler).map_err(removed)?;
+            let deliver = move |answer: Result<_>| (callback.deliver)(answer.map(Answer::Bytes));
+            handler(request, Callback::quick(deliver))
+        }
+        request => task(node.clone(), origin, request).start_with_cancel(callback),
+    }
+}
+
+/// Answers a request as if it had come through the socket.
+pub(in crate::api) fn answer_locally(
+    node: Arc<NodeHandle>,
+    request: Request,
+) -> Pending<'static, Answer> {
+    task(node, Origin::Socket(Client { user_id: None, process_id: 0 }), request)
+}
+
+fn task(node: Arc<NodeHandle>, origin: Origin, request: Request) -> Pending<'static, Answer> {
+    let scheduler = Scheduler::of(node.timers.clone());
+    let context = Context { node, origin, scheduler: scheduler.clone() };
+    let answer = async move { context.answer(request).await };
+    Pending::with_limits(move |limits| scheduler.spawn(limits.unless_ended(answer)))
+}
+
+struct Context {
+    node: Arc<NodeHandle>,
+    origin: Origin,
+    scheduler: Scheduler,
+}
+
+impl Context {
+    /// It begins on the polling thread, but may continue on the event loop. So whatever takes
+    /// milliseconds comes before the first wait.
+    async fn answer(&self, request: Request) -> Result<Answer> {
+        let (node, done) = (&self.node, |()| Answer::Done {});
+        match request {
+            Request::Ping => Ok(Answer::Done {}),
+            Request::ToLeader(group_id, command) => match self.origin {
+                Origin::Socket(_) => self.ask_leader(group_id, command).await,
+                Origin::Peer(peer) => self.serve_member(peer, group_id, command).await,
+            },
+            _ if self.origin.is_peer() => {
+                Err(Error::rejected(Code::PermissionDenied, "another node may not ask for this"))
+            }
+            Request::FindHandler(name) => node.handlers.control(&name).map(drop).map(done),
+            Request::Call { .. } => {
+                Err(Error::rejected(Code::Unsupported, "it needs a connection"))
+            }
+            Request::Node => {
+                node.refresh_free_space();
+                Ok(Answer::Node { node: Box::new(node.status()), health: node.health() })
+            }
+            Request::Summary => Ok(Answer::Summary(Box::new(summary(node)))),
+            Request::Groups { after } => {
+                let groups = node.groups();
+                let later = groups.iter().filter(|group| Some(group.options.group_id) > after);
+                Ok(Answer::Groups(later.take(GROUPS_PER_PAGE).map(|it| view(it)).collect()))
+            }
+            Request::Refresh => {
+                let (sender, refreshed) = oneshot::channel();
+                node.command(Command::RefreshGroups(Box::new(|result| drop(sender.send(result)))))?;
+                let closed = |_| Error::rejected(Code::Closed, "the node is closed");
+                refreshed.await.map_err(closed)?.map(done)
+            }
+            Request::Metrics => Ok(Answer::Metrics(node.metrics())),
+            Request::Events { after, wait } => {
+                if wait {
+                    node.events.history().wait_beyond(after).await;
+                }
+                Ok(Answer::Events(node.events.history().after(after)))
+            }
+            Request::Drain(timeout) => drain(node.clone(), timeout).await.map(done),
+            Request::Undrain => node.command(Command::Drain { is_drained: false }).map(done),
+            Request::Snapshot(group_id) => self.group(group_id)?.take_snapshot().await.map(entry),
+            Request::Backup { group_id, directory } => {
+                let group = self.group(group_id)?;
+                let open =
+                    || DirectoryStorage::open(Arc::new(FileSystem::new(directory.into())), 0);
+                let archive = self.scheduler.spawn_blocking(open).await?;
+                group.backup(Arc::new(archive)).await.map(Answer::Backup)
+            }
+        }
+    }
+
+    fn handle(&self, group_id: GroupId) -> Result<Arc<GroupHandle>> {
+        self.node.group(group_id).ok_or_else(|| {
+            let node_id = self.node.identity.node_id;
+            let message = format!("group {group_id} does not run on node {node_id}");
+            Error::rejected(Code::GroupNotFound, message)
+        })
+    }
+
+    fn group(&self, group_id: GroupId) -> Result<Group> {
+        Ok(Group::new(self.node.clone(), self.handle(group_id)?))
+    }
+
+    async fn ask_leader(&self, group_id: GroupId, command: GroupCommand) -> Result<Answer> {
+        let deadline = self.scheduler.now() + VIEW_TIMEOUT;
+        // A group knows neither its members nor its leader until its replica has opened.
+        while self.handle(group_id)?.is_starting() {
+            if self.scheduler.now() >= deadline {
+                let message = format!("group {group_id} is still starting on this node: try again");
+                return Err(Error::rejected(Code::Forming, message));
+            }
+            self.node.timers.start()?;
+            self.scheduler.sleep(Duration::from_millis(self.node.options.tick_ms)).await?;
+        }
+        let group = self.group(group_id)?;
+        self.log(group_id, &command);
+        match forward(&self.node, &group, &command).await? {
+            Some(answer) => Ok(answer),
+            None => self.execute(&group, command).await,
+        }
+    }
+
+    async fn serve_member(
+        &self,
+        peer: PeerIdentity,
+        group_id: GroupId,
+        command: GroupCommand,
+    ) -> Result<Answer> {
+        let (node_id, asked_by) = (self.node.identity.node_id, self.origin);
+        // Any other node may have been restarted or emptied a moment ago, and would report its own
+        // ignorance as the state of the group.
+        let is_led = |group: &Group| group.status().is_ok_and(|status| leads(&self.node, &status));
+        let Some(group) = self.group(group_id).ok().filter(is_led) else {
+            let message = format!("node {node_id} does not lead the group: try again");
+            return Err(Error::rejected(Code::NotLeader, message));
+        };
+        let is_asker =
+            |it: &Member| (it.node_id, it.incarnation) == (peer.node_id, peer.incarnation);
+        if !group.members()?.iter().any(is_asker) && !is_on(Bug::ObeyAnyNode) {
+            let message = "refused a request of a node that is not a member";
+            tracing::warn!(group = group_id, %asked_by, request = shown(&command), "{message}");
+            let message =
+                format!("{asked_by} is not a member of group {group_id}: run raftctl on a member");
+            return Err(Error::rejected(Code::UnknownMember, message));
+        }
+        self.log(group_id, &command);
+        // On another node, "this replica" would mislead.
+        self.execute(&group, command).await.map_err(|error| Error {
+            message: format!("node {node_id}, asked as the leader, answers: {}", error.message),
+            ..error
+        })
+    }
+
+    fn log(&self, group: GroupId, command: &GroupCommand) {
+        if !matches!(command, GroupCommand::View) {
+            let (asked_by, request) = (self.origin, shown(command));
+            tracing::info!(group, %asked_by, request, "raftctl asks for a change");
+        }
+    }
+
+    async fn execute(&self, group: &Group, command: GroupCommand) -> Result<Answer> {
+        match command {
+            GroupCommand::View => {
+                Ok(Answer::Group(Box::new(view(&*self.handle(group.group_id())?))))
+            }
+            GroupCommand::Change(steps) => {
+                let asker = self.origin.peer().map_or(Asker::Program, Asker::Peer);
+                let wanted = WantedChange { group, cancellation: Cancellation::default() };
+                let change = group.change_membership_for(steps, asker, wanted.cancellation.clone());
+                change.await.map(entry)
+            }
+            GroupCommand::Transfer(to) => {
+                group.transfer_leadership(to).await.map(|_| Answer::Done {})
+            }
+            GroupCommand::Skip(index) => group.skip_entry(index).await.map(entry),
+        }
+    }
+}
+
+/// Withdraws a change that is still pending when its request ends.
+struct WantedChange<'a> {
+    group: &'a Group,
+    cancellation: Cancellation,
+}
+
+impl Drop for WantedChange<'_> {
+    fn drop(&mut self) {
+        self.group.cancel_change(&self.cancellation);
+    }
+}
+
+fn entry(Completion { index, term, .. }: Completion) -> Answer {
+    Answer::Entry { index, term }
+}
+
+fn shown(command: &GroupCommand) -> String {
+    printable(&format!("{command:?}"), SHOWN_BYTES_MAX)
+}
+
+fn view(group: &GroupHandle) -> GroupView {
+    GroupView { status: group.status(), members: group.members(), generation: group.generation() }
+}
+
+fn summary(node: &NodeHandle) -> Summary {
+    node.refresh_free_space();
+    let all = node.groups();
+    let mut needing = Vec::new();
+    let views = all.iter().filter_map(|group| Some((group, group.reported()?)));
+    let Overview { counts, listed } = Overview::of(views.map(|(group, view)| {
+        needing.extend((!view.status.can_stop).then_some(group));
+        view
+    }));
+    let position = |id| all.binary_search_by_key(&id, |group| group.options.group_id).ok();
+    let listed = listed.iter().filter_map(|view| position(view.status.group_id));
+    let mut health = node.health();
+    let problem_count = health.problems.len() as u64;
+    health.problems.truncate(PROBLEMS_MAX);
+    Summary {
+        node: node.status(),
+        health,
+        problem_count,
+        counts,
+        groups: listed.map(|position| view(&all[position])).collect(),
+        needing: needing.iter().take(LISTED_GROUPS_MAX).map(|group| view(group)).collect(),
+        needing_count: needing.len() as u64,
+    }
+}

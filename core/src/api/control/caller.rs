@@ -1,0 +1,207 @@
+//! The asking end of a control connection.
+
+use std::collections::BTreeMap;
+use std::future::{poll_fn, Future};
+use std::pin::{pin, Pin};
+use std::sync::Arc;
+use std::task::{ready, Context, Poll};
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_channel::oneshot;
+
+use super::link::{Link, Order, Outbox};
+use super::messages::{decode, encode, Answer, Request};
+use crate::api::scheduler::Scheduler;
+use crate::os::fork::fork_generation;
+use crate::os::lock::Mutex;
+use crate::os::stream::Stream;
+use crate::runtime::{Poller, Source};
+use crate::types::error::{Code, Error, Outcome, Result};
+
+pub(super) const REQUEST_BYTES_MAX: usize = 64 << 20;
+const ANSWER_BYTES_MAX: usize = 2_000 << 20;
+
+const CONNECTION_ENDED: &str = "the connection to the process that runs the node has ended";
+
+/// Dropping it ends the connection.
+pub(super) struct Caller(Arc<Shared>);
+
+struct Shared {
+    outbox: Arc<Outbox>,
+    /// `None` once the connection has ended.
+    calls: Mutex<Option<Calls>>,
+    /// A child shares the connection with its parent, and must leave it alone.
+    fork_generation: u64,
+}
+
+#[derive(Default)]
+struct Calls {
+    in_flight: BTreeMap<u64, oneshot::Sender<Bytes>>,
+    last_id: u64,
+    waiting_for_end: Vec<oneshot::Sender<()>>,
+}
+
+impl Caller {
+    pub fn new(poller: &Arc<Poller>, stream: Box<dyn Stream>) -> Result<Caller> {
+        let watch = poller.new_watch();
+        let link = Link::new(stream, &watch, Order::Kept, ANSWER_BYTES_MAX)?;
+        let (outbox, calls) = (link.outbox().clone(), Mutex::new(Some(Calls::default())));
+        let shared = Arc::new(Shared { outbox, calls, fork_generation: fork_generation() });
+        poller.add(&watch, Receiver { link, shared: shared.clone() });
+        Ok(Caller(shared))
+    }
+
+    /// **Errors**: `Unreachable` if the connection has ended; `Busy`; `TooLarge`.
+    pub fn send(&self, request: &Request) -> Result<Call> {
+        let request = encode(request);
+        if request.len() > REQUEST_BYTES_MAX {
+            let bytes = request.len();
+            let message =
+                format!("the request has {bytes} bytes, and may have {REQUEST_BYTES_MAX}");
+            return Err(Error::rejected(Code::TooLarge, message));
+        }
+        let mut calls = self.0.calls.lock();
+        let Some(calls) = &mut *calls else {
+            return Err(Error::rejected(Code::Unreachable, CONNECTION_ENDED));
+        };
+        if self.0.outbox.is_full() {
+            let message = "the process that runs the node does not keep up: try again later";
+            return Err(Error::rejected(Code::Busy, message));
+        }
+        calls.last_id += 1;
+        let (id, (sender, answer)) = (calls.last_id, oneshot::channel());
+        calls.in_flight.insert(id, sender);
+        self.0.outbox.push(id, request);
+        Ok(Call { id, answer, shared: self.0.clone() })
+    }
+
+    /// Waits for the answer for as long as the node answers each ping within `patience`.
+    pub async fn ask(
+        &self,
+        request: &Request,
+        scheduler: &Scheduler,
+        patience: Duration,
+    ) -> Result<Answer> {
+        let silence = async { self.ping(scheduler, patience).await.map_err(with_unknown_outcome) };
+        first(self.send(request)?, silence).await
+    }
+
+    /// Only ever fails.
+    async fn ping(&self, scheduler: &Scheduler, patience: Duration) -> Result<Answer> {
+        loop {
+            scheduler.sleep(patience / 10).await?;
+            let message = format!("the node has sent nothing for {} s", patience.as_secs());
+            let late = expire(scheduler, patience, Error::unknown(Code::Unreachable, message));
+            first(self.send(&Request::Ping)?, late).await?;
+        }
+    }
+
+    /// Completes when the connection has ended.
+    pub fn ended(&self) -> impl Future<Output = ()> + 'static {
+        let (sender, ended) = oneshot::channel();
+        if let Some(calls) = &mut *self.0.calls.lock() {
+            calls.waiting_for_end.push(sender);
+        }
+        async { ended.await.unwrap_or(()) }
+    }
+
+    /// Ends the connection. Calls in flight fail with an unknown outcome.
+    pub fn close(&self) {
+        if !self.0.is_forked() {
+            self.0.outbox.close();
+        }
+    }
+}
+
+impl Drop for Caller {
+    fn drop(&mut self) {
+        self.close();
+    }
+}
+
+impl Shared {
+    fn is_forked(&self) -> bool {
+        self.fork_generation != fork_generation()
+    }
+
+    fn take_call(&self, id: u64) -> Option<oneshot::Sender<Bytes>> {
+        self.calls.lock().as_mut()?.in_flight.remove(&id)
+    }
+}
+
+/// A request in flight. Dropping it cancels the request.
+pub(super) struct Call {
+    id: u64,
+    answer: oneshot::Receiver<Bytes>,
+    shared: Arc<Shared>,
+}
+
+impl Future for Call {
+    type Output = Result<Answer>;
+
+    fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Result<Answer>> {
+        let answer = ready!(Pin::new(&mut self.answer).poll(context))
+            .map_err(|_| Error::unknown(Code::Unreachable, CONNECTION_ENDED))?;
+        Poll::Ready(decode(&answer, Outcome::Unknown)?)
+    }
+}
+
+impl Drop for Call {
+    fn drop(&mut self) {
+        // Otherwise dropping the sender would wake the task that has given up.
+        self.answer.close();
+        if !self.shared.is_forked() && self.shared.take_call(self.id).is_some() {
+            self.shared.outbox.push(self.id, Bytes::new());
+        }
+    }
+}
+
+/// The part of a caller that runs on the polling thread.
+struct Receiver {
+    link: Link,
+    shared: Arc<Shared>,
+}
+
+impl Source for Receiver {
+    fn poll(&mut self) -> bool {
+        let mut answers = Vec::new();
+        let is_open = self.link.send().and(self.link.receive(&mut answers)).is_ok();
+        for (id, answer) in answers {
+            if let Some(call) = self.shared.take_call(id) {
+                // The call may have been dropped just now.
+                let _ = call.send(answer);
+            }
+        }
+        is_open
+    }
+}
+
+impl Drop for Receiver {
+    fn drop(&mut self) {
+        // The tasks that this wakes may call again, so the lock is released first.
+        let calls = self.shared.calls.lock().take();
+        if let Some(Calls { in_flight, waiting_for_end, .. }) = calls {
+            drop((waiting_for_end, in_flight));
+        }
+    }
+}
+
+/// The output of the future that is ready first.
+pub(super) async fn first<T>(one: impl Future<Output = T>, other: impl Future<Output = T>) -> T {
+    let (mut one, mut other) = (pin!(one), pin!(other));
+    poll_fn(|context| match one.as_mut().poll(context) {
+        Poll::Pending => other.as_mut().poll(context),
+        ready => ready,
+    })
+    .await
+}
+
+/// Fails with `error` after `timeout`.
+pub(super) async fn expire<T>(scheduler: &Scheduler, timeout: Duration, error: Error) -> Result<T> {
+    scheduler.sleep(timeout).await.and(Err(error))
+}
+
+pub(super) fn with_unknown_outcome(error: Error) -> Error {
+    Error { outcome: Outcome::Unknown, ..error }
+}

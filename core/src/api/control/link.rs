@@ -1,0 +1,242 @@
+//! Messages with ids on a byte stream that never blocks. A long message travels in several frames.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::io::{self, ErrorKind};
+use std::net::Shutdown;
+use std::sync::Arc;
+use std::task::Waker;
+use std::time::Duration;
+
+use bytes::{Buf, BufMut, Bytes, BytesMut};
+
+use crate::os::lock::Mutex;
+use crate::os::stream::{Stream, Watch};
+use crate::types::error::{Error, Result};
+
+/// The id, the length of the body, and whether the frame is the last of its message.
+const HEADER_BYTES: usize = 8 + 4 + 1;
+/// Every frame but the last of its message has a body of this length.
+const PART_BYTES: usize = 64 << 10;
+/// After this many reads or writes, the other connections get their turn.
+const CALLS_PER_TURN: usize = 16;
+/// With this much unsent, a node reads no further requests, and a client refuses calls.
+const UNSENT_BYTES_MAX: usize = 64 << 20;
+
+pub(super) type Message = (u64, Bytes);
+
+/// Whether a short message may be sent between the frames of a long one.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Order {
+    Kept,
+    Interleaved,
+}
+
+/// The messages that one end has yet to send. Any thread adds to it, and none waits for a socket.
+pub(super) struct Outbox {
+    unsent: Mutex<Unsent>,
+    order: Order,
+    link: Waker,
+}
+
+#[derive(Default)]
+struct Unsent {
+    messages: VecDeque<Message>,
+    bytes: usize,
+    is_closed: bool,
+}
+
+impl Outbox {
+    pub fn push(&self, id: u64, message: Bytes) {
+        let mut unsent = self.unsent.lock();
+        if unsent.is_closed {
+            return;
+        }
+        unsent.bytes += HEADER_BYTES + message.len();
+        unsent.messages.push_back((id, message));
+        // Otherwise the link has been woken, or waits for room in its stream.
+        if unsent.messages.len() == 1 {
+            drop(unsent);
+            self.link.wake_by_ref();
+        }
+    }
+
+    pub fn is_full(&self) -> bool {
+        self.unsent.lock().bytes >= UNSENT_BYTES_MAX
+    }
+
+    /// Discards what is unsent, and ends the link.
+    pub fn close(&self) {
+        *self.unsent.lock() = Unsent { is_closed: true, ..Unsent::default() };
+        self.link.wake_by_ref();
+    }
+
+    /// Adds frames to `output`, until that is worth a write.
+    fn take_frames(&self, output: &mut BytesMut) -> io::Result<()> {
+        let mut unsent = self.unsent.lock();
+        if unsent.is_closed {
+            return Err(ErrorKind::NotConnected.into());
+        }
+        while output.len() < PART_BYTES {
+            let Some((id, mut rest)) = unsent.messages.pop_front() else { break };
+            let part = rest.split_to(rest.len().min(PART_BYTES));
+            output.put_u64_le(id);
+            output.put_u32_le(part.len() as u32);
+            output.put_u8(rest.is_empty().into());
+            output.put_slice(&part);
+            unsent.bytes -= part.len();
+            match self.order {
+                _ if rest.is_empty() => unsent.bytes -= HEADER_BYTES,
+                Order::Kept => unsent.messages.push_front((id, rest)),
+                Order::Interleaved => unsent.messages.push_back((id, rest)),
+            }
+        }
+        Ok(())
+    }
+}
+
+/// One end of a connection. It holds no buffer while it is idle. After an error, drop it.
+pub(super) struct Link {
+    stream: Box<dyn Stream>,
+    outbox: Arc<Outbox>,
+    output: BytesMut,
+    input: BytesMut,
+    unfinished: BTreeMap<u64, BytesMut>,
+    /// The sum of `unfinished`, and its limit.
+    unfinished_bytes: usize,
+    bytes_max: usize,
+}
+
+impl Link {
+    /// `watch` is woken whenever there may be something to send or to receive. A message of more
+    /// than `bytes_max` ends the link.
+    pub fn new(
+        mut stream: Box<dyn Stream>,
+        watch: &Watch,
+        order: Order,
+        bytes_max: usize,
+    ) -> Result<Link> {
+        stream.watch(watch).map_err(|error| Error::of_system("cannot poll a socket", &error))?;
+        let outbox = Arc::new(Outbox { unsent: Mutex::default(), order, link: watch.waker() });
+        let (output, input, unfinished) = Default::default();
+        Ok(Link { stream, outbox, output, input, unfinished, unfinished_bytes: 0, bytes_max })
+    }
+
+    pub fn outbox(&self) -> &Arc<Outbox> {
+        &self.outbox
+    }
+
+    pub fn send(&mut self) -> io::Result<()> {
+        for _ in 0..CALLS_PER_TURN {
+            self.outbox.take_frames(&mut self.output)?;
+            if self.output.is_empty() {
+                self.output = BytesMut::new();
+                return Ok(());
+            }
+            match self.stream.write(&self.output, Duration::ZERO) {
+                Ok(0) => return Err(ErrorKind::WriteZero.into()),
+                Ok(count) => self.output.advance(count),
+                Err(error) if error.kind() == ErrorKind::WouldBlock => return Ok(()),
+                Err(error) if error.kind() == ErrorKind::Interrupted => {}
+                Err(error) => return Err(error),
+            }
+        }
+        self.outbox.link.wake_by_ref();
+        Ok(())
+    }
+
+    /// Adds the messages that have arrived, also if the stream has ended after them.
+    pub fn receive(&mut self, messages: &mut Vec<Message>) -> io::Result<()> {
+        let mut buffer = [0; PART_BYTES / 2];
+        for _ in 0..CALLS_PER_TURN {
+            match self.stream.read_or_buffer(&mut buffer, Duration::ZERO) {
+                Ok(Some(0)) => return Err(ErrorKind::UnexpectedEof.into()),
+                Ok(count) => self.input.put_slice(&buffer[..count.unwrap_or(0)]),
+                Err(error) if error.kind() == ErrorKind::WouldBlock => return Ok(()),
+                Err(error) if error.kind() == ErrorKind::Interrupted => {}
+                Err(error) => return Err(error),
+            }
+            self.take_messages(messages)?;
+        }
+        self.outbox.link.wake_by_ref();
+        Ok(())
+    }
+
+    fn take_messages(&mut self, messages: &mut Vec<Message>) -> io::Result<()> {
+        while let Some(mut header) = self.input.get(..HEADER_BYTES) {
+            let (id, length) = (header.get_u64_le(), header.get_u32_le() as usize);
+            let is_last = match (header.get_u8(), length) {
+                (1, ..=PART_BYTES) => true,
+                (0, PART_BYTES) => false,
+                _ => return Err(ErrorKind::InvalidData.into()),
+            };
+            if self.unfinished_bytes + length > self.bytes_max {
+                return Err(ErrorKind::InvalidData.into());
+            }
+            if self.input.len() < HEADER_BYTES + length {
+                return Ok(());
+            }
+            self.input.advance(HEADER_BYTES);
+            let mut message = self.unfinished.remove(&id).unwrap_or_default();
+            self.unfinished_bytes -= message.len();
+            message.unsplit(self.input.split_to(length));
+            if is_last {
+                messages.push((id, message.freeze()));
+            } else {
+                self.unfinished_bytes += message.len();
+                self.unfinished.insert(id, message);
+            }
+        }
+        if self.input.is_empty() {
+            self.input = BytesMut::new();
+        }
+        Ok(())
+    }
+}
+
+impl Drop for Link {
+    fn drop(&mut self) {
+        self.outbox.unsent.lock().is_closed = true;
+        // A child that has not run yet holds a copy of the socket. The peer may have closed it.
+        let _ = self.stream.shut_down(Shutdown::Both);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::os::{fork::CloseOnFork, socket, stream};
+
+    /// The messages that arrive, until the receiver fails or has all of them.
+    fn carry(order: Order, bytes_max: usize, lengths: &[usize]) -> Vec<(u64, usize)> {
+        let (poll, (near, far)) = (mio::Poll::new().unwrap(), socket::pair().unwrap());
+        let registry = Some(Arc::new(poll.registry().try_clone().unwrap()));
+        let watch = Watch::new(1, Waker::noop().clone(), registry);
+        let [mut sender, mut receiver] = [near, far].map(|socket| {
+            let stream = stream::of_socket(CloseOnFork::adopt(socket));
+            Link::new(stream, &watch, order, bytes_max).unwrap()
+        });
+        for (id, length) in (0..).zip(lengths) {
+            sender.outbox().push(id, vec![id as u8; *length].into());
+        }
+        let mut messages = Vec::new();
+        while messages.len() < lengths.len() && receiver.receive(&mut messages).is_ok() {
+            sender.send().unwrap();
+        }
+        assert!(messages.iter().all(|(id, bytes)| bytes.iter().all(|byte| *byte == *id as u8)));
+        messages.iter().map(|(id, bytes)| (*id, bytes.len())).collect()
+    }
+
+    #[test]
+    fn a_short_answer_overtakes_a_long_one_and_requests_keep_their_order() {
+        let lengths = [3 * PART_BYTES, PART_BYTES + 1, 0];
+        let [long, medium, empty] = [0, 1, 2].map(|id| (id as u64, lengths[id]));
+        assert_eq!(carry(Order::Interleaved, usize::MAX, &lengths), [empty, medium, long]);
+        assert_eq!(carry(Order::Kept, usize::MAX, &lengths), [long, medium, empty]);
+    }
+
+    #[test]
+    fn a_message_beyond_the_limit_ends_the_link() {
+        let limit = 2 * PART_BYTES;
+        assert_eq!(carry(Order::Kept, limit, &[limit, limit + 1, 1]), [(0, limit)]);
+    }
+}

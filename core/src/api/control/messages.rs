@@ -1,0 +1,127 @@
+//! The requests and answers of the control protocol.
+//!
+//! Nodes of different versions exchange them. So add variants at the end, and give a request a new
+//! variant when it or its answer changes.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+use crate::backup::Backup;
+use crate::diagnostics::overview::GroupCounts;
+use crate::runtime::PastEvent;
+use crate::types::change::Change;
+use crate::types::charter::Generation;
+use crate::types::error::{Code, Error, Outcome, Result};
+use crate::types::ids::{GroupId, Index, NodeId, Term};
+use crate::types::status::{GroupStatus, Health, Member, NodeStatus};
+
+/// What a node can be asked. The answer is `Done`, unless another one is named.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub enum Request {
+    Ping,
+    /// Fails with `NotFound` unless the program has a control handler of this name.
+    FindHandler(String),
+    /// A request to such a handler: `Bytes`.
+    Call {
+        handler: String,
+        request: Bytes,
+    },
+    /// A node that does not lead the group forwards this to the leader.
+    ToLeader(GroupId, GroupCommand),
+    /// `Node`.
+    Node,
+    /// `Summary`.
+    Summary,
+    /// `Groups`: the next page, in the order of their ids. The last page is empty.
+    Groups {
+        after: Option<GroupId>,
+    },
+    /// Wakes all groups, and waits until they have fresh answers from their members.
+    Refresh,
+    /// `Metrics`.
+    Metrics,
+    /// `Events`: the retained ones with a higher number. With `wait`, at least one.
+    Events {
+        after: u64,
+        wait: bool,
+    },
+    /// See [`Node::drain`](crate::Node::drain).
+    Drain(Duration),
+    Undrain,
+    /// `Entry`: the last one in the snapshot.
+    Snapshot(GroupId),
+    /// `Backup`. The directory is on the node's host.
+    Backup {
+        group_id: GroupId,
+        directory: String,
+    },
+}
+
+/// What the leader of a group does for its members, and for no other node.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub enum GroupCommand {
+    /// `Group`. If the leader does not answer soon, the node that was asked shows its own view.
+    View,
+    /// `Entry`: the one that has changed the members.
+    Change(Vec<Change>),
+    Transfer(NodeId),
+    /// `Entry`: the one from which the group skips the entry at this index.
+    Skip(Index),
+}
+
+/// The content of each variant is what `raftctl --json` prints.
+#[derive(Debug, Serialize, Deserialize)]
+pub enum Answer {
+    Done {},
+    Bytes(Bytes),
+    Entry { index: Index, term: Term },
+    Group(Box<GroupView>),
+    Node { node: Box<NodeStatus>, health: Health },
+    Summary(Box<Summary>),
+    Groups(Vec<GroupView>),
+    Metrics(String),
+    Events(Vec<PastEvent>),
+    Backup(Backup),
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub struct GroupView {
+    pub status: GroupStatus,
+    pub members: Vec<Member>,
+    /// 0 unless a catalog has started the group.
+    pub generation: Generation,
+}
+
+/// A node in a bounded space: its lists are cut, and the counts tell their whole lengths.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Summary {
+    pub node: NodeStatus,
+    pub health: Health,
+    pub problem_count: u64,
+    pub counts: GroupCounts,
+    pub groups: Vec<GroupView>,
+    /// The groups that would stop without this node.
+    pub needing: Vec<GroupView>,
+    pub needing_count: u64,
+}
+
+pub(super) fn encode(message: &impl Serialize) -> Bytes {
+    postcard::to_allocvec(message).expect("all lengths are known, and a Vec takes any").into()
+}
+
+/// `outcome` is that of the call, if the bytes are not exactly one message.
+pub(super) fn decode<T: DeserializeOwned>(bytes: &[u8], outcome: Outcome) -> Result<T> {
+    match postcard::take_from_bytes(bytes) {
+        Ok((message, [])) => Ok(message),
+        _ => Err(Error { outcome, ..other_version() }),
+    }
+}
+
+pub(super) fn other_version() -> Error {
+    let message = "a control message is not understood: use the same version of libraft at both \
+                   ends of the connection";
+    Error::unknown(Code::NewerFormat, message)
+}

@@ -1,0 +1,163 @@
+//! The node's end of a control connection: it starts each request, and cancels those that their
+//! sender has given up.
+
+use std::collections::BTreeMap;
+use std::panic::{catch_unwind, AssertUnwindSafe};
+use std::sync::Arc;
+
+use bytes::Bytes;
+
+use super::answers::begin;
+use super::caller::REQUEST_BYTES_MAX;
+use super::link::{Link, Order, Outbox};
+use super::messages::{decode, encode, Answer};
+use crate::os::lock::Mutex;
+use crate::os::stream::Stream;
+use crate::runtime::{Admitted, Callback, Cancel, NodeHandle, Origin, Source};
+use crate::types::error::{Code, Error, Outcome, Result};
+
+/// Another node only forwards commands, which are short.
+const FORWARDED_BYTES_MAX: usize = 64 << 10;
+/// How many requests of one connection may run at a time.
+const RUNNING_MAX: usize = 1 << 18;
+/// An answer that is no longer than an error is sent even if the outbox is full.
+const SMALL_ANSWER_BYTES: usize = 256;
+
+/// Serves a connection on the node's polling thread, until one side closes it.
+pub(in crate::api) fn serve(node: Arc<NodeHandle>, stream: Box<dyn Stream>, admitted: Admitted) {
+    let poller = node.control.poller().clone();
+    let watch = poller.new_watch();
+    let bytes_max = match admitted.origin() {
+        Origin::Socket(_) => REQUEST_BYTES_MAX,
+        Origin::Peer(_) => FORWARDED_BYTES_MAX,
+    };
+    // After a shortage the client finds its connection closed.
+    let Ok(link) = Link::new(stream, &watch, Order::Interleaved, bytes_max) else { return };
+    let requests = Arc::new(Requests { outbox: link.outbox().clone(), running: Mutex::default() });
+    poller.add(&watch, Server { node, admitted, link, requests });
+}
+
+struct Server {
+    node: Arc<NodeHandle>,
+    admitted: Admitted,
+    link: Link,
+    requests: Arc<Requests>,
+}
+
+/// The requests of one connection. Their answers come from any thread.
+struct Requests {
+    outbox: Arc<Outbox>,
+    /// A request has no `Cancel` while it is being started.
+    running: Mutex<BTreeMap<u64, Option<Cancel>>>,
+}
+
+impl Source for Server {
+    fn poll(&mut self) -> bool {
+        if self.link.send().is_err() {
+            return false;
+        }
+        let mut messages = Vec::new();
+        // A request never begins if its sender has already gone, as after a pause of this process.
+        if !self.requests.outbox.is_full() && self.link.receive(&mut messages).is_err() {
+            return false;
+        }
+        for (id, message) in messages {
+            if message.is_empty() {
+                self.requests.cancel(id);
+            } else if let Err(error) = self.start(id, &message) {
+                self.requests.answer(id, Err(error));
+            }
+        }
+        true
+    }
+}
+
+impl Server {
+    fn start(&self, id: u64, message: &Bytes) -> Result<()> {
+        let request = decode(message, Outcome::Rejected)?;
+        self.requests.add(id)?;
+        let requests = self.requests.clone();
+        let callback = Callback::quick(move |answer| requests.answer(id, answer));
+        let start = || begin(&self.node, self.admitted.origin(), request, callback);
+        let panicked = |_| Err(Error::unknown(Code::Panicked, "the handler panicked"));
+        let cancel = catch_unwind(AssertUnwindSafe(start)).unwrap_or_else(panicked)?;
+        if let Some(running) = self.requests.running.lock().get_mut(&id) {
+            *running = Some(cancel);
+        }
+        Ok(())
+    }
+}
+
+impl Drop for Server {
+    fn drop(&mut self) {
+        let running = std::mem::take(&mut *self.requests.running.lock());
+        running.into_values().flatten().for_each(|cancel| cancel());
+    }
+}
+
+impl Requests {
+    fn add(&self, id: u64) -> Result<()> {
+        let mut running = self.running.lock();
+        if running.len() >= RUNNING_MAX {
+            let message =
+                format!("{RUNNING_MAX} requests of this client are running: wait for one");
+            return Err(Error::rejected(Code::Busy, message));
+        }
+        running.insert(id, None);
+        Ok(())
+    }
+
+    fn cancel(&self, id: u64) {
+        let cancel = self.running.lock().remove(&id);
+        if let Some(cancel) = cancel.flatten() {
+            cancel();
+        }
+    }
+
+    fn answer(&self, id: u64, answer: Result<Answer>) {
+        let finished = self.running.lock().remove(&id);
+        drop(finished);
+        let mut message = encode(&answer);
+        // Any number of requests may have been read before the first answer was ready.
+        if message.len() > SMALL_ANSWER_BYTES && self.outbox.is_full() {
+            let discarded = "the answer was discarded, because earlier ones have not been read";
+            message = encode(&Err::<Answer, _>(Error::unknown(Code::Busy, discarded)));
+        }
+        self.outbox.push(id, message);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::task::Waker;
+
+    use super::*;
+    use crate::os::stream::{self, Watch};
+    use crate::os::{fork::CloseOnFork, socket};
+
+    #[test]
+    fn the_answers_for_a_process_that_reads_none_take_bounded_memory() {
+        let (poll, (near, far)) = (mio::Poll::new().unwrap(), socket::pair().unwrap());
+        let registry = Some(Arc::new(poll.registry().try_clone().unwrap()));
+        let watch = Watch::new(1, Waker::noop().clone(), registry);
+        let [mut node, mut client] = [near, far].map(|socket| {
+            let stream = stream::of_socket(CloseOnFork::adopt(socket));
+            Link::new(stream, &watch, Order::Kept, usize::MAX).unwrap()
+        });
+        let requests = Requests { outbox: node.outbox().clone(), running: Mutex::default() };
+        let large = Bytes::from(vec![7; 32 << 20]);
+        (1..=3).for_each(|id| requests.answer(id, Ok(Answer::Bytes(large.clone()))));
+        requests.answer(4, Ok(Answer::Done {}));
+
+        let mut answers = Vec::new();
+        while answers.len() < 4 {
+            node.send().and(client.receive(&mut answers)).unwrap();
+        }
+        let errors = answers.iter().map(|(_, bytes)| {
+            let answer: Result<Answer> = decode(bytes, Outcome::Unknown).unwrap();
+            answer.err().map(|error| (error.code, error.outcome))
+        });
+        let discarded = Some((Code::Busy, Outcome::Unknown));
+        assert_eq!(Vec::from_iter(errors), [None, None, discarded, None]);
+    }
+}

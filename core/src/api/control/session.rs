@@ -1,0 +1,217 @@
+//! The clients of the socket in a data directory: a program's, and that of `raftctl`.
+
+use std::fmt;
+use std::future::Future;
+use std::io;
+use std::path::Path;
+use std::sync::{mpsc, Arc};
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+
+use super::caller::Caller;
+use super::messages::{other_version, Answer, Request};
+use crate::api::pending::Pending;
+use crate::api::scheduler::{self, Scheduler};
+use crate::directory::{control_socket, lock};
+use crate::os::stream::Stream;
+use crate::runtime::Poller;
+use crate::types::error::{Code, Error, Result};
+
+/// `raftctl` considers a node hung that has not answered a ping for this long.
+const SILENCE_MAX: Duration = Duration::from_secs(30);
+/// How long it waits for a process that is opening or closing the directory.
+const TRANSITION_MAX: Duration = Duration::from_secs(2);
+
+/// Starts a polling thread for one connection. It ends with that.
+fn start_caller(scheduler: &Scheduler, stream: Box<dyn Stream>) -> Result<Caller> {
+    let poller = Arc::<Poller>::default();
+    poller.start(&scheduler.0.system)?;
+    let caller = Caller::new(&poller, stream).inspect_err(|_| poller.close())?;
+    let ended = caller.ended();
+    scheduler::start(Box::pin(async move {
+        ended.await;
+        poller.close();
+    }));
+    Ok(caller)
+}
+
+/// A connection to a control handler of the node that has a data directory open, usually in another
+/// process: see [`Node::add_control_handler`](crate::Node::add_control_handler). Dropping it closes
+/// the connection.
+///
+/// **Threads**: calls may be made from any thread, and many may be in flight.
+pub struct ControlClient {
+    caller: Caller,
+    scheduler: Scheduler,
+    handler: String,
+}
+
+impl ControlClient {
+    /// Connects to the handler `name`. Blocks for at most `timeout`. Callbacks run on the threads
+    /// of `scheduler`.
+    ///
+    /// **Errors**: `Unreachable` if no node answers in `directory`; `NotFound` if it has no such
+    /// handler; `PermissionDenied`; `ResourceExhausted`; `Forked`.
+    pub fn connect(
+        scheduler: &Scheduler,
+        directory: &Path,
+        name: &str,
+        timeout: Duration,
+    ) -> Result<ControlClient> {
+        scheduler.0.check_process()?;
+        let stream = connect(directory, timeout).map_err(|error| match error.code {
+            Code::PermissionDenied | Code::ResourceExhausted => error,
+            _ => Error::rejected(Code::Unreachable, error.message),
+        })?;
+        let (caller, handler) = (start_caller(scheduler, stream)?, name.to_string());
+        let found = caller.send(&Request::FindHandler(handler.clone()))?;
+        // A thread of the library may connect, and could not wait for a `Pending`.
+        let (sender, receiver) = mpsc::sync_channel(1);
+        scheduler.spawn(found).on_complete_quick(move |found| drop(sender.send(found)))?;
+        match receiver.recv_timeout(timeout) {
+            Ok(Ok(_)) => Ok(ControlClient { caller, scheduler: scheduler.clone(), handler }),
+            Ok(Err(error)) if error.code != Code::Unreachable => Err(error),
+            _ => {
+                let place = directory.display();
+                let message = format!("the node in {place} has not accepted the connection");
+                Err(Error::rejected(Code::Unreachable, message))
+            }
+        }
+    }
+
+    /// Sends a request of less than 64 MiB. The call has no default timeout: it ends with the
+    /// handler's answer, or with the connection. If it ends earlier, the handler's call is
+    /// cancelled.
+    ///
+    /// **Errors**: those of the handler; `Stopped` if that was removed; `Unreachable` if the
+    /// connection has ended, with an unknown outcome if the call was in flight; `Busy` if the node
+    /// does not read, or with an unknown outcome if 64 MiB of earlier answers are unread;
+    /// `TooLarge`; `Forked`.
+    pub fn call<'a>(&'a self, request: &'a [u8]) -> Pending<'a, Bytes> {
+        let call = Pending::with_limits(move |limits| {
+            let sent = self.send(Bytes::copy_from_slice(request));
+            self.scheduler.spawn(limits.unless_ended(async { sent?.await }))
+        });
+        call.waiting_for(|| "the handler has not answered".to_string())
+    }
+
+    /// Like [`call`](ControlClient::call), for a task: the request is sent at once, and dropping
+    /// the future cancels it.
+    pub fn send(&self, request: Bytes) -> Result<impl Future<Output = Result<Bytes>> + 'static> {
+        self.scheduler.0.check_process()?;
+        let handler = self.handler.clone();
+        let call = self.caller.send(&Request::Call { handler, request })?;
+        Ok(async {
+            let Answer::Bytes(answer) = call.await? else { return Err(other_version()) };
+            Ok(answer)
+        })
+    }
+
+    /// Completes when the connection has ended: the node was closed, its process has ended, or
+    /// [`ControlClient::close`] was called.
+    pub fn closed(&self) -> Pending<'_, ()> {
+        let ControlClient { caller, scheduler, .. } = self;
+        Pending::new(|callback| {
+            scheduler.0.check_process()?;
+            scheduler.spawn_wait("the connection is open", caller.ended()).start(callback)
+        })
+    }
+
+    /// Ends the connection. Calls in flight fail with an unknown outcome.
+    pub fn close(&self) {
+        self.caller.close();
+    }
+}
+
+impl fmt::Debug for ControlClient {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("ControlClient").finish_non_exhaustive()
+    }
+}
+
+/// The blocking client of `raftctl`. Any number of threads may ask at once.
+pub struct Session {
+    caller: Arc<Caller>,
+    scheduler: Scheduler,
+}
+
+impl Session {
+    /// Connects to the node that has this data directory open. If a process is opening or closing
+    /// it, as when one takes over from another, this waits briefly.
+    /// **Errors**: `NotFound` if no node has; `PermissionDenied`; `Timeout`; `Io`.
+    pub fn open(directory: &Path) -> Result<Session> {
+        let (start, mut is_in_transition) = (Instant::now(), false);
+        loop {
+            match connect(directory, SILENCE_MAX) {
+                Err(error) if error.code == Code::NotFound => {
+                    is_in_transition |= lock::holder(directory).is_some();
+                    if !is_in_transition || start.elapsed() >= TRANSITION_MAX {
+                        return Err(error);
+                    }
+                    std::thread::sleep(TRANSITION_MAX / 100);
+                }
+                stream => return Session::over(stream?),
+            }
+        }
+    }
+
+    /// A session on any connection to a node.
+    pub fn over(stream: Box<dyn Stream>) -> Result<Session> {
+        let scheduler = Scheduler::new()?;
+        let caller = start_caller(&scheduler, stream).inspect_err(|_| stop(&scheduler))?;
+        Ok(Session { caller: Arc::new(caller), scheduler })
+    }
+
+    /// Waits for as long as the node answers pings.
+    pub fn ask(&self, request: Request) -> Result<Answer> {
+        let (caller, scheduler) = (self.caller.clone(), self.scheduler.clone());
+        let ask = async move { caller.ask(&request, &scheduler, SILENCE_MAX).await };
+        self.scheduler.spawn(ask).wait()
+    }
+}
+
+impl Drop for Session {
+    fn drop(&mut self) {
+        self.caller.close();
+        stop(&self.scheduler);
+    }
+}
+
+fn stop(scheduler: &Scheduler) {
+    // It fails only in a forked child, which has none of the threads.
+    let _ = scheduler.close_after(async { Ok(()) }).wait();
+}
+
+fn connect(directory: &Path, timeout: Duration) -> Result<Box<dyn Stream>> {
+    control_socket::connect(directory, timeout)
+        .map_err(|error| unconnected(directory, timeout, &error))
+}
+
+fn unconnected(directory: &Path, timeout: Duration, error: &io::Error) -> Error {
+    let (holder, directory) = (lock::holder(directory), directory.display());
+    let message = match (error.kind(), holder) {
+        (io::ErrorKind::NotFound | io::ErrorKind::ConnectionRefused, Some(process_id)) => format!(
+            "process {process_id} uses the data directory {directory}, but has no socket `{}` \
+             there: the node is still opening, or is closing",
+            control_socket::FILE
+        ),
+        (io::ErrorKind::NotFound | io::ErrorKind::ConnectionRefused, _) => {
+            format!("no node is running with the data directory {directory}")
+        }
+        (io::ErrorKind::PermissionDenied, _) => {
+            let message = format!(
+                "the node in {directory} answers only the user that runs it: use that user, or root"
+            );
+            return Error::rejected(Code::PermissionDenied, message);
+        }
+        (io::ErrorKind::WouldBlock, _) => {
+            let seconds = timeout.as_secs();
+            let message =
+                format!("the node in {directory} has accepted no connection for {seconds} s");
+            return Error::rejected(Code::Timeout, message);
+        }
+        _ => return Error::from_io("reach the node in", directory, error),
+    };
+    Error::rejected(Code::NotFound, message)
+}
