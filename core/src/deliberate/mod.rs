@@ -205,12 +205,8 @@ bugs! {
     RefuseStateFromBeforeItJoined,
     /// The log that a peer needs after its snapshot is compacted during the transfer.
     DropThePinOfASnapshot,
-    /// A transfer to a member that answers no heartbeats lasts until its timeout.
-    WaitForASilentReceiver,
-    /// A transfer to a process that has ended lasts as long as its connection seems open.
-    WaitForARestartedReceiver,
-    /// A transfer whose connection was dropped silently lasts until its timeout.
-    WaitOnADroppedConnection,
+    /// A transfer waits for a peer that has fallen silent.
+    WaitOnASilentConnection,
     /// The entries from before a restart do not count toward `snapshot_log_bytes`.
     ForgetTheSizeOfTheLog,
     /// A received snapshot is recorded as restored before the state machine has restored it.

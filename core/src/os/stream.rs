@@ -15,8 +15,7 @@ use socket2::{Socket, TcpKeepalive};
 use super::fork::CloseOnFork;
 use super::socket::Blocking;
 
-/// A state machine may send nothing while it is busy, so idle connections are not closed. Keepalive
-/// detects a dead peer after about a minute.
+/// A request may be idle for long. Keepalive detects a dead peer after about a minute.
 const KEEPALIVE_AFTER: Duration = Duration::from_secs(15);
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(5);
 
@@ -40,14 +39,6 @@ pub trait Stream: Send {
     }
     /// Writes a prefix of `bytes` and returns its length. Waits up to `timeout` for buffer space.
     fn write(&mut self, bytes: &[u8], timeout: Duration) -> io::Result<usize>;
-    /// Like `read`, but the bytes count neither as progress nor against a rate limit.
-    fn read_unmetered(&mut self, buffer: &mut [u8], timeout: Duration) -> io::Result<usize> {
-        self.read(buffer, timeout)
-    }
-    /// The same for `write`. It also works after a transfer was aborted.
-    fn write_unmetered(&mut self, bytes: &[u8], timeout: Duration) -> io::Result<usize> {
-        self.write(bytes, timeout)
-    }
     /// From now on no call blocks, and the timeout must be zero. After a call has failed with
     /// `WouldBlock`, `watch` is woken when it may succeed.
     fn watch(&mut self, _watch: &Watch) -> io::Result<()> {

@@ -12,11 +12,9 @@ use super::system::System;
 use crate::os::lock::Mutex;
 use crate::os::stream::Stream;
 use crate::transport::DialRequest;
+use crate::types::cancellation::POLL_INTERVAL;
 use crate::types::error::{Error, Result};
 use crate::types::message::PeerIdentity;
-
-/// How often a thread that waits for a dial checks whether that is still of use.
-const DIAL_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 pub(crate) struct BlockingConnections {
     inbox: Arc<Inbox>,
@@ -53,7 +51,7 @@ impl BlockingConnections {
         let deadline = self.system.now() + timeout;
         self.inbox.command(Command::Dial(request.clone())).map_err(|_| closed())?;
         loop {
-            self.system.wait(request.done(), DIAL_POLL_INTERVAL);
+            self.system.wait(request.done(), POLL_INTERVAL);
             if let Some((stream, peer)) = request.take_result().transpose()? {
                 return self.hold(&*stream).map(|guard| (stream, peer, guard));
             }

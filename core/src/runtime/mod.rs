@@ -57,6 +57,8 @@ pub(crate) use handlers::{Cancel, Handler, HealthReport};
 pub(crate) use node::NodeHandle;
 pub(crate) use open::open;
 pub(crate) use poller::{Poller, Source};
+#[doc(hidden)]
+pub use snapshots::transfers::TRANSFER_SILENCE_MIN;
 pub(crate) use supervisor::Lane;
 pub use system::spawn::is_library_thread;
 #[doc(hidden)]

@@ -3,8 +3,9 @@
 //! ```text
 //! sender                              receiver
 //! Begin  (which snapshot)         ->
+//!                                 <-  Accept (it can use it; perhaps: it wants all blocks)
 //! Offer  (names of blocks)        ->
-//!                                 <-  Want (which of them; or all, now and later)
+//!                                 <-  Want (which of them), unless it wants all
 //! Chunks (hashes of their parts)  ->      only if the receiver has blocks to compare with
 //!                                 <-  WantChunks
 //! Data   (a block)  ...           ->
@@ -50,32 +51,31 @@ pub struct Begin {
     pub point: SnapshotPoint,
     /// The length of the stream; 0 if it is not known yet.
     pub stream_bytes: u64,
-    /// The receiver may send pings. An earlier build would take them for an error.
-    pub accepts_pings: bool,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Want {
-    /// All blocks of this offer and of every later one. Later offers are not answered.
-    All,
-    /// One bit for each block of this offer, lowest first. For the blocks in `changed`, the
-    /// receiver wants only the chunks that it lacks, so the sender must send their hashes first.
-    Some { blocks: u64, changed: u64 },
+/// One bit for each block of an offer, lowest first.
+#[derive(Clone, PartialEq, prost::Message)]
+pub(super) struct Want {
+    #[prost(fixed64, tag = "1")]
+    pub(super) blocks: u64,
+    /// Of these blocks the receiver wants only the chunks that it lacks, so the sender must send
+    /// their hashes first.
+    #[prost(fixed64, tag = "2")]
+    pub(super) changed: u64,
 }
 
 const _: () = assert!(OFFER_BLOCKS_MAX <= u64::BITS as usize);
 
 impl Want {
+    pub(super) const ALL: Want = Want { blocks: u64::MAX, changed: 0 };
+
     pub(super) fn includes(&self, position: usize) -> bool {
-        match self {
-            Want::All => true,
-            Want::Some { blocks, .. } => blocks >> position & 1 == 1,
-        }
+        self.blocks >> position & 1 == 1
     }
 
     /// Whether only some chunks of the block are wanted.
     pub(super) fn is_changed(&self, position: usize) -> bool {
-        matches!(self, Want::Some { blocks, changed } if (blocks & changed) >> position & 1 == 1)
+        (self.blocks & self.changed) >> position & 1 == 1
     }
 }
 
@@ -83,6 +83,10 @@ impl Want {
 #[derive(Debug)]
 pub(super) enum Message<'a> {
     Begin(Begin),
+    Accept {
+        /// The receiver has no blocks, and answers no offer.
+        wants_all: bool,
+    },
     Offer(Vec<Block>),
     Want(Want),
     /// The chunks of all changed blocks of the offer, in order.
@@ -107,6 +111,7 @@ const DATA: u8 = 4;
 const END: u8 = 5;
 const DONE: u8 = 6;
 const REFUSED: u8 = 7;
+const ACCEPT: u8 = 8;
 const WANT_CHUNKS: u8 = 9;
 const CHUNKS: u8 = 10;
 
@@ -135,8 +140,6 @@ struct WireBegin {
     membership: Bytes,
     #[prost(uint64, tag = "10")]
     stream_bytes: u64,
-    #[prost(bool, tag = "11")]
-    accepts_pings: bool,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
@@ -146,13 +149,9 @@ struct WireOffer {
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
-struct WireWant {
+struct WireAccept {
     #[prost(bool, tag = "1")]
-    all: bool,
-    #[prost(fixed64, tag = "2")]
-    blocks: u64,
-    #[prost(fixed64, tag = "4")]
-    changed: u64,
+    wants_all: bool,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
@@ -191,12 +190,10 @@ impl Message<'_> {
             Message::Offer(blocks) => {
                 (OFFER, WireOffer { blocks: encode_blocks(blocks) }.encode_to_vec())
             }
-            Message::Want(Want::All) => {
-                (WANT, WireWant { all: true, blocks: 0, changed: 0 }.encode_to_vec())
+            Message::Accept { wants_all } => {
+                (ACCEPT, WireAccept { wants_all: *wants_all }.encode_to_vec())
             }
-            Message::Want(Want::Some { blocks, changed }) => {
-                (WANT, WireWant { all: false, blocks: *blocks, changed: *changed }.encode_to_vec())
-            }
+            Message::Want(want) => (WANT, want.encode_to_vec()),
             Message::Chunks(chunks) => {
                 let chunks = chunks.iter().flat_map(Chunk::encode).collect();
                 (CHUNKS, WireChunks { chunks }.encode_to_vec())
@@ -238,7 +235,6 @@ impl From<&Begin> for WireBegin {
             term: point.term,
             membership: point.membership.clone(),
             stream_bytes: begin.stream_bytes,
-            accepts_pings: begin.accepts_pings,
         }
     }
 }
@@ -257,7 +253,7 @@ impl WireBegin {
             && self.to != 0
             && self.leader_term < NUMBER_LIMIT;
         let formation = Uuid::from_slice(&self.formation).filter(|_| is_possible)?;
-        let WireBegin { from, to, leader_term, stream_bytes, accepts_pings, .. } = self;
+        let WireBegin { from, to, leader_term, stream_bytes, .. } = self;
         Some(Begin {
             formation,
             from: RaftId::new(from),
@@ -265,7 +261,6 @@ impl WireBegin {
             leader_term,
             point,
             stream_bytes,
-            accepts_pings,
         })
     }
 }
@@ -278,10 +273,8 @@ fn decode(body: &[u8]) -> Option<Message<'_>> {
             let offer = WireOffer::decode(rest).ok()?;
             Message::Offer(decode_blocks(&offer.blocks, OFFER_BLOCKS_MAX)?)
         }
-        WANT => match WireWant::decode(rest).ok()? {
-            WireWant { all: true, .. } => Message::Want(Want::All),
-            WireWant { blocks, changed, .. } => Message::Want(Want::Some { blocks, changed }),
-        },
+        ACCEPT => Message::Accept { wants_all: WireAccept::decode(rest).ok()?.wants_all },
+        WANT => Message::Want(Want::decode(rest).ok()?),
         CHUNKS => {
             let WireChunks { chunks } = WireChunks::decode(rest).ok()?;
             let chunks = chunks.chunks(Chunk::ENCODED_BYTES).map(Chunk::decode);

@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
-use std::time::Duration;
 
 use super::base::{Base, Recipe};
 use super::block::Block;
@@ -14,14 +13,11 @@ use super::exchange::{
 use super::framed_stream::{broken, FramedStream};
 use super::manifest::Manifest;
 use super::store::SnapshotStore;
-use crate::os::stream::Stream;
 use crate::types::error::{Code, Error, Result};
-use crate::wire::FrameKind;
 
-/// Receives a snapshot over a connection whose handshake is done, and stores it in `store`. On
-/// success, the snapshot is complete, verified and durable. It is used only after
-/// [`SnapshotStore::installed`] is called; if the replica does not use it, call
-/// [`SnapshotStore::remove`].
+/// Receives a snapshot, and stores it in `store`. On success, the snapshot is complete, verified
+/// and durable. It is used only after [`SnapshotStore::installed`] is called; if the replica does
+/// not use it, call [`SnapshotStore::remove`].
 ///
 /// Blocks that the store already has are not sent, nor the chunks that it has of the others. After
 /// an error, the store keeps the received blocks so that the next transfer can resume, unless the
@@ -29,34 +25,26 @@ use crate::wire::FrameKind;
 ///
 /// `accept` checks the announced snapshot; if it returns an error, the peer receives it. Streams of
 /// more than `bytes_max` bytes are refused. `progress` is called after each block with the number
-/// of stream bytes that this node has. To abort a transfer, shut the connection down.
+/// of stream bytes that this node has.
 ///
-/// **Threads**: blocks for as long as the transfer makes progress, and aborts when nothing arrives
-/// for `stall_max`.
+/// **Threads**: blocks until the transfer ends.
 /// **Memory**: three blocks, 36 bytes for each block of the snapshot, and up to 1 KiB for each of
 /// the [`Base`].
-/// **Errors**: `Timeout`; `Unreachable`; the error of `accept`; the peer's reason if it aborted;
+/// **Errors**: those of [`FramedStream`]; the error of `accept`; the peer's reason if it aborted;
 /// `TooLarge`; `NoSpace`, `Io` and other errors from the store.
 pub fn receive_snapshot(
-    stream: impl Into<Box<dyn Stream>>,
+    mut framed: FramedStream,
     store: &SnapshotStore,
     accept: impl FnOnce(&Begin) -> Result<()>,
     bytes_max: u64,
-    stall_max: Duration,
     progress: impl FnMut(u64),
 ) -> Result<(Begin, Arc<Manifest>)> {
-    let mut framed = FramedStream::new(stream, stall_max)?;
     let received = receive(&mut framed, store, accept, bytes_max, progress);
     let last_word = match &received {
         Ok(_) => Message::Done,
         Err(error) => Message::Refused(error.clone()),
     };
-    // Ignore errors here: the result does not depend on whether the peer receives it.
-    match framed.send(&last_word.encode(), &[]) {
-        Ok(()) => framed.wait_for_end(),
-        // The sender would take an abort for a fault of the network.
-        Err(_) => framed.send_if_possible(FrameKind::Snapshot, &last_word.encode()),
-    }
+    framed.close_with(&last_word.encode());
     received
 }
 
@@ -71,9 +59,6 @@ fn receive(
         Message::Begin(begin) => begin,
         _ => return Err(broken("the peer did not begin")),
     };
-    if begin.accepts_pings {
-        framed.begin_pings();
-    }
     accept(&begin)?;
     store.check_not_failing().map_err(not_stored)?;
     if let Some(manifest) = store.complete(&begin.point) {
@@ -89,9 +74,9 @@ fn receive(
         due: VecDeque::new(),
         due_bytes: 0,
         offered: 0,
-        answered: false,
         digest: BlocksDigest::default(),
     };
+    framed.send(&Message::Accept { wants_all: receiver.wants_all }.encode(), &[])?;
     let manifest = receiver.run(framed)?;
     Ok((begin, manifest))
 }
@@ -103,7 +88,6 @@ struct Receiver<P> {
     /// The store has no blocks, so all are wanted. The peer then need not wait for an answer
     /// to each offer.
     wants_all: bool,
-    answered: bool,
     base: Option<Base>,
     /// The result of [`Base::pass`] for the last block that was offered.
     hint: Option<usize>,
@@ -125,7 +109,6 @@ enum Parts {
     /// The whole block is sent.
     All,
     /// Only the chunks that this node lacks are sent. The peer has yet to send their hashes.
-    /// An older one sends the whole block instead.
     Unknown {
         hint: Option<usize>,
     },
@@ -138,9 +121,8 @@ impl<P: FnMut(u64)> Receiver<P> {
             match Message::decode(framed.receive(DATA_BYTES_MAX)?)? {
                 Message::Offer(blocks) => {
                     let want = self.take_offer(&blocks)?;
-                    if !self.answered {
+                    if !self.wants_all {
                         framed.send(&Message::Want(want).encode(), &[])?;
-                        self.answered = self.wants_all;
                     }
                 }
                 Message::Chunks(chunks) => {
@@ -192,7 +174,7 @@ impl<P: FnMut(u64)> Receiver<P> {
         if self.due.is_empty() {
             self.made_progress();
         }
-        Ok(if self.wants_all { Want::All } else { Want::Some { blocks: wanted, changed } })
+        Ok(Want { blocks: wanted, changed })
     }
 
     /// Determines which chunks of the changed blocks this node lacks.

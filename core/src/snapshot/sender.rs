@@ -1,7 +1,5 @@
 //! Sends a snapshot to a peer. Runs on a dedicated thread.
 
-use std::time::Duration;
-
 use super::block::{Block, BlockSizes};
 use super::block_reader::BlockReader;
 use super::chunks::{self, Chunk, ChunkBits};
@@ -11,7 +9,6 @@ use super::manifest::BLOCKS_MAX;
 use super::writer::{BlockSink, BlockWriter};
 use crate::machine::lent::save_to;
 use crate::machine::SnapshotSaver;
-use crate::os::stream::Stream;
 use crate::replica::Position;
 use crate::types::error::{Code, Error, Result};
 
@@ -20,52 +17,51 @@ pub enum Source {
     /// The store. The reader pins it until the transfer ends.
     Stored(BlockReader),
     /// The state machine itself, which writes its state directly to the peer, without a copy on
-    /// this node's disk. A slow one may need minutes for a block. As long as it writes, an empty
-    /// offer is sent after each `keepalive`, so that neither end takes it for one that hangs.
-    Live { saver: Box<dyn SnapshotSaver>, sizes: BlockSizes, keepalive: Duration },
+    /// this node's disk.
+    Live { saver: Box<dyn SnapshotSaver>, sizes: BlockSizes },
 }
 
-/// Sends a snapshot over a connection whose handshake is done. On success, the peer has the whole
-/// snapshot, verified and durable. Only the blocks that the peer lacks are sent.
+/// Sends a snapshot. On success, the peer has the whole snapshot, verified and durable. Nothing is
+/// read from `source` before the peer has accepted it, and only the blocks that it lacks are sent.
 ///
-/// `progress` is called after each block, and at the end. To abort a transfer, shut the connection
-/// down.
+/// `progress` is called after each block, and at the end.
 ///
-/// **Threads**: blocks for as long as the transfer makes progress, and aborts when the peer accepts
-/// no data for `stall_max`. The writes of a live source fail from then on, but the state machine
-/// itself cannot be interrupted.
+/// **Threads**: blocks until the transfer ends. The writes of a live source fail from then on, but
+/// the state machine itself cannot be interrupted.
 /// **Memory**: one block, and the changed chunks of one.
-/// **Errors**: `Timeout`; `Unreachable`; the peer's reason if it refused; `Corrupted` or `Io` if
+/// **Errors**: those of [`FramedStream`]; the peer's reason if it refused; `Corrupted` or `Io` if
 /// the stored snapshot cannot be read; `SaveFailed` if the state machine failed.
 pub fn send_snapshot(
-    stream: impl Into<Box<dyn Stream>>,
+    framed: FramedStream,
     begin: &Begin,
     source: Source,
-    stall_max: Duration,
     progress: impl FnMut(Position) + Send + 'static,
 ) -> Result<()> {
     if let Source::Stored(reader) = &source {
         check_stored(begin, reader)?;
     }
-    let (chunk_bytes, keepalive) = match &source {
-        Source::Stored(reader) => (reader.block_sizes().chunk_bytes, Duration::MAX),
-        Source::Live { sizes, keepalive, .. } => (sizes.chunk_bytes, *keepalive),
+    let chunk_bytes = match &source {
+        Source::Stored(reader) => reader.block_sizes().chunk_bytes,
+        Source::Live { sizes, .. } => sizes.chunk_bytes,
     };
     let mut sender = Sender {
         chunk_bytes,
-        keepalive,
-        framed: FramedStream::new(stream, stall_max)?,
+        framed,
         progress,
         wants_all: false,
-        done: false,
         blocks: 0,
         sent: Position::default(),
         digest: BlocksDigest::default(),
     };
     sender.send_message(&Message::Begin(begin.clone()))?;
+    sender.wants_all = match sender.answer()? {
+        Message::Accept { wants_all } => wants_all,
+        Message::Done => return Ok(()),
+        _ => return Err(broken("the peer did not say whether it accepts the snapshot")),
+    };
     let sent = match source {
         Source::Stored(reader) => sender.send_stored(reader),
-        Source::Live { saver, sizes, .. } => {
+        Source::Live { saver, sizes } => {
             let (mut writer, saved) = save_to(BlockWriter::new(sender, sizes), saver)?;
             let sent = writer.end(saved.map_err(|error| {
                 Error::rejected(Code::SaveFailed, format!("save_snapshot failed: {error}"))
@@ -75,10 +71,7 @@ pub fn send_snapshot(
         }
     };
     if let Err(error) = sent {
-        // Send the peer the reason, so that it does not wait for the rest. It may have
-        // disconnected already. Closing with unread pings would reset the connection.
-        sender.framed.has_input();
-        let _ = sender.framed.send(&Message::Refused(error.clone()).encode(), &[]);
+        sender.framed.close_with(&Message::Refused(error.clone()).encode());
         return Err(error);
     }
     sender.end()
@@ -104,15 +97,12 @@ fn check_stored(begin: &Begin, reader: &BlockReader) -> Result<()> {
 struct Sender<P> {
     framed: FramedStream,
     progress: P,
-    /// The peer wants all blocks, so it does not answer further offers.
+    /// The peer wants all blocks, so it does not answer offers.
     wants_all: bool,
-    /// The peer already has the snapshot from an earlier transfer.
-    done: bool,
     blocks: usize,
     sent: Position,
     digest: BlocksDigest,
     chunk_bytes: u32,
-    keepalive: Duration,
 }
 
 impl<P: FnMut(Position) + Send> Sender<P> {
@@ -121,11 +111,9 @@ impl<P: FnMut(Position) + Send> Sender<P> {
         for offer in manifest.blocks.chunks(OFFER_BLOCKS_MAX) {
             let first = self.blocks as u64;
             let want = self.offer(offer)?;
-            if self.done {
-                break;
-            }
             let mut chunks = vec![Vec::new(); offer.len()];
             for position in (0..offer.len()).filter(|position| want.is_changed(*position)) {
+                self.framed.proceed()?;
                 reader.seek(first as usize + position);
                 let content = reader.next_block().map_err(unreadable)?.unwrap_or_default();
                 chunks[position] = chunks::cut(content, self.chunk_bytes);
@@ -158,17 +146,10 @@ impl<P: FnMut(Position) + Send> Sender<P> {
         self.digest.add(blocks);
         self.send_message(&Message::Offer(blocks.to_vec()))?;
         if self.wants_all {
-            return Ok(Want::All);
+            return Ok(Want::ALL);
         }
         match self.answer()? {
-            Message::Want(want) => {
-                self.wants_all = want == Want::All;
-                Ok(want)
-            }
-            Message::Done => {
-                self.done = true;
-                Ok(Want::Some { blocks: 0, changed: 0 })
-            }
+            Message::Want(want) => Ok(want),
             _ => Err(broken("the peer did not say which blocks it wants")),
         }
     }
@@ -197,7 +178,7 @@ impl<P: FnMut(Position) + Send> Sender<P> {
     ) -> Result<usize> {
         // A peer that cannot continue reports that immediately. Stop then instead of
         // sending the rest.
-        if self.framed.has_input() {
+        if self.framed.has_message()? {
             self.answer()?;
             return Err(broken("the peer sent a message while blocks were being sent to it"));
         }
@@ -216,9 +197,6 @@ impl<P: FnMut(Position) + Send> Sender<P> {
     }
 
     fn end(&mut self) -> Result<()> {
-        if self.done {
-            return Ok(());
-        }
         (self.progress)(Position { is_at_end: true, ..self.sent });
         let digest = self.digest.finish();
         self.send_message(&Message::End { stream_bytes: self.sent.bytes, digest })?;
@@ -248,11 +226,8 @@ impl<P: FnMut(Position) + Send> Sender<P> {
     /// sends its reason before it closes the connection, so the reason may still be unread when
     /// our write fails.
     fn underlying_refusal(&mut self, error: Error) -> Error {
-        if error.code != Code::Unreachable {
-            return error;
-        }
-        match self.answer() {
-            Err(reason) if reason.code != Code::Timeout => reason,
+        match error.code {
+            Code::Unreachable => self.answer().err().unwrap_or(error),
             _ => error,
         }
     }
@@ -261,11 +236,6 @@ impl<P: FnMut(Position) + Send> Sender<P> {
 /// Sends each block of a live state machine as soon as its boundary is known.
 impl<P: FnMut(Position) + Send> BlockSink for Sender<P> {
     fn take(&mut self, content: &[u8]) -> Result<()> {
-        // If the peer already has the snapshot, send nothing more. The state machine cannot be
-        // interrupted, so its output is discarded.
-        if self.done {
-            return Ok(());
-        }
         let (number, block) = (self.blocks as u64, Block::of(content));
         let want = self.offer(&[block])?;
         let is_changed = want.is_changed(0);
@@ -278,9 +248,6 @@ impl<P: FnMut(Position) + Send> BlockSink for Sender<P> {
     }
 
     fn on_buffered(&mut self) -> Result<()> {
-        if !self.done && self.framed.idle_time() >= self.keepalive {
-            self.offer(&[])?;
-        }
-        Ok(())
+        self.framed.proceed()
     }
 }

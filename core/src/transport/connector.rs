@@ -14,7 +14,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
 use std::net::SocketAddr;
-use std::sync::{Arc, OnceLock, Weak};
+use std::sync::{Arc, Weak};
 use std::task::{Context, Poll, Waker};
 
 use super::connection::{Connection, Phase};
@@ -67,7 +67,6 @@ pub struct DialRequest {
     intent: Intent,
     addresses: Vec<String>,
     result: Mutex<Option<Result<Dialed>>>,
-    opening: OnceLock<u64>,
     done: Signal,
     task: Mutex<Option<Waker>>,
 }
@@ -79,8 +78,8 @@ impl DialRequest {
     /// `addresses` are tried after those at which the transport knows the node. But a question for
     /// the node's identity goes only to them.
     pub fn new(expected: PeerIdentity, intent: Intent, addresses: Vec<String>) -> Arc<DialRequest> {
-        let (result, opening, done, task) = Default::default();
-        Arc::new(DialRequest { expected, intent, addresses, result, opening, done, task })
+        let (result, done, task) = Default::default();
+        Arc::new(DialRequest { expected, intent, addresses, result, done, task })
     }
 
     /// Given when there is a result.
@@ -98,11 +97,6 @@ impl DialRequest {
     pub fn poll_result(&self, context: &Context<'_>) -> Poll<Result<Dialed>> {
         *self.task.lock() = Some(context.waker().clone());
         self.take_result().map_or(Poll::Pending, Poll::Ready)
-    }
-
-    /// The run of the node that has answered: see [`Transport::opening_of`].
-    pub fn opening(&self) -> Option<u64> {
-        self.opening.get().copied()
     }
 
     /// The error for a caller that has stopped waiting.
@@ -544,10 +538,9 @@ impl Transport {
     }
 
     /// Passes the connection of a dial to the thread that has asked for it.
-    pub(super) fn finish_request(&mut self, id: DialId, dialed: Dialed, opening: u64) {
+    pub(super) fn finish_request(&mut self, id: DialId, dialed: Dialed) {
         let request = self.dials.remove(&id).and_then(|dial| dial.request?.upgrade());
         if let Some(request) = request {
-            request.opening.get_or_init(|| opening);
             request.finish(Ok(dialed));
         }
     }

@@ -70,7 +70,6 @@ mod tests;
 
 pub use crate::wire::Intent;
 pub use connector::{CallId, ConnectorCall, DialRequest, Dialed, CONNECTOR_CALLS_MAX};
-pub use keepalive::GroupFilter;
 pub use options::TransportOptions;
 pub(crate) use rollback::RollbackDetector;
 pub use sockets::{Ready, Resolved, Socket, Sockets};
@@ -172,8 +171,6 @@ pub struct Transport {
     resolving: BTreeSet<String>,
     /// The calls to the program's connector that have not returned, with the node of each.
     connector_calls: BTreeMap<CallId, RunningCall>,
-    /// See [`Transport::set_active_transfers`].
-    active_transfers: BTreeMap<NodeId, GroupFilter>,
     backoff: Backoff,
     rollback: RollbackDetector,
     renewal: Renewal,
@@ -228,7 +225,6 @@ impl Transport {
             dials: BTreeMap::new(),
             resolving: BTreeSet::new(),
             connector_calls: BTreeMap::new(),
-            active_transfers: BTreeMap::new(),
             backoff,
             rollback: RollbackDetector::default(),
             renewal: Renewal::default(),
@@ -445,7 +441,7 @@ impl Transport {
     }
 
     /// How long a connection may be silent before it counts as lost.
-    pub fn dead_after(&self) -> Duration {
+    fn dead_after(&self) -> Duration {
         Duration::from_millis(self.options.idle_timeout_ms)
     }
 

@@ -310,20 +310,6 @@ impl Transport {
         })
     }
 
-    /// Identifies the run of a node that is connected to us. It changes when the node restarts.
-    pub fn opening_of(&self, node_id: NodeId) -> Option<u64> {
-        let connection = self.slots[*self.receiving.get(&node_id)?].as_ref()?;
-        Some(connection.opening.number())
-    }
-
-    /// Whether a node is connected to us, and has not missed two pings. The timers notice data
-    /// late, so a frozen node is heard for up to three quarters of the idle timeout.
-    pub fn hears(&self, node_id: NodeId) -> bool {
-        let connection = self.receiving.get(&node_id).and_then(|slot| self.slots[*slot].as_ref());
-        let is_recent = |at_ms: u64| self.now_ms <= at_ms + 2 * self.ping_interval_ms();
-        connection.is_some_and(|it| it.moved || it.moved_ms.is_none_or(is_recent))
-    }
-
     /// A node's last seen incarnation and address.
     pub fn last_seen(&self, node_id: NodeId) -> Option<(Uuid, &str)> {
         let met = self.peers.get(&node_id)?.met.as_ref()?;

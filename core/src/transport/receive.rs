@@ -261,7 +261,7 @@ impl Transport {
                 Ok(Next::GoOn)
             }
             Phase::Sending { .. } if frame.kind == FrameKind::Ping => {
-                connection.keepalives.on_received(&frame.body);
+                connection.keepalives.on_received();
                 Ok(Next::GoOn)
             }
             Phase::Sending { peer } if frame.kind == FrameKind::Welcome => {
@@ -329,7 +329,7 @@ impl Transport {
         };
         connection.outgoing.push_frame(answer);
         if hello.intent == Intent::Messages {
-            Transport::queue_keepalive(&self.active_transfers, identity.node_id, connection);
+            Transport::queue_keepalive(connection);
         }
         match connection.write() {
             Ok(bytes) => self.status.bytes_out += bytes as u64,
@@ -601,7 +601,7 @@ impl Transport {
         inbound: &mut Vec<Inbound>,
     ) {
         let Some(connection) = self.remove(slot) else { return };
-        let Connection { socket, session, remote, phase, opening, .. } = *connection;
+        let Connection { socket, session, remote, phase, .. } = *connection;
         let secure = |stream| match session.zip(self.options.security.as_ref()) {
             Some((session, security)) => Box::new(TlsStream::new(stream, *session, security)),
             None => stream,
@@ -609,7 +609,7 @@ impl Transport {
         let stream: io::Result<Box<dyn Stream>> = socket.into_stream().map(secure);
         match (phase, stream) {
             (Phase::AwaitingAnswer { dial, .. }, Ok(stream)) => {
-                self.finish_request(dial, (stream, peer), opening.number());
+                self.finish_request(dial, (stream, peer));
             }
             (Phase::AwaitingAnswer { dial, .. }, Err(error)) => {
                 self.attempt_failed(dial, Failure::of_connect(remote, &error));

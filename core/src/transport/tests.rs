@@ -413,8 +413,8 @@ fn a_connection_that_accepts_data_and_delivers_none_is_closed() {
     let quick = |options: &mut TransportOptions| options.idle_timeout_ms = 300;
     let (mut one, mut two) = (Node::with(1, quick), Node::with(2, quick));
     one.knows(&[&two]);
-    drive(&mut [&mut one, &mut two], "a keepalive", |nodes| {
-        nodes[0].transport.transfers_active_at(2).is_some()
+    drive(&mut [&mut one, &mut two], "the welcome, which a keepalive follows", |nodes| {
+        nodes[0].connected_peers() == 1
     });
     // The system of node 2 still accepts the pings of node 1, as a proxy would.
     drive(&mut [&mut one], "the loss to be noticed", |nodes| nodes[0].disconnected(2));

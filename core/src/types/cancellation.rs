@@ -3,6 +3,10 @@
 use std::cell::RefCell;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
+use std::time::Duration;
+
+/// How often work that waits checks whether it is still wanted.
+pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Whether a request has been cancelled. Clones share the state.
 #[derive(Clone, Debug, Default)]

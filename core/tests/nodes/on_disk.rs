@@ -44,6 +44,10 @@ impl OnDisk {
         self.seen.lock().unwrap().applied.clone()
     }
 
+    fn streams(&self) -> usize {
+        self.seen.lock().unwrap().streams
+    }
+
     fn restores(&self) -> usize {
         self.seen.lock().unwrap().restores
     }
@@ -365,6 +369,68 @@ fn with_one_left_behind(folder: &Folder) -> Vec<OnDisk> {
 }
 
 #[test]
+fn a_member_that_restores_is_sent_no_state_until_it_can_use_one() {
+    let folder = Folder::new();
+    folder.expect_elections();
+    let node = Node::open(node_options(&folder, 1)).unwrap();
+    // The leader retains four times as much for a member that restores.
+    let options =
+        GroupOptions { snapshot_log_bytes: 64 << 10, ..keeping_nothing(group_options(&[])) };
+    let options = form_alone(&node, options);
+    let leader = OnDisk::start(&folder, node, options).ready();
+    let (machine, seen) = FileMachine::open(&state_file(&folder, 2));
+    let gate = seen.lock().unwrap().restore_gate.clone();
+    let held = gate.lock().unwrap();
+    let node = Node::open(node_options(&folder, 2)).unwrap();
+    let behind = node.start_group(keeping_nothing(group_options(&[])), machine).unwrap();
+    change(&leader.group, vec![Change::add_learner(2, folder.address(2))]).unwrap();
+    eventually("the snapshot", || (status(&behind).last_index > 1).then_some(()));
+    let frozen = freeze(&node);
+    let is_cut_off = || leader.node.status().unwrap().connected_peers == 0;
+    eventually("the loss of the connection", || is_cut_off().then_some(()));
+    let missed = propose(&leader.group, &large(1)).unwrap().index;
+    eventually("the leader to forget the log", || {
+        propose(&leader.group, &"x".repeat(100_000)).unwrap();
+        take_snapshot(&leader.group).unwrap();
+        (status(&leader.group).first_index > missed + 1).then_some(())
+    });
+    drop(frozen);
+    await_stream(&leader, leader.streams() + 3);
+    assert_eq!(leader.seen.lock().unwrap().saves, [true]);
+    drop(held);
+    let last_index = status(&leader.group).last_index;
+    eventually("the state", || (status(&behind).applied_index >= last_index).then_some(()));
+    assert_eq!(leader.seen.lock().unwrap().saves, [true, true]);
+}
+
+#[test]
+fn a_transfer_outlasts_a_silent_save_unless_that_counts_as_hung() {
+    let folders = [Folder::new(), Folder::new()];
+    let [patient, hung] = [(0, 3_600_000), (1, 1_000)].map(|(at, timeout_ms)| {
+        let (folder, options) = (&folders[at], keeping_nothing(group_options(&[])));
+        let options = GroupOptions { snapshot_transfer_timeout_ms: timeout_ms, ..options };
+        let node = Node::open(node_options(folder, 1)).unwrap();
+        let options = form_alone(&node, options);
+        (OnDisk::start(folder, node, options).ready(), OnDisk::reopen(folder, 2))
+    });
+    let gates = [&patient, &hung].map(|it| it.0.seen.lock().unwrap().save_gate.clone());
+    let held = gates.each_ref().map(|gate| gate.lock().unwrap());
+    let events = listen(&hung.1.group);
+    for ((leader, joiner), folder) in [&patient, &hung].into_iter().zip(&folders) {
+        change(&leader.group, vec![Change::add_learner(2, folder.address(2))]).unwrap();
+        let problems = || joiner.node.health().unwrap().problems.concat();
+        eventually("the transfer", || problems().contains("receives a snapshot").then_some(()));
+    }
+    // By then the other transfer has carried nothing but pings for even longer.
+    hear(&events, |it| matches!(it, GroupEvent::SnapshotInterrupted { .. }).then_some(()));
+    drop(held);
+    for ((leader, joiner), streams) in [(patient, 1), (hung, 2)] {
+        let _joiner = joiner.ready();
+        assert_eq!(leader.streams(), streams);
+    }
+}
+
+#[test]
 fn the_old_state_is_saved_once_although_the_leader_changes_meanwhile() {
     let folder = Folder::new();
     let mut members = with_one_left_behind(&folder);
@@ -469,11 +535,11 @@ fn with_transfers_of_two_terms(folder: &Folder) -> (Vec<OnDisk>, OnDisk, Receive
 }
 
 fn await_stream(sender: &OnDisk, count: usize) {
-    eventually("a transfer", || (sender.seen.lock().unwrap().streams >= count).then_some(()));
+    eventually("a transfer", || (sender.streams() >= count).then_some(()));
 }
 
 #[test]
-fn the_transfer_of_a_former_leader_ends_if_its_state_ends_beyond_the_log() {
+fn the_transfer_of_a_former_leader_is_replaced_by_that_of_the_next() {
     let folder = Folder::new();
     let (members, lost, events) = with_transfers_of_two_terms(&folder);
     hear(&events, |event| {

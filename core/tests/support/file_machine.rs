@@ -41,6 +41,8 @@ pub struct Seen {
     pub fails_to_save: bool,
     /// Saves wait while a test holds this.
     pub save_gate: Arc<Mutex<()>>,
+    /// So do restores.
+    pub restore_gate: Arc<Mutex<()>>,
 }
 
 impl FileMachine {
@@ -83,6 +85,8 @@ impl FileMachine {
     }
 
     fn restore(&mut self, reader: &mut dyn Read) -> MachineResult<()> {
+        let gate = self.seen().restore_gate.clone();
+        drop(gate.lock());
         let new = self.path.with_extension("new");
         let mut file =
             OpenOptions::new().read(true).write(true).create(true).truncate(true).open(&new)?;

@@ -183,9 +183,11 @@ impl Stream for Blocking {
         if self.is_watched {
             return self.socket.send_with_flags(bytes, SEND_FLAGS);
         }
+        // The system rounds a timeout up to its own tick.
+        let flags = if timeout.is_zero() { SEND_FLAGS | libc::MSG_DONTWAIT } else { SEND_FLAGS };
         resume_after_signals(timeout, |left| {
             unless_closed(self.socket.set_write_timeout(Some(left)))?;
-            self.socket.send_with_flags(bytes, SEND_FLAGS)
+            self.socket.send_with_flags(bytes, flags)
         })
     }
 

@@ -223,11 +223,6 @@ impl<C> Replica<C> {
         self.snapshots.is_taking()
     }
 
-    /// Whether the state machine waits for the state of another member.
-    pub(crate) fn has_lost_state(&self) -> bool {
-        self.machine.loss().is_some()
-    }
-
     /// A number above every sequence number that this replica has used in ids. Ids also contain the
     /// boot counter, so a replica that is opened again in the same boot must continue from here.
     pub fn next_sequence(&self) -> u64 {

@@ -116,6 +116,8 @@ pub struct Condition {
     pub pending_change: String,
     /// The state machine waits for the state of another member, which is of use in any term.
     pub has_lost_state: bool,
+    /// It would drop another snapshot, because a working state machine has one to restore.
+    pub is_restoring: bool,
     /// It has learned of its removal, now or before a restart, and has served no read since.
     pub was_removed: bool,
     /// It leads, or has heard its leader within an election timeout.
@@ -160,6 +162,7 @@ impl<C> Diagnosis<'_, C> {
                 .map(|all| self.changes.describe(&all))
                 .unwrap_or_default(),
             has_lost_state: self.machine.loss().is_some(),
+            is_restoring: self.machine.is_restoring() && !self.machine.has_failed(),
             hears_leader: self.roster().is_some_and(|roster| roster.hears_leader()),
             was_removed: self.cx.meta.was_removed,
             can_progress: key.can_progress,

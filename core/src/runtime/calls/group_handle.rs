@@ -366,6 +366,10 @@ impl GroupHandle {
         self.view().condition.as_ref().is_some_and(|condition| condition.hears_leader)
     }
 
+    pub(crate) fn is_restoring(&self) -> bool {
+        self.view().condition.as_ref().is_some_and(|condition| condition.is_restoring)
+    }
+
     pub(crate) fn has_lost_state(&self) -> bool {
         self.view().condition.as_ref().is_some_and(|condition| condition.has_lost_state)
     }

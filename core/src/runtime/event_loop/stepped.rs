@@ -62,6 +62,7 @@ impl Drop for Remains {
         self.0.inbox.close();
         self.0.timers.close();
         self.0.control.poller().clear();
+        self.0.transfers.cancel_all();
         self.0.inbox.take(&mut Default::default());
         self.0.groups().iter().for_each(|group| drop(group.set_ended()));
         drop(self.0.completions.try_take());

@@ -186,7 +186,8 @@ impl NodeHandle {
         let transfers = Arc::new(Transfers {
             node_id: identity.node_id,
             shortage: Mutex::default(),
-            incoming: Default::default(),
+            election_timeout: options.election_timeout(),
+            all: Default::default(),
             scarcity: Default::default(),
             snapshot_disk: parts.snapshot_disk,
             send_limit: Arc::new(RateLimit::new(options.snapshot_send_bytes_per_second)),

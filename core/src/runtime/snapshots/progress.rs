@@ -1,25 +1,27 @@
-//! Reports the progress of a snapshot transfer, in events and in the group's status.
+//! One snapshot transfer, as its thread and the event loop share it. It reports its progress in
+//! events and in the group's status, and can be cancelled.
 
-use std::io;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::fmt::Display;
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, Instant};
 
 use super::super::calls::events::Events;
 use super::super::calls::group_handle::{GroupHandle, Moved};
-use super::super::calls::inbox::{Command, Inbox};
-use super::super::calls::GroupKey;
+use super::super::supervisor::Job;
+use super::super::system::System;
+use super::rate_limit::RateLimit;
 use crate::os::lock::Mutex;
 use crate::replica::{Event, Position};
-use crate::snapshot::{Aborted, Begin};
-use crate::types::error::{Code, Error};
+use crate::snapshot::{broken, Begin, Link, Pace};
+use crate::types::error::{Code, Error, Result};
 use crate::types::event::GroupEvent;
-use crate::types::ids::{GroupId, Index, NodeId, RaftId, Term};
+use crate::types::ids::RaftId;
+use crate::types::message::PeerIdentity;
 
 /// An event is emitted each time this many bytes have been transferred.
 const EVENT_EVERY_BYTES: u64 = 16 << 20;
 /// A transfer that makes no progress for this long is reported as stalled.
-pub(super) const STALLED_AFTER: Duration = Duration::from_secs(10);
+const STALLED_AFTER: Duration = Duration::from_secs(10);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::runtime) enum Direction {
@@ -27,299 +29,245 @@ pub(in crate::runtime) enum Direction {
     In,
 }
 
-/// What a transfer waits for.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(in crate::runtime) enum Wait {
-    Thread,
-    /// This node's storage or state machine.
-    Local,
-    Peer,
-    RateLimit,
-}
-
-#[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub(in crate::runtime) enum TransferStage {
-    #[default]
-    Ordered,
-    /// The snapshot is identified.
-    Begun,
+    /// It waits for its turn, or for a thread.
+    Queued,
+    /// It waits for `prepare_snapshot`.
+    Preparing,
+    Running,
     Ended,
 }
 
-/// See [`Progress::time_ignored`].
-#[derive(Clone, Copy)]
-enum Silence {
-    /// The peer owed nothing at this time.
-    BrokenAt(Instant),
-    Since(Instant),
+/// What a transfer carries.
+pub(super) struct Subject {
+    pub(super) group: Arc<GroupHandle>,
+    pub(super) begin: Begin,
 }
 
-/// Measures how long a condition has held without interruption.
-#[derive(Default)]
-pub(in crate::runtime) struct Stopwatch(Mutex<Option<Instant>>);
-
-impl Stopwatch {
-    pub(in crate::runtime) fn measure(&self, holds: bool, now: Instant) -> Duration {
-        let mut since = self.0.lock();
-        *since = holds.then(|| since.unwrap_or(now));
-        now.saturating_duration_since(since.unwrap_or(now))
-    }
-}
-
-/// The progress of one transfer.
 pub(in crate::runtime) struct Progress {
     events: Arc<Events>,
-    inbox: Arc<Inbox>,
-    peer: NodeId,
+    system: Arc<dyn System>,
+    limit: Arc<RateLimit>,
+    peer: PeerIdentity,
     direction: Direction,
-    /// `None` until the snapshot is identified.
-    transfer: Mutex<Option<Transfer>>,
-    /// What it waits for, and since when.
-    wait: Mutex<(Wait, Instant)>,
-    silence: Mutex<Silence>,
-    /// How long no other transfer may have filled its link.
-    pub(in crate::runtime) alone: Stopwatch,
-    /// How long the peer of an incoming transfer has been disconnected or silent.
-    pub(in crate::runtime) absent: Stopwatch,
-    /// Of an outgoing transfer.
-    sent: Mutex<Position>,
-    abort_reason: OnceLock<&'static str>,
-    is_superseded: AtomicBool,
-    /// The run of the peer that an outgoing transfer has reached.
-    opening: OnceLock<u64>,
-    stage: Mutex<TransferStage>,
+    subject: OnceLock<Subject>,
+    job: OnceLock<Job>,
+    link: OnceLock<Weak<Link>>,
+    cancellation: OnceLock<Error>,
+    state: Mutex<State>,
 }
 
-struct Transfer {
-    group: Arc<GroupHandle>,
-    index: Index,
-    /// The term of the sender.
-    term: Term,
-    /// The replica of this node had lost its state when the transfer began.
-    had_lost_state: bool,
-    moved: Moved,
+struct State {
+    stage: TransferStage,
+    entered_at: Instant,
+    /// When it last sent or received a part of a message; `None` once it is reported as stalled.
+    moved_at: Option<Instant>,
+    /// `Some` while its progress is reported.
+    moved: Option<Moved>,
     /// The byte count at which the next event is emitted.
     next_event_bytes: u64,
+    /// Of an outgoing transfer.
+    sent: Position,
 }
 
 impl Progress {
     pub(super) fn new(
         events: Arc<Events>,
-        inbox: Arc<Inbox>,
-        peer: NodeId,
+        system: Arc<dyn System>,
+        limit: Arc<RateLimit>,
+        peer: PeerIdentity,
         direction: Direction,
-        now: Instant,
     ) -> Progress {
-        let (transfer, wait) = (Mutex::new(None), Mutex::new((Wait::Thread, now)));
-        let (sent, abort_reason, opening, stage) = Default::default();
-        Progress {
-            events,
-            inbox,
-            peer,
-            direction,
-            transfer,
-            wait,
-            silence: Mutex::new(Silence::BrokenAt(now)),
-            alone: Stopwatch::default(),
-            absent: Stopwatch::default(),
-            sent,
-            abort_reason,
-            is_superseded: AtomicBool::new(false),
-            opening,
-            stage,
-        }
+        let state = Mutex::new(State {
+            stage: TransferStage::Queued,
+            entered_at: system.now(),
+            moved_at: None,
+            moved: None,
+            next_event_bytes: 0,
+            sent: Position::default(),
+        });
+        let (subject, job, link, cancellation) = Default::default();
+        Progress { events, system, limit, peer, direction, subject, job, link, cancellation, state }
     }
 
-    pub(in crate::runtime) fn peer(&self) -> NodeId {
+    pub(super) fn peer(&self) -> PeerIdentity {
         self.peer
     }
 
-    pub(in crate::runtime) fn wait(&self) -> (Wait, Instant) {
-        *self.wait.lock()
-    }
-
-    /// A wait of the same kind continues.
-    pub(super) fn set_wait(&self, kind: Wait, now: Instant) {
-        let mut wait = self.wait.lock();
-        *wait = if wait.0 == kind { *wait } else { (kind, now) };
-    }
-
-    /// How long the peer has owed this transfer a sign of work, given whether it shows none now. It
-    /// owes one while a receiver waits for it, and once a sender has used the connection.
-    pub(in crate::runtime) fn time_ignored(&self, is_ignored: bool, now: Instant) -> Duration {
-        let ((wait, since), mut silence) = (self.wait(), self.silence.lock());
-        *silence = match (*silence, self.direction) {
-            _ if !is_ignored => Silence::BrokenAt(now),
-            (Silence::Since(at), Direction::Out) => Silence::Since(at),
-            (Silence::Since(at), Direction::In) if wait == Wait::Peer => {
-                Silence::Since(at.max(since))
-            }
-            (Silence::BrokenAt(at), Direction::Out) if since > at => Silence::Since(now),
-            _ if wait == Wait::Peer => Silence::Since(now),
-            _ => Silence::BrokenAt(now),
-        };
-        match *silence {
-            Silence::Since(at) => now.saturating_duration_since(at),
-            Silence::BrokenAt(_) => Duration::ZERO,
-        }
-    }
-
-    /// `None` until the snapshot is identified.
-    pub(in crate::runtime) fn group_id(&self) -> Option<GroupId> {
-        self.transfer.lock().as_ref().map(|transfer| transfer.group.options.group_id)
-    }
-
-    /// Ends the transfer at its next read or write.
-    pub(in crate::runtime) fn abort(&self, reason: &'static str) {
-        self.abort_reason.get_or_init(|| reason);
-    }
-
-    /// Ends an outgoing transfer for a newer one to the same member, without a report to the
-    /// replica. That would take the failure for the newer one's, and restart it too, for ever.
-    pub(in crate::runtime) fn supersede(&self) {
-        self.is_superseded.store(true, Ordering::Release);
-        self.abort("a newer transfer to this member has taken its place");
-    }
-
-    pub(in crate::runtime) fn is_superseded(&self) -> bool {
-        self.is_superseded.load(Ordering::Acquire)
-    }
-
-    pub(super) fn on_connected(&self, opening: u64) {
-        self.opening.get_or_init(|| opening);
-    }
-
-    pub(in crate::runtime) fn opening(&self) -> Option<u64> {
-        self.opening.get().copied()
-    }
-
-    pub(in crate::runtime) fn is_aborted(&self) -> bool {
-        self.abort_reason.get().is_some()
+    pub(super) fn direction(&self) -> Direction {
+        self.direction
     }
 
     pub(in crate::runtime) fn stage(&self) -> TransferStage {
-        *self.stage.lock()
+        self.state.lock().stage
     }
 
-    pub(super) fn check_not_aborted(&self) -> io::Result<()> {
-        self.abort_reason.get().map_or(Ok(()), |reason| Err(io::Error::other(Aborted(reason))))
-    }
-
-    /// Tells the replica how far the transfer to a member has got.
-    pub(in crate::runtime) fn event<C>(&self, to: RaftId) -> Event<C> {
-        Event::SnapshotSending { to, position: *self.sent.lock() }
-    }
-
-    pub(super) fn on_sent(&self, sent: Position) {
-        *self.sent.lock() = sent;
-        if !sent.is_at_end {
-            self.moved(sent.bytes);
+    /// For how long its job has made no progress, or it has waited in its stage for one.
+    pub(in crate::runtime) fn idle(&self) -> Duration {
+        match self.job.get() {
+            Some(job) => job.idle(),
+            None => self.system.now().saturating_duration_since(self.state.lock().entered_at),
         }
     }
 
-    /// Its group, and whether the transfer is *stale*: the group has reached a later term than the
-    /// sender had. `None` until the snapshot is identified.
-    pub(in crate::runtime) fn group_and_staleness(&self) -> Option<(GroupKey, bool)> {
-        let transfer = self.transfer.lock();
-        transfer.as_ref().map(|it| (it.group.key, it.term < it.group.status().term))
+    /// Valid once it has a subject, whose group sets the limit.
+    pub(super) fn hangs(&self) -> bool {
+        self.job.get().is_some_and(Job::hangs)
     }
 
-    /// Whether an incoming transfer was to replace a lost state, and another one has done that.
-    pub(in crate::runtime) fn is_overtaken(&self) -> bool {
-        let transfer = self.transfer.lock();
-        transfer.as_ref().is_some_and(|it| it.had_lost_state && !it.group.has_lost_state())
+    pub(super) fn run_as(&self, job: &Job) {
+        self.job.get_or_init(|| job.clone());
+        self.enter(TransferStage::Running);
     }
 
-    /// Starts reporting, now that the snapshot is identified.
-    pub(super) fn begin(&self, group: Arc<GroupHandle>, begin: &Begin) {
-        let (index, term, total_bytes) = (begin.point.index, begin.leader_term, begin.stream_bytes);
-        let moved = Moved { bytes: 0, total_bytes };
-        let had_lost_state = group.has_lost_state();
-        let transfer = Transfer { group, index, term, had_lost_state, moved, next_event_bytes: 0 };
-        // Publish now: on a slow link the first block takes seconds.
-        self.publish(&transfer, Some(moved));
-        *self.transfer.lock() = Some(transfer);
-        *self.stage.lock() = TransferStage::Begun;
+    pub(super) fn enter(&self, stage: TransferStage) {
+        let mut state = self.state.lock();
+        (state.stage, state.entered_at) = (stage, self.system.now());
     }
 
-    /// Reports that the receiver now has this many bytes of the snapshot.
-    pub(super) fn moved(&self, bytes: u64) {
-        let mut transfer = self.transfer.lock();
-        let Some(transfer) = transfer.as_mut() else { return };
-        transfer.moved.bytes = bytes;
-        self.publish(transfer, Some(transfer.moved));
-        let is_end = bytes > 0 && bytes == transfer.moved.total_bytes;
-        if bytes < transfer.next_event_bytes && !is_end {
+    pub(super) fn subject(&self) -> Option<&Subject> {
+        self.subject.get()
+    }
+
+    pub(super) fn identify(&self, group: Arc<GroupHandle>, begin: &Begin) {
+        if let Some(job) = self.job.get() {
+            job.set_limit(Duration::from_millis(group.options.snapshot_transfer_timeout_ms));
+        }
+        self.subject.get_or_init(|| Subject { group, begin: begin.clone() });
+    }
+
+    pub(super) fn on_connected(&self, link: &Arc<Link>) {
+        self.link.get_or_init(|| Arc::downgrade(link));
+    }
+
+    /// Ends the transfer at its next read or write. It sends no more pings, so the peer gives it up
+    /// even if its thread hangs.
+    pub(in crate::runtime) fn cancel(&self, reason: impl Display) {
+        self.cancellation.get_or_init(|| broken(&reason.to_string()));
+    }
+
+    pub(in crate::runtime) fn is_cancelled(&self) -> bool {
+        self.cancellation.get().is_some()
+    }
+
+    /// Keeps the link alive, and reports a stall. Called at every tick until it is cancelled.
+    pub(super) fn tick(&self, now: Instant) {
+        let link = self.link.get().and_then(Weak::upgrade);
+        if let Some(Err(error)) = link.map(|link| link.keep_alive()) {
+            self.cancellation.get_or_init(|| error);
+        }
+        let mut state = self.state.lock();
+        let (Some(Subject { group, begin }), Some(moved)) = (self.subject(), state.moved) else {
+            return;
+        };
+        if state.moved_at.take_if(|at| now >= *at + STALLED_AFTER).is_none() {
             return;
         }
-        transfer.next_event_bytes = bytes + EVENT_EVERY_BYTES;
-        let Transfer { index, moved: Moved { total_bytes, .. }, .. } = *transfer;
-        let node_id = self.peer;
-        self.emit(
-            transfer,
-            match self.direction {
-                Direction::Out => {
-                    GroupEvent::SnapshotSending { node_id, index, bytes, total_bytes }
-                }
-                Direction::In => {
-                    GroupEvent::SnapshotReceiving { node_id, index, bytes, total_bytes }
-                }
-            },
-        );
-    }
-
-    /// Reports that nothing was transferred for [`STALLED_AFTER`].
-    pub(super) fn stalled(&self) {
-        let transfer = self.transfer.lock();
-        let Some(transfer) = transfer.as_ref() else { return };
-        let Transfer { index, moved: Moved { bytes, total_bytes }, .. } = *transfer;
-        let (node_id, group) = (self.peer, transfer.group.options.group_id);
+        drop(state);
+        let (node_id, index) = (self.peer.node_id, begin.point.index);
+        let Moved { bytes, total_bytes } = moved;
         tracing::warn!(
-            group,
+            group = begin.point.group_id,
             peer = node_id,
             bytes,
             total_bytes,
             "the transfer of a snapshot makes no progress"
         );
-        self.emit(transfer, GroupEvent::SnapshotStalled { node_id, index, bytes, total_bytes });
+        self.events.emit(group, GroupEvent::SnapshotStalled { node_id, index, bytes, total_bytes });
     }
 
-    /// Ends the transfer, and returns its final progress.
-    pub(super) fn ended(&self, failure: Option<&Error>) -> Moved {
-        *self.stage.lock() = TransferStage::Ended;
-        let Some(transfer) = self.transfer.lock().take() else { return Moved::default() };
-        self.publish(&transfer, None);
-        let Transfer { index, moved: Moved { bytes, total_bytes }, .. } = transfer;
-        // The receiver takes a moment to notice an interruption, and refuses a new transfer with
-        // `Busy` until then.
-        if let Some(error) = failure.filter(|error| error.code != Code::Busy) {
-            let (node_id, code) = (self.peer, error.code);
-            self.emit(
-                &transfer,
-                GroupEvent::SnapshotInterrupted { node_id, index, bytes, total_bytes, code },
-            );
-            // A lost connection shows in the health as such, and the sender reports its own errors.
-            let is_reported = matches!(
-                code,
-                Code::NoSpace | Code::Io | Code::PermissionDenied | Code::ResourceExhausted
-            );
-            if self.direction == Direction::In && is_reported {
-                let event = Event::SnapshotNotStored { index, error: error.clone() };
-                // A closing node needs no warning.
-                let _ = self.inbox.command(Command::Event { key: transfer.group.key, event });
+    /// Tells the replica how far the transfer to a member has got.
+    pub(in crate::runtime) fn event<C>(&self, to: RaftId) -> Event<C> {
+        Event::SnapshotSending { to, position: self.state.lock().sent }
+    }
+
+    pub(super) fn on_sent(&self, sent: Position) {
+        self.state.lock().sent = sent;
+        if !sent.is_at_end {
+            self.moved(sent.bytes);
+        }
+    }
+
+    /// Starts reporting at once: on a slow link the first block takes seconds.
+    pub(super) fn begin_reports(&self) {
+        let Some(Subject { group, begin }) = self.subject() else { return };
+        let moved = Some(Moved { bytes: 0, total_bytes: begin.stream_bytes });
+        self.publish(group, moved);
+        let mut state = self.state.lock();
+        (state.moved, state.moved_at) = (moved, Some(self.system.now()));
+    }
+
+    /// Reports that the receiver now has this many bytes of the snapshot.
+    pub(super) fn moved(&self, bytes: u64) {
+        let Some(Subject { group, begin }) = self.subject() else { return };
+        let (node_id, index, total_bytes) =
+            (self.peer.node_id, begin.point.index, begin.stream_bytes);
+        let moved = Some(Moved { bytes, total_bytes });
+        self.publish(group, moved);
+        let mut state = self.state.lock();
+        state.moved = moved;
+        let is_end = bytes > 0 && bytes == total_bytes;
+        if bytes < state.next_event_bytes && !is_end {
+            return;
+        }
+        state.next_event_bytes = bytes + EVENT_EVERY_BYTES;
+        drop(state);
+        let event = match self.direction {
+            Direction::Out => GroupEvent::SnapshotSending { node_id, index, bytes, total_bytes },
+            Direction::In => GroupEvent::SnapshotReceiving { node_id, index, bytes, total_bytes },
+        };
+        self.events.emit(group, event);
+    }
+
+    /// Ends the transfer. Returns its final progress, if that was reported.
+    pub(super) fn end(&self, failure: Option<&Error>) -> Option<Moved> {
+        let moved = self.state.lock().moved.take();
+        if let (Some(Subject { group, begin }), Some(moved)) = (self.subject(), moved) {
+            self.publish(group, None);
+            // `Busy` means that the receiver has not let it begin.
+            if let Some(&Error { code, .. }) = failure.filter(|error| error.code != Code::Busy) {
+                let (node_id, index) = (self.peer.node_id, begin.point.index);
+                let Moved { bytes, total_bytes } = moved;
+                let event =
+                    GroupEvent::SnapshotInterrupted { node_id, index, bytes, total_bytes, code };
+                self.events.emit(group, event);
             }
         }
-        transfer.moved
+        self.enter(TransferStage::Ended);
+        moved
     }
 
-    fn publish(&self, transfer: &Transfer, moved: Option<Moved>) {
+    fn publish(&self, group: &GroupHandle, moved: Option<Moved>) {
         match self.direction {
-            Direction::Out => transfer.group.publish_sending(self.peer, moved),
-            Direction::In => transfer.group.publish_receiving(moved),
+            Direction::Out => group.publish_sending(self.peer.node_id, moved),
+            Direction::In => group.publish_receiving(moved),
         }
     }
+}
 
-    fn emit(&self, transfer: &Transfer, event: GroupEvent) {
-        self.events.emit(&transfer.group, event);
+impl Pace for Progress {
+    fn proceed(&self) -> Result<()> {
+        if let Some(job) = self.job.get() {
+            job.progress();
+        }
+        self.cancellation.get().cloned().map_or(Ok(()), Err)
+    }
+
+    fn piece_bytes(&self) -> usize {
+        self.limit.piece_bytes()
+    }
+
+    fn pause_after(&self, bytes: usize) -> Duration {
+        if bytes == 0 {
+            return Duration::ZERO;
+        }
+        let now = self.system.now();
+        self.state.lock().moved_at = Some(now);
+        self.limit.moved(bytes, now)
+    }
+
+    fn sleep(&self, length: Duration) {
+        self.system.sleep(length);
     }
 }

@@ -1,27 +1,22 @@
 //! Sends snapshots to peers.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
-use std::time::Duration;
 
 use super::super::calls::group_handle::Moved;
 use super::super::calls::inbox::{Command, MachineAnswer};
 use super::super::calls::GroupKey;
 use super::super::machine::queue::MachineQueue;
-use super::super::supervisor::{catch_panic, Lane};
-use super::progress::{Direction, Progress, Wait};
-use super::rate_limit::LimitedStream;
+use super::super::supervisor::{catch_panic, Job, Lane};
+use super::progress::{Direction, Progress, TransferStage};
 use super::transfers::Transfers;
 use super::{prepare, MachineSnapshots};
-use crate::os::stream::Stream;
 use crate::replica::SendSnapshot;
-use crate::snapshot::{send_snapshot, Begin, SnapshotPoint, Source};
+use crate::snapshot::{send_snapshot, Begin, Pace, SnapshotPoint, Source};
 use crate::transport::DialRequest;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{GroupId, RaftId, Uuid};
 use crate::wire::Intent;
-
-/// However short its timeout, a transfer waits this long for its connection.
-const DIAL_TIMEOUT_MIN: Duration = Duration::from_secs(30);
 
 impl MachineSnapshots {
     /// Streams the state described by `point` to a peer, without a local copy.
@@ -31,18 +26,18 @@ impl MachineSnapshots {
         transfer: SnapshotTransfer,
         point: SnapshotPoint,
     ) {
-        let (sizes, keepalive) = (self.store.block_sizes(), transfer.keepalive);
-        let (progress, system) = (transfer.progress.clone(), self.system.clone());
-        progress.set_wait(Wait::Local, system.now());
+        let (sizes, progress) = (self.store.block_sizes(), transfer.progress.clone());
+        progress.enter(TransferStage::Preparing);
         let on_prepared = move || {
-            progress.set_wait(Wait::Thread, system.now());
+            progress.enter(TransferStage::Queued);
             Some(MachineAnswer::StreamPrepared)
         };
         queue.notify_event_loop(MachineAnswer::StreamPreparing);
         let supervisor = self.supervisor.clone();
         prepare(queue, on_prepared, move |_, prepared| {
-            let source = prepared.map(|saver| Source::Live { saver, sizes, keepalive });
-            supervisor.run(Lane::Send, "a transfer", move |_| transfer.send_live(point, source));
+            let source = prepared.map(|saver| Source::Live { saver, sizes });
+            supervisor
+                .run(Lane::Send, "a transfer", move |job| transfer.send_live(job, point, source));
         });
     }
 }
@@ -56,19 +51,19 @@ pub(in crate::runtime) struct SnapshotTransfer {
     pub(in crate::runtime) formation: Uuid,
     /// The raft id of this replica.
     pub(in crate::runtime) from: RaftId,
-    /// The transfer is aborted if it makes no progress for this long.
-    pub(in crate::runtime) stall_max: Duration,
-    /// See [`Source::Live`].
-    pub(in crate::runtime) keepalive: Duration,
     /// The addresses that the group lists for the peer.
     pub(in crate::runtime) addresses: Vec<String>,
     pub(in crate::runtime) order: SendSnapshot,
     pub(in crate::runtime) progress: Arc<Progress>,
+    /// A newer transfer to the member has begun. The replica must not hear of this one's failure:
+    /// it would take that for the newer one's, and restart it too, for ever.
+    pub(in crate::runtime) is_replaced: Arc<AtomicBool>,
 }
 
 impl SnapshotTransfer {
     /// Sends a stored snapshot.
-    pub(in crate::runtime) fn send_stored(self) {
+    pub(in crate::runtime) fn send_stored(self, job: &Job) {
+        self.progress.run_as(job);
         let reader = self.transfers.store.open_reader(self.group_id, self.order.snapshot);
         let mut names_members = true;
         let result = reader.and_then(|reader| {
@@ -99,7 +94,8 @@ impl SnapshotTransfer {
     }
 
     /// Streams what an on-disk state machine has prepared, as its callback writes it.
-    fn send_live(self, point: SnapshotPoint, source: Result<Source>) {
+    fn send_live(self, job: &Job, point: SnapshotPoint, source: Result<Source>) {
+        self.progress.run_as(job);
         let begin = self.begin(point, 0);
         let result = source.and_then(|source| self.send(&begin, source));
         // A callback fails when it is cancelled.
@@ -123,48 +119,38 @@ impl SnapshotTransfer {
             leader_term: self.order.term,
             point,
             stream_bytes,
-            accepts_pings: true,
         }
     }
 
     fn send(&self, begin: &Begin, source: Source) -> Result<()> {
         if let Some(group) = self.transfers.groups.get(self.group_id) {
-            self.progress.begin(group, begin);
+            self.progress.identify(group, begin);
+            self.progress.begin_reports();
         }
-        let unreachable =
-            |error: std::io::Error| Error::rejected(Code::Unreachable, error.to_string());
-        let check = || self.progress.check_not_aborted().map_err(unreachable);
-        check()?;
-        self.progress.set_wait(Wait::Peer, self.transfers.system.now());
+        let (transfers, progress) = (&self.transfers, self.progress.clone());
+        progress.proceed()?;
         let request = DialRequest::new(self.order.peer, Intent::Snapshot, self.addresses.clone());
-        let timeout = self.stall_max.max(DIAL_TIMEOUT_MIN);
-        let (stream, _, _guard) = self.transfers.connections.dial(&request, timeout, check)?;
-        self.progress.on_connected(request.opening().unwrap_or_default());
-        let limit = self.transfers.send_limit.clone();
-        let stream =
-            LimitedStream::new(stream, limit, &self.transfers.system, self.progress.clone());
-        let progress = self.progress.clone();
+        let (stream, ..) =
+            transfers.connections.dial(&request, transfers.silence_max(), || progress.proceed())?;
+        let framed = transfers.connect(&progress, stream)?;
         // The source may be one of the program's callbacks.
         catch_panic("sending a snapshot", || {
-            let moved = move |sent| progress.on_sent(sent);
-            send_snapshot(Box::new(stream) as Box<dyn Stream>, begin, source, self.stall_max, moved)
+            send_snapshot(framed, begin, source, move |sent| progress.on_sent(sent))
         })
     }
 
     fn report(self, result: Result<()>) {
         let (to, peer, group) = (self.order.to, self.order.peer.node_id, self.group_id);
-        // The receiver then closes the connection, which looks like a fault of the network.
-        let is_stale = self.progress.group_and_staleness().is_some_and(|(_, is_stale)| is_stale);
-        let context = if is_stale { ", and the term in which it began is over" } else { "" };
-        let Moved { bytes, total_bytes } = self.progress.ended(result.as_ref().err());
+        let Moved { bytes, total_bytes } =
+            self.progress.end(result.as_ref().err()).unwrap_or_default();
         match &result {
             Ok(()) => tracing::info!(group, peer, bytes, "a snapshot was sent"),
             Err(error) => {
-                tracing::warn!(group, peer, bytes, total_bytes, %error, "a snapshot was not sent{context}");
+                tracing::warn!(group, peer, bytes, total_bytes, %error, "a snapshot was not sent");
                 self.transfers.note_failure(Direction::Out, error);
             }
         }
-        if self.progress.is_superseded() {
+        if self.is_replaced.load(Ordering::Acquire) {
             return;
         }
         if let Err(error) = &result {

@@ -1,24 +1,36 @@
-//! The state that snapshot transfers to and from peers share.
+//! The snapshot transfers of a node. A transfer lasts until it is done, its peer is silent, its
+//! job hangs, it is of no more use, or a newer one replaces it.
 
 use std::sync::{Arc, Weak};
+use std::time::{Duration, Instant};
 
 use super::super::calls::events::Events;
+use super::super::calls::group_handle::GroupHandle;
 use super::super::calls::inbox::Inbox;
 use super::super::calls::running_groups::RunningGroups;
+use super::super::calls::GroupKey;
 use super::super::connections::BlockingConnections;
 use super::super::system::System;
-use super::progress::{Direction, Progress, TransferStage};
+use super::progress::{Direction, Progress, Subject, TransferStage};
 use super::rate_limit::RateLimit;
+use super::receive::check_usable;
 use super::scarcity::{Reading, Scarcity};
 use crate::disk::Disk;
 use crate::os;
 use crate::os::lock::Mutex;
-use crate::snapshot::{Begin, SnapshotStore};
-use crate::types::error::{Code, Error};
-use crate::types::ids::{GroupId, Index, NodeId, RaftId, Term};
+use crate::os::stream::Stream;
+use crate::snapshot::{Begin, FramedStream, Link, SnapshotStore};
+use crate::types::error::{Code, Error, Result};
+use crate::types::ids::NodeId;
+use crate::types::message::PeerIdentity;
+
+/// A transfer ends when its peer has been silent for this long, or for an election timeout if that
+/// is longer. On a congested link, TCP needs 13 s for a segment that is lost six times.
+pub const TRANSFER_SILENCE_MIN: Duration = Duration::from_secs(15);
 
 pub(in crate::runtime) struct Transfers {
     pub(in crate::runtime) node_id: NodeId,
+    pub(in crate::runtime) election_timeout: Duration,
     pub(in crate::runtime) send_limit: Arc<RateLimit>,
     pub(in crate::runtime) receive_limit: Arc<RateLimit>,
     pub(in crate::runtime) store: Arc<SnapshotStore>,
@@ -29,56 +41,106 @@ pub(in crate::runtime) struct Transfers {
     pub(in crate::runtime) system: Arc<dyn System>,
     /// The shortage that a transfer has met.
     pub(in crate::runtime) shortage: Mutex<Option<Error>>,
-    pub(in crate::runtime) incoming: IncomingTransfers,
+    pub(in crate::runtime) all: AllTransfers,
     pub(in crate::runtime) scarcity: Scarcity,
     /// The disk of the store, unless that is a storage of the program.
     pub(in crate::runtime) snapshot_disk: Option<Arc<dyn Disk>>,
 }
 
-/// The incoming transfers.
 #[derive(Default)]
-pub(in crate::runtime) struct IncomingTransfers(Mutex<Vec<Incoming>>);
-
-struct Incoming {
-    recipient: (GroupId, RaftId),
-    term: Term,
-    index: Index,
-    progress: Weak<Progress>,
-}
-
-impl IncomingTransfers {
-    /// Returns the other transfers to the same replica. Of two from one sender, it aborts the
-    /// earlier one. Of two terms, it aborts that of the earlier term, which Raft ignores, unless
-    /// the state at its index `replaces_lost_state`.
-    pub(super) fn add(
-        &self,
-        begin: &Begin,
-        progress: &Arc<Progress>,
-        replaces_lost_state: impl Fn(Index) -> bool,
-    ) -> Vec<Arc<Progress>> {
-        const STALE: &str = "a transfer of a later term has taken its place";
-        let (recipient, term, index) =
-            ((begin.point.group_id, begin.to), begin.leader_term, begin.point.index);
-        let (mut running, mut others) = (self.0.lock(), Vec::new());
-        running.retain(|old| old.progress.strong_count() > 0);
-        for old in running.iter().filter(|old| old.recipient == recipient) {
-            let Some(other) = old.progress.upgrade() else { continue };
-            let is_running = !other.is_aborted() && other.stage() != TransferStage::Ended;
-            if term < old.term && is_running && !replaces_lost_state(index) {
-                progress.abort(STALE);
-            } else if other.peer() == progress.peer() {
-                other.abort("its sender has begun another transfer in its place");
-            } else if old.term < term && !replaces_lost_state(old.index) {
-                other.abort(STALE);
-            }
-            others.push(other);
-        }
-        running.push(Incoming { recipient, term, index, progress: Arc::downgrade(progress) });
-        others
-    }
-}
+pub(in crate::runtime) struct AllTransfers(Mutex<Vec<Weak<Progress>>>);
 
 impl Transfers {
+    pub(in crate::runtime) fn add(
+        &self,
+        peer: PeerIdentity,
+        direction: Direction,
+    ) -> Arc<Progress> {
+        let limit = match direction {
+            Direction::Out => self.send_limit.clone(),
+            Direction::In => self.receive_limit.clone(),
+        };
+        let (events, system) = (self.events.clone(), self.system.clone());
+        let progress = Arc::new(Progress::new(events, system, limit, peer, direction));
+        self.all.0.lock().push(Arc::downgrade(&progress));
+        progress
+    }
+
+    /// Gives a transfer its connection, which is kept alive from now on.
+    pub(in crate::runtime) fn connect(
+        &self,
+        progress: &Arc<Progress>,
+        stream: Box<dyn Stream>,
+    ) -> Result<FramedStream> {
+        let link = Link::new(stream, self.silence_max())?;
+        let framed = FramedStream::new(link.clone(), progress.clone());
+        progress.on_connected(&link);
+        Ok(framed)
+    }
+
+    pub(super) fn silence_max(&self) -> Duration {
+        TRANSFER_SILENCE_MIN.max(self.election_timeout)
+    }
+
+    /// Keeps the transfers alive, or cancels them. `runs` tells whether a group still runs.
+    pub(in crate::runtime) fn tick(&self, now: Instant, runs: impl Fn(GroupKey) -> bool) {
+        for progress in self.uncancelled() {
+            progress.tick(now);
+            let Some(Subject { group, begin }) = progress.subject() else { continue };
+            if !runs(group.key) {
+                progress.cancel("the group has stopped");
+            } else if progress.hangs() {
+                progress.cancel("the state machine or the snapshot storage hangs");
+            } else if progress.direction() == Direction::In {
+                if let Err(error) = check_usable(self.node_id, group, progress.peer(), begin) {
+                    progress.cancel(error.message);
+                }
+            }
+        }
+    }
+
+    pub(in crate::runtime) fn cancel_all(&self) {
+        self.uncancelled().iter().for_each(|progress| progress.cancel("the node is closing"));
+    }
+
+    fn uncancelled(&self) -> Vec<Arc<Progress>> {
+        let mut all = self.all.0.lock();
+        all.retain(|progress| progress.strong_count() > 0);
+        all.iter().filter_map(Weak::upgrade).filter(|progress| !progress.is_cancelled()).collect()
+    }
+
+    /// A replica receives one snapshot at a time. Makes this transfer that one, and returns those
+    /// that it replaces: of an earlier term, or of the same term and sender. If any sender could
+    /// replace another, two would take turns for ever.
+    ///
+    /// **Errors**: `Busy` if another transfer stays.
+    pub(super) fn replace_receptions(
+        &self,
+        progress: &Progress,
+        group: Arc<GroupHandle>,
+        begin: &Begin,
+    ) -> Result<Vec<Arc<Progress>>> {
+        let (all, mut replaced) = (self.all.0.lock(), Vec::new());
+        for other in all.iter().filter_map(Weak::upgrade) {
+            let Some(subject) = other.subject() else { continue };
+            let is_rival = other.direction() == Direction::In && subject.group.key == group.key;
+            if !is_rival || other.stage() == TransferStage::Ended {
+                continue;
+            }
+            let term = subject.begin.leader_term;
+            let is_older = term < begin.leader_term
+                || term == begin.leader_term && other.peer() == progress.peer();
+            if !is_older && !other.is_cancelled() {
+                let message = format!("it receives a snapshot from node {}", other.peer().node_id);
+                return Err(Error::rejected(Code::Busy, message));
+            }
+            other.cancel("a newer transfer has replaced it");
+            replaced.push(other);
+        }
+        progress.identify(group, begin);
+        Ok(replaced)
+    }
+
     /// May block on the disk.
     pub(super) fn reading(&self) -> Reading {
         let free_bytes = self.snapshot_disk.as_ref().and_then(|disk| disk.available_bytes().ok());
@@ -93,16 +155,11 @@ impl Transfers {
         }
     }
 
-    /// A transfer needs three descriptors, so it may fail when no other work does. There may be no
-    /// further attempt, so the error is kept until three can be opened.
+    /// A transfer needs up to three descriptors, so it may fail when no other work does. There may
+    /// be no further attempt, so the error is kept until three can be opened.
     pub(in crate::runtime) fn shortage(&self) -> Option<Error> {
         let mut shortage = self.shortage.lock();
         shortage.take_if(|_| os::socket::pair().and_then(|pair| pair.0.try_clone()).is_ok());
         shortage.clone()
-    }
-
-    pub(in crate::runtime) fn progress(&self, peer: NodeId, direction: Direction) -> Arc<Progress> {
-        let (events, inbox) = (self.events.clone(), self.inbox.clone());
-        Arc::new(Progress::new(events, inbox, peer, direction, self.system.now()))
     }
 }

@@ -15,6 +15,7 @@ use crossbeam::channel::{unbounded, Receiver, Sender};
 
 use super::system::System;
 use crate::os::lock::Mutex;
+pub(super) use crate::types::cancellation::POLL_INTERVAL;
 use crate::types::error::{Code, Error, Result};
 use job::Progress;
 pub(crate) use job::{Job, LatestJob};
@@ -27,8 +28,6 @@ mod lane;
 /// The limit of a job that has none of its own. It describes disks and storages, so it does not
 /// depend on the election timeout.
 pub(super) const HANGS_AFTER: Duration = Duration::from_secs(5);
-/// How often a job that waits checks whether it is still wanted.
-pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// A lane whose jobs peers can request is full if this many wait.
 const WAITING_MAX: usize = 16;
 

@@ -15,16 +15,16 @@ use crate::disk::{Disk, MemoryDisk};
 use crate::machine::{MachineError, MachineResult, PreparedSnapshot, SnapshotWriter};
 use crate::os::stream::Stream;
 use crate::replica::Position;
-use crate::snapshot::framed_stream::FramedStream;
 use crate::snapshot::{
-    receive_snapshot, send_snapshot, BlockSizes, DirectoryStorage, Manifest, SnapshotStore, Source,
+    self, BlockSizes, DirectoryStorage, FramedStream, Link, Manifest, Pace, SnapshotStore, Source,
+    Unlimited,
 };
 use crate::types::storage::Storage;
-use crate::wire::frame::{encode, HEADER_BYTES};
-use crate::wire::FrameKind;
+use crate::wire::frame::HEADER_BYTES;
 
 const SMALL: BlockSizes =
     BlockSizes { bytes_min: 64, bytes_average: 256, bytes_max: 1024, chunk_bytes: 256 };
+const ACCEPT_ALL: Message<'_> = Message::Accept { wants_all: true };
 const STALL_MAX: Duration = Duration::from_secs(60);
 
 /// The two ends of a connection.
@@ -32,6 +32,31 @@ fn connection() -> (TcpStream, TcpStream) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let dialed = TcpStream::connect(listener.local_addr().unwrap()).unwrap();
     (dialed, listener.accept().unwrap().0)
+}
+
+fn framed(stream: impl Into<Box<dyn Stream>>, silence_max: Duration) -> FramedStream {
+    FramedStream::new(Link::new(stream, silence_max).unwrap(), Arc::new(Unlimited))
+}
+
+fn send_snapshot(
+    stream: impl Into<Box<dyn Stream>>,
+    begin: &Begin,
+    source: Source,
+    silence_max: Duration,
+    progress: impl FnMut(Position) + Send + 'static,
+) -> Result<()> {
+    snapshot::send_snapshot(framed(stream, silence_max), begin, source, progress)
+}
+
+fn receive_snapshot(
+    stream: TcpStream,
+    store: &SnapshotStore,
+    accept: impl FnOnce(&Begin) -> Result<()>,
+    bytes_max: u64,
+    silence_max: Duration,
+    progress: impl FnMut(u64),
+) -> Received {
+    snapshot::receive_snapshot(framed(stream, silence_max), store, accept, bytes_max, progress)
 }
 
 fn point() -> SnapshotPoint {
@@ -53,7 +78,6 @@ fn begin() -> Begin {
         leader_term: 6,
         point,
         stream_bytes,
-        accepts_pings: true,
     }
 }
 
@@ -117,7 +141,7 @@ impl PreparedSnapshot for Machine {
 }
 
 fn live_from(prepared: impl PreparedSnapshot) -> Source {
-    Source::Live { saver: prepared.into_saver(), sizes: SMALL, keepalive: Duration::MAX }
+    Source::Live { saver: prepared.into_saver(), sizes: SMALL }
 }
 
 fn live(content: &[u8], fails: bool) -> Source {
@@ -176,38 +200,6 @@ fn the_state_of_a_machine_is_streamed_without_a_copy_on_the_senders_disk() {
         assert_eq!(manifest.stream_bytes, length as u64);
         assert_eq!(manifest.point, point());
         assert!(read(&to) == content, "{length} bytes");
-    }
-}
-
-/// Writes a byte at a time, until it is told to stop.
-struct Trickle(mpsc::Receiver<()>);
-
-impl PreparedSnapshot for Trickle {
-    fn save(self, writer: &mut dyn SnapshotWriter) -> MachineResult<()> {
-        for _ in 0..3 {
-            writer.write_all(b"x")?;
-            self.0.recv_timeout(STALL_MAX).expect("the receiver has noticed the write");
-        }
-        Ok(())
-    }
-}
-
-#[test]
-fn the_receiver_hears_of_a_machine_that_writes_less_than_a_block() {
-    // One that has blocks answers every offer.
-    let (_, used) = empty_store();
-    let mut writer = used.begin(SnapshotPoint { group_id: 4, ..point() }).unwrap();
-    writer.write_all(b"other").unwrap();
-    writer.finish(Ok(())).unwrap();
-    for store in [empty_store().1, used] {
-        let ((heard, hears), (ours, theirs)) = (mpsc::channel(), connection());
-        let saver = Trickle(hears).into_saver();
-        let source = Source::Live { saver, sizes: SMALL, keepalive: Duration::ZERO };
-        let sender = thread::spawn(|| send_snapshot(ours, &begin(), source, STALL_MAX, drop));
-        let progress = |_| heard.send(()).unwrap_or_default();
-        receive_snapshot(theirs, &store, |_| Ok(()), u64::MAX, STALL_MAX, progress).unwrap();
-        sender.join().unwrap().unwrap();
-        assert_eq!(read(&store), b"xxx");
     }
 }
 
@@ -407,7 +399,7 @@ fn a_sender_whose_chunks_are_not_those_of_its_block_is_refused() {
     for (reason, chunks, sent) in cases {
         let (_, to, _) = chunked(older(), &old[..]);
         let (_framed, received) = against_receiver(&to, |stream| {
-            let mut framed = FramedStream::new(stream, STALL_MAX).unwrap();
+            let mut framed = framed(stream, STALL_MAX);
             for message in [Message::Begin(begin()), offer(&[new]), Message::Chunks(chunks)] {
                 framed.send(&message.encode(), &[]).unwrap();
             }
@@ -584,7 +576,7 @@ fn a_connection_cut_anywhere_is_an_error_and_the_next_transfer_succeeds() {
 
 /// Acts as a receiver. Returns every byte that the sender sent.
 fn record_sender(stream: TcpStream) -> Vec<u8> {
-    let mut answers = FramedStream::new(stream.try_clone().unwrap(), STALL_MAX).unwrap();
+    let mut answers = framed(stream.try_clone().unwrap(), STALL_MAX);
     let mut said = Vec::new();
     let mut input = stream;
     loop {
@@ -594,8 +586,9 @@ fn record_sender(stream: TcpStream) -> Vec<u8> {
         input.read_exact(&mut body).unwrap();
         said.extend_from_slice(&header);
         said.extend_from_slice(&body);
-        match Message::decode(&body).unwrap() {
-            Message::Offer(_) => answers.send(&Message::Want(Want::All).encode(), &[]).unwrap(),
+        // A ping has no body.
+        match Message::decode(&body).unwrap_or(Message::Done) {
+            Message::Begin(_) => answers.send(&ACCEPT_ALL.encode(), &[]).unwrap(),
             Message::End { .. } => {
                 answers.send(&Message::Done.encode(), &[]).unwrap();
                 return said;
@@ -612,14 +605,14 @@ type Said<'a> = (Message<'a>, &'a [u8]);
 fn refusal_of(messages: &[Said<'_>]) -> Error {
     let (_, to) = empty_store();
     let (reason, received) = against_receiver(&to, |stream| {
-        let mut framed = FramedStream::new(stream, STALL_MAX).unwrap();
+        let mut framed = framed(stream, STALL_MAX);
         for (message, payload) in messages {
             framed.send(&message.encode(), payload).unwrap();
         }
         loop {
             match Message::decode(framed.receive(CONTROL_BYTES_MAX).unwrap()).unwrap() {
                 Message::Refused(reason) => return reason,
-                Message::Want(_) => {}
+                Message::Accept { .. } => {}
                 other => panic!("the receiver said {other:?}"),
             }
         }
@@ -678,8 +671,8 @@ fn a_sender_that_does_not_keep_to_what_it_offered_is_refused() {
 #[test]
 fn an_oversized_frame_is_refused_before_memory_is_taken_for_it() {
     let (ours, theirs) = connection();
-    let mut framed = FramedStream::new(theirs, STALL_MAX).unwrap();
-    let mut out = FramedStream::new(ours, STALL_MAX).unwrap();
+    let mut out = framed(ours, STALL_MAX);
+    let mut framed = framed(theirs, STALL_MAX);
     out.send(&[1], &content(5000)).unwrap();
     let error = framed.receive(5000).unwrap_err();
     assert!(error.message.contains("5001 bytes"), "{error}");
@@ -690,10 +683,10 @@ fn an_oversized_frame_is_refused_before_memory_is_taken_for_it() {
 fn a_line_needs_the_memory_of_its_longest_frame_however_many_there_are() {
     let (ours, theirs) = connection();
     let sender = thread::spawn(move || {
-        let mut framed = FramedStream::new(ours, STALL_MAX).unwrap();
+        let mut framed = framed(ours, STALL_MAX);
         (0..500).for_each(|number| framed.send(&[], &content(number * 7 % 3001)).unwrap());
     });
-    let mut framed = FramedStream::new(theirs, STALL_MAX).unwrap();
+    let mut framed = framed(theirs, STALL_MAX);
     for number in 0..500 {
         assert!(framed.receive(3000).unwrap() == content(number * 7 % 3001));
         assert!(framed.buffered_bytes() <= 3000);
@@ -705,7 +698,7 @@ fn a_line_needs_the_memory_of_its_longest_frame_however_many_there_are() {
 fn any_damaged_bit_of_a_frame_is_found() {
     let body = b"some content";
     let (ours, mut theirs) = connection();
-    FramedStream::new(ours, STALL_MAX).unwrap().send(&[], body).unwrap();
+    framed(ours, STALL_MAX).send(&[], body).unwrap();
     let mut frame = Vec::new();
     theirs.read_to_end(&mut frame).unwrap();
     for bit in 0..frame.len() * 8 {
@@ -714,7 +707,7 @@ fn any_damaged_bit_of_a_frame_is_found() {
         let (mut ours, theirs) = connection();
         ours.write_all(&damaged).unwrap();
         drop(ours);
-        let mut framed = FramedStream::new(theirs, STALL_MAX).unwrap();
+        let mut framed = framed(theirs, STALL_MAX);
         assert_eq!(framed.receive(1 << 20).unwrap_err().code, Code::Unreachable, "bit {bit}");
     }
 }
@@ -725,8 +718,8 @@ fn messages_cut_or_made_of_noise_are_errors_and_nothing_worse() {
     let messages = [
         Message::Begin(begin()),
         offer(&[&chunk, &chunk]),
-        Message::Want(Want::All),
-        Message::Want(Want::Some { blocks: 5, changed: 4 }),
+        ACCEPT_ALL,
+        Message::Want(Want { blocks: 5, changed: 4 }),
         Message::Chunks(vec![Chunk { hash: [7; 16], bytes: 9 }, Chunk { hash: [8; 16], bytes: 1 }]),
         Message::WantChunks(ChunkBits::new(vec![3])),
         Message::End { stream_bytes: 7, digest: [1; 32] },
@@ -787,7 +780,7 @@ fn a_peer_that_says_nothing_is_given_up() {
     let (ours, theirs) = connection();
     let error = send_snapshot(ours, &begin(), stored(&from), soon, |_| {}).unwrap_err();
     assert_eq!(error.code, Code::Timeout);
-    assert!(error.message.contains("no progress for 0.1 s"), "{error}");
+    assert!(error.message.contains("for 0.1 s"), "{error}");
     drop(theirs);
 
     let (_, to) = empty_store();
@@ -801,10 +794,9 @@ fn a_peer_that_says_nothing_is_given_up() {
 fn a_peer_that_stops_reading_is_given_up() {
     let (ours, theirs) = connection();
     let reader = thread::spawn(move || {
-        let mut framed = FramedStream::new(theirs, STALL_MAX)?;
+        let mut framed = framed(theirs, STALL_MAX);
         framed.receive(CONTROL_BYTES_MAX)?;
-        framed.receive(CONTROL_BYTES_MAX)?;
-        framed.send(&Message::Want(Want::All).encode(), &[])?;
+        framed.send(&ACCEPT_ALL.encode(), &[])?;
         Ok::<_, Error>(framed)
     });
     // More than the kernel's socket buffers hold.
@@ -818,53 +810,10 @@ fn a_peer_that_stops_reading_is_given_up() {
 fn a_peer_that_has_closed_without_a_reset_is_not_waited_for() {
     let (ours, theirs) = connection();
     theirs.shutdown(Shutdown::Write).unwrap();
-    let mut framed = FramedStream::new(ours, STALL_MAX).unwrap();
+    let mut framed = framed(ours, STALL_MAX);
     // More than the kernel's socket buffers hold.
     let error = (0..50).find_map(|_| framed.send(&[], &vec![0; 1 << 20]).err());
     assert_eq!(error.unwrap().code, Code::Unreachable);
-}
-
-#[test]
-fn a_transfer_that_moves_takes_as_long_as_it_needs() {
-    /// Writes only a few bytes per call, and reports that a long time has passed.
-    struct Slow {
-        stream: Box<dyn Stream>,
-        now: std::time::Instant,
-    }
-    impl Stream for Slow {
-        fn prepare(&self) -> std::io::Result<()> {
-            self.stream.prepare()
-        }
-        fn now(&self) -> std::time::Instant {
-            self.now
-        }
-        fn read(&mut self, buffer: &mut [u8], _: Duration) -> std::io::Result<usize> {
-            self.now += Duration::from_secs(3000);
-            self.stream.read(buffer, STALL_MAX)
-        }
-        fn write(&mut self, bytes: &[u8], _: Duration) -> std::io::Result<usize> {
-            self.now += Duration::from_secs(3000);
-            self.stream.write(&bytes[..bytes.len().min(100)], STALL_MAX)
-        }
-        fn has_input(&self) -> bool {
-            self.stream.has_input()
-        }
-        fn shut_down(&self, how: Shutdown) -> std::io::Result<()> {
-            self.stream.shut_down(how)
-        }
-        fn try_clone(&self) -> std::io::Result<Box<dyn Stream>> {
-            self.stream.try_clone()
-        }
-    }
-    let (_, from) = store_with(&content(50_000));
-    let (_, to) = empty_store();
-    let (sent, received) = against_receiver(&to, |stream| {
-        let slow: Box<dyn Stream> =
-            Box::new(Slow { stream: stream.into(), now: std::time::Instant::now() });
-        send_snapshot(slow, &begin(), stored(&from), Duration::from_secs(3600), |_| {})
-    });
-    sent.unwrap();
-    received.unwrap();
 }
 
 #[test]
@@ -874,20 +823,20 @@ fn a_sender_leaves_out_the_blocks_that_a_receiver_does_not_want() {
         let (_, from) = store_with(&content);
         let (ours, theirs) = connection();
         let receiver = thread::spawn(move || {
-            let mut framed = FramedStream::new(theirs, STALL_MAX).unwrap();
+            let mut framed = framed(theirs, STALL_MAX);
             let (mut offered, mut arrived) = (0, Vec::new());
             loop {
                 match Message::decode(framed.receive(1 << 20).unwrap()).unwrap() {
+                    Message::Begin(_) => {
+                        framed.send(&Message::Accept { wants_all: false }.encode(), &[]).unwrap();
+                    }
                     Message::Offer(blocks) => {
                         let odd =
                             (0..blocks.len()).filter(|position| (offered + position) % 2 == 1);
                         let bits = odd.fold(0, |bits, position| bits | 1 << position);
                         offered += blocks.len();
                         framed
-                            .send(
-                                &Message::Want(Want::Some { blocks: bits, changed: 0 }).encode(),
-                                &[],
-                            )
+                            .send(&Message::Want(Want { blocks: bits, changed: 0 }).encode(), &[])
                             .unwrap();
                     }
                     Message::Data { number, content } => arrived.push((number, Block::of(content))),
@@ -966,7 +915,7 @@ fn a_state_of_any_length_arrives() {
     let sizes = BlockSizes { bytes_min, bytes_average, bytes_max, ..BlockSizes::default() };
     let store = SnapshotStore::open(storage.clone(), &[], sizes).unwrap();
     let saver = Endless { bytes: mib << 20 }.into_saver();
-    let source = Source::Live { saver, sizes, keepalive: Duration::MAX };
+    let source = Source::Live { saver, sizes };
     let (ours, theirs) = connection();
     let sender = thread::spawn(move || send_snapshot(ours, &begin(), source, STALL_MAX, |_| {}));
     let accept = |_: &Begin| Ok(());
@@ -977,104 +926,103 @@ fn a_state_of_any_length_arrives() {
     assert_eq!(storage.blocks.lock().unwrap().len(), manifest.blocks.len());
 }
 
-/// A connection whose clock runs a thousand times as fast. Reports each ping that it sends.
-struct Hurried {
-    stream: Box<dyn Stream>,
-    begun_at: Instant,
-    pinged: mpsc::Sender<()>,
-}
+/// A clock that only the test advances. As a pace, it pauses for an hour after every byte.
+struct Clock(std::sync::Mutex<Instant>);
 
-fn hurried(stream: TcpStream) -> (Box<dyn Stream>, mpsc::Receiver<()>) {
-    let (pinged, pings) = mpsc::channel();
-    (Box::new(Hurried { stream: stream.into(), begun_at: Instant::now(), pinged }), pings)
-}
-
-impl Stream for Hurried {
-    fn prepare(&self) -> std::io::Result<()> {
-        self.stream.prepare()
+impl Clock {
+    fn new() -> Arc<Clock> {
+        Arc::new(Clock(Instant::now().into()))
     }
 
     fn now(&self) -> Instant {
-        self.begun_at + 1000 * self.begun_at.elapsed()
+        *self.0.lock().unwrap()
+    }
+
+    fn link(self: &Arc<Clock>, stream: TcpStream, silence_max: Duration) -> Arc<Link> {
+        let clocked: Box<dyn Stream> = Box::new(Clocked(stream.into(), self.clone()));
+        Link::new(clocked, silence_max).unwrap()
+    }
+}
+
+impl Pace for Clock {
+    fn proceed(&self) -> Result<()> {
+        Ok(())
+    }
+
+    fn piece_bytes(&self) -> usize {
+        1
+    }
+
+    fn pause_after(&self, _: usize) -> Duration {
+        Duration::from_secs(3600)
+    }
+
+    fn sleep(&self, length: Duration) {
+        *self.0.lock().unwrap() += length;
+    }
+}
+
+struct Clocked(Box<dyn Stream>, Arc<Clock>);
+
+impl Stream for Clocked {
+    fn prepare(&self) -> std::io::Result<()> {
+        self.0.prepare()
+    }
+
+    fn now(&self) -> Instant {
+        self.1.now()
     }
 
     fn read(&mut self, buffer: &mut [u8], timeout: Duration) -> std::io::Result<usize> {
-        self.stream.read(buffer, (timeout / 1000).max(Duration::from_micros(1)))
+        self.0.read(buffer, timeout)
     }
 
     fn write(&mut self, bytes: &[u8], timeout: Duration) -> std::io::Result<usize> {
-        if bytes == encode(FrameKind::Ping, &[]) {
-            self.pinged.send(()).unwrap_or_default();
-        }
-        self.stream.write(bytes, timeout)
+        self.0.write(bytes, timeout)
     }
 
     fn has_input(&self) -> bool {
-        self.stream.has_input()
+        self.0.has_input()
     }
 
     fn shut_down(&self, how: Shutdown) -> std::io::Result<()> {
-        self.stream.shut_down(how)
+        self.0.shut_down(how)
     }
 
     fn try_clone(&self) -> std::io::Result<Box<dyn Stream>> {
-        self.stream.try_clone()
-    }
-}
-
-fn await_pings(pings: &mpsc::Receiver<()>) {
-    pings.try_iter().for_each(drop);
-    (0..3).for_each(|_| pings.recv_timeout(STALL_MAX).expect("the connection is not idle"));
-}
-
-#[test]
-fn a_connection_is_not_idle_while_either_end_is_in_a_callback() {
-    struct Pausing(mpsc::Receiver<()>);
-    impl PreparedSnapshot for Pausing {
-        fn save(self, writer: &mut dyn SnapshotWriter) -> MachineResult<()> {
-            for piece in content(9000).chunks(3000) {
-                await_pings(&self.0);
-                writer.write_all(piece)?;
-            }
-            Ok(())
-        }
-    }
-    // Only one that has blocks answers every offer.
-    let (_, used) = empty_store();
-    let mut writer = used.begin(SnapshotPoint { group_id: 4, ..point() }).unwrap();
-    writer.write_all(b"other").unwrap();
-    writer.finish(Ok(())).unwrap();
-    for store in [empty_store().1, used] {
-        let (ours, theirs) = connection();
-        let ((ours, of_sender), (theirs, of_receiver)) = (hurried(ours), hurried(theirs));
-        let (source, stall_max) = (live_from(Pausing(of_receiver)), 1000 * STALL_MAX);
-        let sender = thread::spawn(move || send_snapshot(ours, &begin(), source, stall_max, drop));
-        let mut pings_of_sender = Some(of_sender);
-        // After the last block, the sender waits for the acknowledgement.
-        let progress = |bytes| {
-            pings_of_sender.take_if(|_| bytes == 9000).inspect(await_pings);
-        };
-        receive_snapshot(theirs, &store, |_| Ok(()), u64::MAX, stall_max, progress).unwrap();
-        sender.join().unwrap().unwrap();
-        assert!(read(&store) == content(9000));
+        self.0.try_clone()
     }
 }
 
 #[test]
-fn pings_are_no_progress_and_an_earlier_build_gets_none() {
-    for accepts_pings in [true, false] {
-        let (ours, theirs) = connection();
-        let ((theirs, pings), mut raw) =
-            (hurried(theirs), Box::<dyn Stream>::from(ours.try_clone().unwrap()));
-        let mut framed = FramedStream::new(ours, STALL_MAX).unwrap();
-        framed.send(&Message::Begin(Begin { accepts_pings, ..begin() }).encode(), &[]).unwrap();
-        let receiver = thread::spawn(move || {
-            receive_snapshot(theirs, &empty_store().1, |_| Ok(()), u64::MAX, 10 * STALL_MAX, drop)
-        });
-        while accepts_pings && !receiver.is_finished() {
-            let _ = raw.write(&encode(FrameKind::Ping, &[]), STALL_MAX);
+fn a_link_lives_while_both_threads_are_away_and_ends_when_the_pings_cease() {
+    for has_unread_message in [false, true] {
+        let (clock, (ours, theirs)) = (Clock::new(), connection());
+        let watched = ours.try_clone().unwrap();
+        let [sender, receiver] = [ours, theirs].map(|stream| clock.link(stream, STALL_MAX));
+        if has_unread_message {
+            FramedStream::new(sender.clone(), Arc::new(Unlimited)).send(&[], b"data").unwrap();
         }
-        assert_eq!(receiver.join().unwrap().unwrap_err().code, Code::Timeout);
-        assert_eq!(pings.try_recv().is_ok(), accepts_pings);
+        for _ in 0..100 {
+            clock.sleep(STALL_MAX / 8);
+            receiver.keep_alive().unwrap();
+            watched.set_read_timeout(Some(STALL_MAX)).unwrap();
+            watched.peek(&mut [0]).expect("a ping arrives");
+            sender.keep_alive().unwrap();
+        }
+        clock.sleep(STALL_MAX - Duration::from_millis(1));
+        sender.keep_alive().unwrap();
+        clock.sleep(Duration::from_millis(1));
+        assert_eq!(sender.keep_alive().unwrap_err().code, Code::Timeout);
     }
+}
+
+#[test]
+fn a_sender_that_waits_for_its_rate_limit_within_a_frame_is_not_silent() {
+    let (clock, (ours, theirs)) = (Clock::new(), connection());
+    let (link, begun_at) = (clock.link(ours, 100 * STALL_MAX), clock.now());
+    FramedStream::new(link, clock.clone()).send(&[], b"data").unwrap();
+    assert_eq!(framed(theirs, STALL_MAX).receive(4).unwrap(), b"data");
+    let per_byte = (clock.now() - begun_at) / (HEADER_BYTES as u32 + 3);
+    assert_eq!(per_byte, snapshot::link::PING_INTERVAL);
 }

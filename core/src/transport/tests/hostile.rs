@@ -87,7 +87,7 @@ fn bad_frames_after_the_handshake_cost_the_connection_and_are_counted() {
     for (count, bytes) in bad.iter().enumerate() {
         let mut stream = forger(&mut two);
         stream.write_all(bytes).unwrap();
-        let keepalive = frame::encode(FrameKind::Ping, &[0; keepalive::KEEPALIVE_BYTES]);
+        let keepalive = frame::encode(FrameKind::Ping, &[]);
         assert!(read_to_end(&mut two, stream).chunks(keepalive.len()).all(|it| it == keepalive));
         assert_eq!(two.transport.status().refused_frames, count as u64 + 1);
     }

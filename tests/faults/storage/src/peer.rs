@@ -8,13 +8,14 @@ use std::time::Duration;
 use libraft::disk::MemoryDisk;
 use libraft::ids::{RaftId, Uuid};
 use libraft::snapshot::{
-    receive_snapshot, send_snapshot, Begin, DirectoryStorage, SnapshotPoint, SnapshotStore, Source,
+    receive_snapshot, send_snapshot, Begin, DirectoryStorage, FramedStream, Link, SnapshotPoint,
+    SnapshotStore, Source, Unlimited,
 };
 
 use crate::load::Result;
 use crate::node::BLOCK_SIZES;
 
-const STALL_MAX: Duration = Duration::from_secs(60);
+const SILENCE_MAX: Duration = Duration::from_secs(60);
 
 /// Sends a snapshot to `store`, which receives it like a replica.
 pub fn send(store: &SnapshotStore, point: SnapshotPoint, stream: &[u8]) -> Result<()> {
@@ -26,7 +27,6 @@ pub fn send(store: &SnapshotStore, point: SnapshotPoint, stream: &[u8]) -> Resul
     let reader = peer.open_reader(point.group_id, point.snapshot)?;
     let (formation, leader_term) = (Uuid([1; 16]), point.term);
     let begin = Begin {
-        accepts_pings: true,
         formation,
         from: RaftId::new(1),
         to: RaftId::new(2),
@@ -35,12 +35,14 @@ pub fn send(store: &SnapshotStore, point: SnapshotPoint, stream: &[u8]) -> Resul
         stream_bytes: 0,
     };
     let listener = TcpListener::bind("127.0.0.1:0")?;
-    let ours = TcpStream::connect(listener.local_addr()?)?;
-    let theirs = listener.accept()?.0;
-    let sender = std::thread::spawn(move || {
-        send_snapshot(theirs, &begin, Source::Stored(reader), STALL_MAX, |_| {})
-    });
-    receive_snapshot(ours, store, |_| Ok(()), 1 << 30, STALL_MAX, |_| {})?;
+    let framed = |stream: TcpStream| {
+        Link::new(stream, SILENCE_MAX).map(|link| FramedStream::new(link, Arc::new(Unlimited)))
+    };
+    let ours = framed(TcpStream::connect(listener.local_addr()?)?)?;
+    let theirs = framed(listener.accept()?.0)?;
+    let sender =
+        std::thread::spawn(move || send_snapshot(theirs, &begin, Source::Stored(reader), |_| {}));
+    receive_snapshot(ours, store, |_| Ok(()), 1 << 30, |_| {})?;
     sender.join().map_err(|_| "the sender panicked")??;
     Ok(())
 }

@@ -1,17 +1,15 @@
 //! A node freezes, moves, restarts or is removed while it receives the snapshots of all groups.
 //! Their transfers must end soon, since each holds a thread and perhaps a view of the state.
 
+use libraft::runtime::TRANSFER_SILENCE_MIN;
 use libraft::Change;
 
 use crate::event::{Time, SECOND};
 use crate::observation::{Judge, Violation};
 use crate::world::World;
 
-/// A transfer outlives its reason by at most this many election timeouts.
-const ENDS_WITHIN_ELECTIONS: u64 = 5;
-/// Three idle timeouts and a keepalive, after the transfers that wait for their turn.
-const DROP_NOTICED_WITHIN: Time = 25 * SECOND;
-const FROZEN_ELECTIONS: u64 = 8;
+/// A transfer outlives its reason by at most this long: the limit on silence, on a slow clock.
+const ENDS_WITHIN: Time = TRANSFER_SILENCE_MIN.as_secs() * SECOND + 5 * SECOND;
 /// How long an emptied node may wait for its first snapshot. The operator may never add it.
 const BEGINS_WITHIN: Time = 20 * SECOND;
 
@@ -48,11 +46,7 @@ impl World {
                 [Freezes, FreezesAndIsRemoved, Moves, RestartsBehindAProxy, LosesItsTransfers];
             let disturbance = self.random.pick(&all).copied().unwrap_or(Freezes);
             self.disturb(node, disturbance);
-            let ends_within = match disturbance {
-                LosesItsTransfers => DROP_NOTICED_WITHIN,
-                _ => ENDS_WITHIN_ELECTIONS * self.election_timeout(),
-            };
-            self.run_for(ends_within, judge);
+            self.run_for(ENDS_WITHIN, judge);
             if transfers.iter().any(|transfer| self.hub.core().is_held_by_dialer(*transfer)) {
                 let what = format!("a transfer goes on although node {} {disturbance:?}", node + 1);
                 self.hub.break_rule(Violation { rule: "transfer", what });
@@ -72,7 +66,7 @@ impl World {
         });
         match disturbance {
             Freezes | FreezesAndIsRemoved => {
-                self.pause(node, FROZEN_ELECTIONS * self.election_timeout());
+                self.pause(node, ENDS_WITHIN + SECOND);
             }
             Moves | RestartsBehindAProxy => {
                 self.hub.core().sever(node, matches!(disturbance, Moves));

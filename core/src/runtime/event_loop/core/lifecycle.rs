@@ -289,7 +289,7 @@ impl EventLoop {
             }
         }
         self.node.connections.cut();
-        self.transfers.abort_receptions();
+        self.node.transfers.cancel_all();
         self.node.supervisor.begin_close();
         machines
     }

@@ -177,7 +177,7 @@ impl EventLoop {
             self.disk.report_hang();
         }
         self.peers.tick(&mut self.groups);
-        self.transfers.tick(&mut self.groups, self.peers.network_mut(), now);
+        self.transfers.tick(&mut self.groups, now);
         self.begin_sendings();
         for (key, mut effects) in self.groups.tick() {
             self.execute(key, &mut effects);

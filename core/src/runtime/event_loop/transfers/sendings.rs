@@ -1,28 +1,23 @@
-//! The snapshots that a node sends: when each begins, and when it is aborted.
+//! The snapshots that a node sends: when each begins, and what it waits for.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use super::super::groups::Groups;
-use super::{waits_for_thread, Transfers, GROUP_STOPPED, SILENT_ELECTIONS_MAX};
-use crate::deliberate::{is_on, Bug};
+use super::Transfers;
 use crate::machine::MachineKind;
 use crate::replica::{Event, SendSnapshot, StreamWait, SAVE_WAIT_ELECTIONS_MAX};
 use crate::runtime::calls::GroupKey;
 use crate::runtime::machine::queue::Work;
-use crate::runtime::snapshots::progress::{Direction, Progress, TransferStage, Wait};
+use crate::runtime::snapshots::progress::{Direction, Progress, TransferStage};
 use crate::runtime::snapshots::send::SnapshotTransfer;
 use crate::runtime::snapshots::turns::Urgency;
-use crate::runtime::supervisor::Lane;
+use crate::runtime::supervisor::{Lane, POLL_INTERVAL};
 use crate::snapshot::SnapshotPoint;
-use crate::transport::Transport;
 use crate::types::error::{Code, Error};
 use crate::types::ids::{NodeId, RaftId};
 use crate::types::message::PeerIdentity;
-
-/// How often a state machine that writes slowly shows that it is alive. At a shorter interval, a
-/// receiver could not tell that a former leader supplies no data.
-const KEEPALIVE_ELECTIONS: u32 = 2;
 
 /// A transfer to a peer that has been ordered, and may not have ended.
 pub(super) struct Sending {
@@ -32,7 +27,7 @@ pub(super) struct Sending {
     progress: Weak<Progress>,
     stall_max: Duration,
     local_wait_max: Duration,
-    silent_since: Option<Instant>,
+    is_replaced: Arc<AtomicBool>,
     /// As of the last tick.
     urgency: Urgency,
     turn: Turn,
@@ -46,86 +41,44 @@ enum Turn {
 
 impl Transfers {
     /// Looks after the outgoing transfers that make no progress. Called at every tick.
-    pub(super) fn check_sendings(
-        &mut self,
-        groups: &mut Groups,
-        network: &Transport,
-        now: Instant,
-    ) {
+    pub(super) fn check_sendings(&mut self, groups: &mut Groups) {
         let mut sendings = std::mem::take(&mut self.sendings);
         let running = sendings.iter().filter_map(|sending| sending.progress.upgrade());
-        let moved_at = running.filter_map(|progress| match progress.wait() {
-            (Wait::Thread, _) => None,
-            (Wait::Local, since) => Some(since),
-            (Wait::Peer | Wait::RateLimit, _) => Some(now),
-        });
-        let any_moved_at = moved_at.max();
-        let is_crowded = sendings.iter().any(|sending| waits_for_thread(&sending.progress));
+        let begun = running.filter(|progress| progress.stage() != TransferStage::Queued);
+        let least_idle = begun.map(|progress| progress.idle()).min();
         sendings.retain_mut(|sending| {
             let Some(progress) = sending.progress.upgrade() else { return false };
-            // It is aborted, but keeps its slot until its callback returns.
-            if progress.is_superseded() {
+            // It is cancelled, but keeps its slot until its callback returns.
+            if sending.is_replaced.load(Ordering::Acquire) {
                 return true;
             }
-            let (wait, since) = progress.wait();
-            // A former leader cannot tell whether the peer is silent.
-            let is_stale = || progress.group_and_staleness().is_some_and(|(_, is_stale)| is_stale);
-            let is_useless =
-                (wait == Wait::Peer || wait == Wait::Local && is_crowded) && is_stale();
-            let waited = now.saturating_duration_since(since);
-            let is_idle = match wait {
-                // The peer may be back before the next block, unless others need the thread.
-                Wait::Local => is_crowded,
-                _ => waited >= self.node.options.election_timeout(),
-            };
-            // A proxy may keep the connection open although its process has ended.
-            let opening = network.opening_of(sending.peer.node_id);
-            let is_gone = progress.opening().is_some_and(|reached| opening != Some(reached))
-                && !is_on(Bug::WaitForARestartedReceiver);
-            let has_restarted = is_gone && opening.is_some();
-            let is_removed = is_removed(groups, sending);
-            let is_lost = has_restarted
-                || is_removed
-                || is_idle && (is_useless || is_gone || is_silent(groups, sending));
-            sending.silent_since = is_lost.then(|| sending.silent_since.unwrap_or(now));
-            let silence_max = SILENT_ELECTIONS_MAX * self.node.options.election_timeout();
-            if sending.silent_since.is_some_and(|since| now >= since + silence_max) {
-                progress.abort(match () {
-                    () if has_restarted => "the peer has restarted",
-                    () if is_removed => "the peer is no longer a member",
-                    () if is_useless => "the term of the transfer is over, and it has stalled",
-                    () => "the peer is silent",
-                });
-            }
-            if groups.get(sending.key).is_none() {
-                progress.abort(GROUP_STOPPED);
+            if groups.replica(sending.key).is_some_and(|it| it.has_removed(sending.to)) {
+                progress.cancel("the peer is no longer a member");
             }
             if matches!(sending.turn, Turn::Awaited(_)) {
                 sending.urgency = urgency(groups, sending.key, sending.to);
             }
-            if wait != Wait::Thread {
-                groups.step(sending.key, progress.event(sending.to));
-            }
-            let local_since = match wait {
+            let (mut idle, is_queued) =
+                (progress.idle(), progress.stage() == TransferStage::Queued);
+            match is_queued {
                 // A transfer that is queued behind others is as stuck as they are.
-                Wait::Thread => any_moved_at.map_or(since, |at| at.max(since)),
-                Wait::Local => since,
-                Wait::Peer | Wait::RateLimit => now,
-            };
-            let waited = now.saturating_duration_since(local_since);
-            report_local_wait(groups, sending, waited, wait == Wait::Thread);
+                true => idle = idle.min(least_idle.unwrap_or(idle)),
+                false => groups.step(sending.key, progress.event(sending.to)),
+            }
+            // A job that waits for its peer reports progress only once in each interval.
+            report_local_wait(groups, sending, idle.saturating_sub(POLL_INTERVAL), is_queued);
             true
         });
         self.sendings.append(&mut sendings);
         self.drop_useless_sendings(groups);
     }
 
-    /// Fails the waiting transfers whose peer is lost, or whose term is over.
+    /// Fails the waiting transfers that are cancelled, or whose term is over.
     fn drop_useless_sendings(&mut self, groups: &mut Groups) {
         let is_useless = |sending: &Sending| {
             let Turn::Awaited(transfer) = &sending.turn else { return false };
             let term = groups.get(sending.key).map(|hosted| hosted.handle().status().term);
-            transfer.progress.is_aborted() || term.is_none_or(|term| transfer.order.term < term)
+            transfer.progress.is_cancelled() || term.is_none_or(|term| transfer.order.term < term)
         };
         let (useless, others): (Vec<_>, _) =
             std::mem::take(&mut self.sendings).into_iter().partition(is_useless);
@@ -175,18 +128,13 @@ impl Transfers {
         let (now, election) = (self.node.system.now(), self.node.options.election_timeout());
         let has_slot = |sending: &&Sending| match (&sending.turn, sending.progress.upgrade()) {
             (Turn::GivenAt(at), Some(progress)) => match progress.stage() {
-                TransferStage::Ordered => now < *at + election,
-                TransferStage::Begun => true,
+                TransferStage::Queued | TransferStage::Preparing => now < *at + election,
+                TransferStage::Running => true,
                 TransferStage::Ended => false,
             },
             _ => false,
         };
         self.sendings.iter().filter(has_slot).map(|sending| sending.peer.node_id).collect()
-    }
-
-    pub(super) fn connected_sendings(&self) -> impl Iterator<Item = Arc<Progress>> + '_ {
-        let running = self.sendings.iter().filter_map(|sending| sending.progress.upgrade());
-        running.filter(|progress| progress.opening().is_some())
     }
 
     /// How many transfers are running, and how many wait for their turn.
@@ -203,7 +151,9 @@ impl Transfers {
     ) {
         transfer.addresses = addresses_of(groups, transfer.key, transfer.order.peer);
         let Some(point) = point else {
-            self.node.supervisor.run(Lane::Send, "a transfer", move |_| transfer.send_stored());
+            self.node
+                .supervisor
+                .run(Lane::Send, "a transfer", move |job| transfer.send_stored(job));
             return;
         };
         let Some(hosted) = groups.get(transfer.key) else { return };
@@ -223,7 +173,10 @@ impl Transfers {
         let Some(sending) = self.sending(groups, key, order) else { return };
         self.sendings.retain(|other| {
             let is_same = (other.key, other.to) == (key, sending.to);
-            other.progress.upgrade().filter(|_| is_same).inspect(|progress| progress.supersede());
+            if let (true, Some(progress)) = (is_same, other.progress.upgrade()) {
+                other.is_replaced.store(true, Ordering::Release);
+                progress.cancel("a newer transfer has replaced it");
+            }
             !(is_same && matches!(other.turn, Turn::Awaited(_)))
         });
         // Otherwise it could overtake a transfer whose turn has just come.
@@ -240,7 +193,8 @@ impl Transfers {
     fn sending(&self, groups: &Groups, key: GroupKey, order: SendSnapshot) -> Option<Sending> {
         let hosted = groups.get(key)?;
         let status = hosted.handle().status();
-        let progress = self.node.transfers.progress(order.peer.node_id, Direction::Out);
+        let progress = self.node.transfers.add(order.peer, Direction::Out);
+        let is_replaced = Arc::<AtomicBool>::default();
         let stall_max = Duration::from_millis(hosted.handle().options.snapshot_transfer_timeout_ms);
         let elections = if is_live(groups, key) { SAVE_WAIT_ELECTIONS_MAX } else { 1 };
         let election = self.node.options.election_timeout();
@@ -251,8 +205,7 @@ impl Transfers {
             group_id: status.group_id,
             formation: status.formation,
             from: RaftId::new(status.raft_id),
-            stall_max,
-            keepalive: (KEEPALIVE_ELECTIONS * election).min(stall_max / 4),
+            is_replaced: is_replaced.clone(),
             addresses: Vec::new(),
             order,
             progress,
@@ -264,7 +217,7 @@ impl Transfers {
             progress: weak,
             stall_max,
             local_wait_max: elections * election,
-            silent_since: None,
+            is_replaced,
             urgency: urgency(groups, key, to),
             turn: Turn::Awaited(Box::new(transfer)),
         })
@@ -281,18 +234,6 @@ fn urgency(groups: &Groups, key: GroupKey, to: RaftId) -> Urgency {
         Some(replica) if replica.is_needed_for_quorum(to) => Urgency::Quorum,
         _ => Urgency::Routine,
     }
-}
-
-fn is_removed(groups: &Groups, sending: &Sending) -> bool {
-    groups.replica(sending.key).is_some_and(|replica| replica.has_removed(sending.to))
-}
-
-/// Only a leader expects to hear from a member.
-fn is_silent(groups: &Groups, sending: &Sending) -> bool {
-    groups.replica(sending.key).is_some_and(|replica| {
-        replica.silent_members().any(|member| member == sending.peer)
-            && !is_on(Bug::WaitForASilentReceiver)
-    })
 }
 
 /// The addresses that a group lists for a peer.

@@ -418,9 +418,7 @@ pub const TABLE: &[Row] = &[
             worlds(40),
         ],
     ),
-    row(Bug::WaitForASilentReceiver, &[worlds(200)]),
-    row(Bug::WaitForARestartedReceiver, &[worlds(200)]),
-    row(Bug::WaitOnADroppedConnection, &[worlds(200)]),
+    row(Bug::WaitOnASilentConnection, &[worlds(200)]),
     row(Bug::ReadBeforeACommitInTheTerm, &[REPLICA, worlds(200)]),
     row(
         Bug::ReadWithoutAQuorum,
