@@ -46,11 +46,8 @@ pub trait Stream: Send {
     }
     /// Whether a read would return immediately, with data or at the end of the stream.
     fn has_input(&self) -> bool;
-    /// Shuts down one or both directions. A thread blocked in `read` or `write` returns
-    /// immediately.
+    /// Shuts down one or both directions.
     fn shut_down(&self, how: Shutdown) -> io::Result<()>;
-    /// Returns a second handle, with which another thread can shut the connection down.
-    fn try_clone(&self) -> io::Result<Box<dyn Stream>>;
 }
 
 /// How a stream tells the thread that polls it that it is ready: a socket through the system's

@@ -10,7 +10,7 @@
 //! | `control.rs` | admits control connections, from the socket in the directory and from peers |
 //! | `poller.rs` | the thread that polls control connections |
 //! | `machine/` | the queue of each state machine, and the threads that empty the queues |
-//! | `connections.rs` | the blocking connections of background threads |
+//! | `dial.rs` | gets a blocking connection for a job |
 //! | `connector_calls.rs` | calls the program's connector |
 //! | `watched_store.rs` | watches the program's checkpoint store for reads that keep failing |
 //! | `timers.rs`, `handlers.rs` | the program's timers, and its control and metrics handlers |
@@ -25,9 +25,9 @@
 
 mod alarms;
 mod calls;
-mod connections;
 mod connector_calls;
 mod control;
+mod dial;
 mod event_loop;
 mod handlers;
 mod machine;

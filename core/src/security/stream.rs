@@ -139,11 +139,6 @@ impl Stream for TlsStream {
     fn shut_down(&self, how: Shutdown) -> io::Result<()> {
         self.stream.shut_down(how)
     }
-
-    /// The clone can only be used to shut the connection down.
-    fn try_clone(&self) -> io::Result<Box<dyn Stream>> {
-        self.stream.try_clone()
-    }
 }
 
 fn is_late(error: &io::Error) -> bool {

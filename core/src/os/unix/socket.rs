@@ -206,11 +206,6 @@ impl Stream for Blocking {
     fn shut_down(&self, how: Shutdown) -> io::Result<()> {
         self.socket.shutdown(how)
     }
-
-    fn try_clone(&self) -> io::Result<Box<dyn Stream>> {
-        let socket = CloseOnFork::create(|| self.socket.try_clone())?;
-        Ok(Box::new(Blocking { socket, is_watched: self.is_watched }))
-    }
 }
 
 #[cfg(test)]

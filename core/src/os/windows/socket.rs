@@ -174,8 +174,4 @@ impl Stream for Blocking {
         self.0.is_input_shut.fetch_or(how != Shutdown::Write, Ordering::SeqCst);
         self.0.socket.shutdown(how)
     }
-
-    fn try_clone(&self) -> io::Result<Box<dyn Stream>> {
-        Ok(Box::new(Blocking(self.0.clone(), None)))
-    }
 }

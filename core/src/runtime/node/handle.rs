@@ -13,7 +13,6 @@ use super::super::calls::group_handle::GroupHandle;
 use super::super::calls::inbox::{Command, Inbox, NewMachine};
 use super::super::calls::running_groups::RunningGroups;
 use super::super::calls::{closed, Done};
-use super::super::connections::BlockingConnections;
 use super::super::control::Control;
 use super::super::handlers::Handlers;
 use super::super::machine::lingering::{self, Owner, StateId};
@@ -81,8 +80,6 @@ pub(crate) struct NodeHandle {
     pub(in crate::runtime) sync_times: Histogram,
     /// Round-trip time to each peer.
     pub(in crate::runtime) round_trips: Mutex<BTreeMap<NodeId, Histogram>>,
-    /// The connections of background threads.
-    pub(crate) connections: Arc<BlockingConnections>,
     groups: Arc<RunningGroups>,
     /// The groups that the log held when the node was opened, each with the lineage of its
     /// replica. That is empty for a tombstone, and once the group is forgotten.
@@ -181,7 +178,6 @@ impl NodeHandle {
         };
         let completions = Arc::<Completions>::default();
         let events = Arc::new(Events::new(completions.clone(), system.clone()));
-        let connections = Arc::new(BlockingConnections::new(inbox.clone(), system.clone()));
         let groups = Arc::<RunningGroups>::default();
         let transfers = Arc::new(Transfers {
             node_id: identity.node_id,
@@ -194,7 +190,6 @@ impl NodeHandle {
             receive_limit: Arc::new(RateLimit::new(options.snapshot_receive_bytes_per_second)),
             store: snapshots.clone(),
             groups: groups.clone(),
-            connections: connections.clone(),
             events: events.clone(),
             inbox: inbox.clone(),
             system: system.clone(),
@@ -253,7 +248,6 @@ impl NodeHandle {
             transfers,
             backups,
             backup_schedule,
-            connections,
             groups,
             recovered_groups: Mutex::new(recovered_groups),
             predecessors: parts.predecessors,

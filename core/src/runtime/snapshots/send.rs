@@ -6,6 +6,7 @@ use std::sync::Arc;
 use super::super::calls::group_handle::Moved;
 use super::super::calls::inbox::{Command, MachineAnswer};
 use super::super::calls::GroupKey;
+use super::super::dial::dial;
 use super::super::machine::queue::MachineQueue;
 use super::super::supervisor::{catch_panic, Job, Lane};
 use super::progress::{Direction, Progress, TransferStage};
@@ -130,8 +131,8 @@ impl SnapshotTransfer {
         let (transfers, progress) = (&self.transfers, self.progress.clone());
         progress.proceed()?;
         let request = DialRequest::new(self.order.peer, Intent::Snapshot, self.addresses.clone());
-        let (stream, ..) =
-            transfers.connections.dial(&request, transfers.silence_max(), || progress.proceed())?;
+        let (system, timeout) = (&*transfers.system, transfers.silence_max());
+        let (stream, _) = dial(&transfers.inbox, system, &request, timeout, || progress.proceed())?;
         let framed = transfers.connect(&progress, stream)?;
         // The source may be one of the program's callbacks.
         catch_panic("sending a snapshot", || {

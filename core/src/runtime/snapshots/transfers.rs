@@ -9,7 +9,6 @@ use super::super::calls::group_handle::GroupHandle;
 use super::super::calls::inbox::Inbox;
 use super::super::calls::running_groups::RunningGroups;
 use super::super::calls::GroupKey;
-use super::super::connections::BlockingConnections;
 use super::super::system::System;
 use super::progress::{Direction, Progress, Subject, TransferStage};
 use super::rate_limit::RateLimit;
@@ -35,7 +34,6 @@ pub(in crate::runtime) struct Transfers {
     pub(in crate::runtime) receive_limit: Arc<RateLimit>,
     pub(in crate::runtime) store: Arc<SnapshotStore>,
     pub(in crate::runtime) groups: Arc<RunningGroups>,
-    pub(in crate::runtime) connections: Arc<BlockingConnections>,
     pub(in crate::runtime) events: Arc<Events>,
     pub(in crate::runtime) inbox: Arc<Inbox>,
     pub(in crate::runtime) system: Arc<dyn System>,

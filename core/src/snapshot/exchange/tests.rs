@@ -543,10 +543,6 @@ impl Stream for Counted {
     fn shut_down(&self, how: Shutdown) -> std::io::Result<()> {
         self.stream.shut_down(how)
     }
-
-    fn try_clone(&self) -> std::io::Result<Box<dyn Stream>> {
-        self.stream.try_clone()
-    }
 }
 
 #[test]
@@ -987,10 +983,6 @@ impl Stream for Clocked {
 
     fn shut_down(&self, how: Shutdown) -> std::io::Result<()> {
         self.0.shut_down(how)
-    }
-
-    fn try_clone(&self) -> std::io::Result<Box<dyn Stream>> {
-        self.0.try_clone()
     }
 }
 

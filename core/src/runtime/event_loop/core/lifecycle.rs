@@ -274,8 +274,8 @@ impl EventLoop {
         });
     }
 
-    /// Completes every call, schedules every state machine to be dropped, and shuts down the
-    /// blocking connections. Returns a latch that opens when the last state machine is dropped. A
+    /// Completes every call, schedules every state machine to be dropped, and cancels the
+    /// transfers. Returns a latch that opens when the last state machine is dropped. A
     /// second call only returns the latch.
     pub fn end_groups(&mut self) -> Arc<Latch> {
         let (machines, is_new) = self.shutdown.machines();
@@ -288,7 +288,6 @@ impl EventLoop {
                 self.groups.close_machine(&hosted, machines.add());
             }
         }
-        self.node.connections.cut();
         self.node.transfers.cancel_all();
         self.node.supervisor.begin_close();
         machines

@@ -8,10 +8,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::runtime::calls::closed;
 use crate::runtime::calls::inbox::Command;
 use crate::runtime::calls::GroupKey;
+use crate::runtime::dial::dial;
 use crate::runtime::node::NodeHandle;
-use crate::runtime::supervisor::Lane;
+use crate::runtime::supervisor::{Job, Lane};
 use crate::transport::DialRequest;
 use crate::types::change::Change;
 use crate::types::error::{Code, Error, Result};
@@ -67,8 +69,9 @@ impl Identifications {
         }
         self.dials.insert(targets.clone(), Askers { current: next, next: Vec::new() });
         let node = self.node.clone();
-        self.node.supervisor.run(Lane::Identify, "a query of identities", move |_| {
-            let ask = |(node_id, address): &(_, String)| ask_incarnation(&node, *node_id, address);
+        self.node.supervisor.run(Lane::Identify, "a query of identities", move |job| {
+            let ask =
+                |(node_id, address): &(_, String)| ask_incarnation(job, &node, *node_id, address);
             let found = targets.iter().map(ask).collect();
             // This fails only after close, when the result is no longer needed.
             let _ = node.command(Command::Identified { targets, found });
@@ -96,9 +99,10 @@ pub(super) fn with_incarnations(mut steps: Vec<Change>, found: &[Uuid]) -> Resul
     Ok(steps)
 }
 
-fn ask_incarnation(node: &NodeHandle, node_id: NodeId, address: &str) -> Result<Uuid> {
+fn ask_incarnation(job: &Job, node: &NodeHandle, node_id: NodeId, address: &str) -> Result<Uuid> {
     let expected = PeerIdentity { node_id, incarnation: Uuid::NIL };
     let request = DialRequest::new(expected, Intent::Identity, vec![address.to_string()]);
-    let (_connection, peer, _guard) = node.connections.dial(&request, TIMEOUT, || Ok(()))?;
+    let check = || if job.is_cancelled() { Err(closed()) } else { Ok(()) };
+    let (_, peer) = dial(&node.inbox, &*node.system, &request, TIMEOUT, check)?;
     Ok(peer.incarnation)
 }

@@ -61,8 +61,8 @@ pub enum Holder {
     /// Nothing has reached the listener yet.
     #[default]
     None,
-    /// This many sockets and streams, or the listener's queue.
-    Handles(usize),
+    /// A socket, a stream, or the listener's queue.
+    Open,
     Closed,
 }
 
@@ -109,7 +109,7 @@ impl Core {
             let (run, node_id) = (self.nodes[node].run, self.net.hosts[node].node_id);
             End { node, run, node_id, holder, ..End::default() }
         };
-        let ends = [end(from, Holder::Handles(1)), end(to, Holder::None)];
+        let ends = [end(from, Holder::Open), end(to, Holder::None)];
         self.net.next += 1;
         let connection = Connection { ends, ..Connection::default() };
         self.net.connections.insert(self.net.next, connection);
@@ -160,7 +160,7 @@ impl Core {
                 end.arrived.extend(bytes);
                 end.position = end.position.max(position);
                 if end.holder == Holder::None {
-                    end.holder = Holder::Handles(1);
+                    end.holder = Holder::Open;
                     let node = end.node;
                     self.net.hosts[node].backlog.push_back(connection);
                     return self.report_ready(node, Ready::Listener);
@@ -246,19 +246,13 @@ impl Core {
         }
     }
 
-    /// Drops a handle of an end. The last one closes it.
+    /// Closes an end.
     pub fn drop_handle(&mut self, connection: ConnectionId, side: usize) {
-        let Ok(end) = self.end(connection, side) else { return };
-        match end.holder {
-            Holder::Handles(count @ 2..) => end.holder = Holder::Handles(count - 1),
-            _ => {
-                let is_awaited = self.end(connection, 1 - side).is_ok_and(|it| it.awaits_room);
-                self.finish_sending(connection, side);
-                match is_awaited {
-                    true => self.refuse(connection, side),
-                    false => self.release(connection, side),
-                }
-            }
+        let is_awaited = self.end(connection, 1 - side).is_ok_and(|it| it.awaits_room);
+        self.finish_sending(connection, side);
+        match is_awaited {
+            true => self.refuse(connection, side),
+            false => self.release(connection, side),
         }
     }
 

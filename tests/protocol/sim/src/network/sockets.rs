@@ -12,7 +12,7 @@ use libraft::stream::{Stream, Watch};
 use libraft::transport::{Ready, Resolved, Socket, Sockets};
 
 use super::arrivals::Arrivals;
-use super::connection::{Arrival, ConnectionId, Holder, ACCEPTOR, DIALER};
+use super::connection::{Arrival, ConnectionId, ACCEPTOR, DIALER};
 use super::DEAD_ADDRESS;
 use crate::event::SECOND;
 use crate::hub::{instant, Core, NodeRun};
@@ -293,15 +293,6 @@ impl Stream for Handle {
 
     fn shut_down(&self, how: Shutdown) -> io::Result<()> {
         self.close_directions(how)
-    }
-
-    fn try_clone(&self) -> io::Result<Box<dyn Stream>> {
-        if let Holder::Handles(count) =
-            &mut self.run.hub.core().end(self.connection, self.side)?.holder
-        {
-            *count += 1;
-        }
-        Ok(Box::new(Handle::new(&self.run, self.connection, self.side)))
     }
 }
 
