@@ -44,6 +44,7 @@ pub use types::error::{Code, Error, ErrorKind, Leader, Outcome, Result};
 pub use types::event::GroupEvent;
 pub use types::ids::{GroupId, Index, NodeId, RawRaftId, Term, Uuid};
 pub use types::message::Completion;
+pub use types::problem::{Problem, ProblemKind, Severity};
 pub use types::status::{GroupStatus, Health, Member, MemberRole, NodeStatus, Role};
 pub use types::storage::{Storage, OBJECT_BYTES_MAX};
 

@@ -11,6 +11,7 @@ use std::io;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::types::ids::NodeId;
+use crate::types::problem::{Problem, ProblemKind};
 
 /// The cause of an error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -241,6 +242,8 @@ pub struct Error {
     pub message: String,
     /// The leader, if the error is about leadership and the leader is known.
     pub leader: Option<Leader>,
+    /// The problem that has made the call fail, if the node has observed one.
+    pub problem: Option<Box<Problem>>,
 }
 
 /// What the library's calls return.
@@ -277,7 +280,8 @@ impl Error {
     #[cold]
     #[inline(never)]
     pub fn rejected(code: Code, message: impl Into<String>) -> Error {
-        Error { code, outcome: Outcome::Rejected, message: message.into(), leader: None }
+        let (outcome, message) = (Outcome::Rejected, message.into());
+        Error { code, outcome, message, leader: None, problem: None }
     }
 
     /// The error of a membership change that its caller has cancelled.
@@ -289,7 +293,18 @@ impl Error {
     #[cold]
     #[inline(never)]
     pub fn unknown(code: Code, message: impl Into<String>) -> Error {
-        Error { code, outcome: Outcome::Unknown, message: message.into(), leader: None }
+        Error { outcome: Outcome::Unknown, ..Error::rejected(code, message) }
+    }
+
+    /// The error of a call that was refused because of a problem.
+    pub(crate) fn of_problem(code: Code, problem: Problem) -> Error {
+        let error = Error::rejected(code, &*problem.message);
+        Error { problem: Some(problem.into()), ..error }
+    }
+
+    /// Its problem, or else one of `kind` that has its message as the detail.
+    pub(crate) fn to_problem(&self, kind: ProblemKind) -> Problem {
+        self.problem.as_deref().cloned().unwrap_or_else(|| kind.with(&*self.message))
     }
 
     /// An error of the operating system: `action` failed on `place`, as in "cannot `action`

@@ -10,6 +10,7 @@ pub mod error;
 pub mod event;
 pub mod ids;
 pub mod message;
+pub mod problem;
 pub mod report;
 pub(crate) mod shortage;
 pub mod status;
