@@ -116,16 +116,26 @@ tests:
       - {eval_time: 12m, alertname: LibraftDiskSlow, exp_alerts: []}
   - interval: 1m
     input_series:
-      # a stays unhealthy. b restarts, and catches up within five minutes.
+      # a does not serve. b restarts, and catches up within five minutes. c serves with a warning.
+      - {series: 'libraft_ready{instance="a"}', values: '1 0x20'}
       - {series: 'libraft_healthy{instance="a"}', values: '1 0x20'}
+      - {series: 'libraft_ready{instance="b"}', values: '1x12 0x4 1x4'}
       - {series: 'libraft_healthy{instance="b"}', values: '1x12 0x4 1x4'}
+      - {series: 'libraft_ready{instance="c"}', values: '1x21'}
+      - {series: 'libraft_healthy{instance="c"}', values: '1 0x20'}
     alert_rule_test:
+      - eval_time: 17m
+        alertname: LibraftNodeNotReady
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: a}
+            exp_annotations:
+              summary: "a does not serve. `raftctl ready` says why."
       - eval_time: 17m
         alertname: LibraftNodeNotHealthy
         exp_alerts:
-          - exp_labels: {severity: warning, instance: a}
+          - exp_labels: {severity: warning, instance: c}
             exp_annotations:
-              summary: "a does not serve. `raftctl health` says why."
+              summary: "c serves, but needs attention. `raftctl health` says why."
   - interval: 1m
     input_series:
       # The backups of group 1 have stopped. Group 2 misses one.
@@ -173,7 +183,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, instance: a}
             exp_annotations:
-              summary: "Groups that do not serve on a: 40. `raftctl status` says why."
+              summary: "Groups with a problem on a: 40. `raftctl status` says why."
       - eval_time: 17m
         alertname: LibraftLeadersChangeOften
         exp_alerts:

@@ -30,18 +30,24 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Something keeps group {{ $labels.group }} on {{ $labels.instance }} from working normally. Its status says what."
+      - alert: LibraftNodeNotReady
+        expr: libraft_ready == 0
+        for: 15m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} does not serve. `raftctl ready` says why."
       - alert: LibraftNodeNotHealthy
-        expr: libraft_healthy == 0
+        expr: libraft_healthy == 0 and libraft_ready == 1
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} does not serve. `raftctl health` says why."
+          summary: "{{ $labels.instance }} serves, but needs attention. `raftctl health` says why."
       - alert: LibraftGroupsNotHealthy
         expr: libraft_unhealthy_groups > 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "Groups that do not serve on {{ $labels.instance }}: {{ $value }}. `raftctl status` says why."
+          summary: "Groups with a problem on {{ $labels.instance }}: {{ $value }}. `raftctl status` says why."
       - alert: LibraftLeaderChangesOften
         expr: increase(libraft_group_leader_changes_total[15m]) > 10
         labels: {severity: warning}

@@ -17,7 +17,7 @@ spec:
   ports:
     - {name: raft, port: 7001}
 ---
-# Sends clients to the healthy members. kv does not authenticate its clients.
+# Sends clients to the members that are ready. kv does not authenticate its clients.
 apiVersion: v1
 kind: Service
 metadata:
@@ -27,14 +27,14 @@ spec:
   ports:
     - {name: clients, port: 8001}
 ---
-# A pod is evicted only while the two others are healthy.
+# A pod is evicted only while the two others are ready.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: kv
 spec:
   maxUnavailable: 1
-  # Not AlwaysAllow: the majority may depend on a member that is not healthy.
+  # Not AlwaysAllow: the majority may depend on a member that is not ready.
   unhealthyPodEvictionPolicy: IfHealthyBudget
   selector:
     matchLabels: {app: kv}
@@ -49,7 +49,7 @@ spec:
   replicas: 3
   # The ordinal is the node id, which cannot be 0.
   ordinals: {start: 1}
-  # No node is healthy on its own, so the default policy would wait forever for the first pod.
+  # No node is ready on its own, so the default policy would wait forever for the first pod.
   podManagementPolicy: Parallel
   # RollingUpdate ignores the disruption budget, and may stop a pod while another one is down.
   updateStrategy: {type: OnDelete}
@@ -111,7 +111,7 @@ spec:
           # would interrupt a long restore.
           readinessProbe:
             exec:
-              command: [raftctl, health, --timeout, "4"]
+              command: [raftctl, ready, --timeout, "4"]
             timeoutSeconds: 5
             periodSeconds: 5
             # The disruption budget must not count a member that has just failed.

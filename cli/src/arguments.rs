@@ -85,13 +85,10 @@ pub enum Command {
         #[arg(long)]
         all: bool,
     },
-    /// Exit with 0 if the node and its groups work, and with 1 if not
+    /// Exit with 0 if the node has no problem, and with 1 if it needs attention
     ///
-    /// Prints any problems. Use it as a readiness check, not to decide whether to restart a node: a
-    /// restart does not help a group without a majority.
-    #[command(after_help = "Example, for each node of a rolling restart:
-  raftctl health --can-stop && systemctl restart orders
-  until raftctl health; do sleep 1; done")]
+    /// Prints any problems, also those in spite of which the node serves. Use it for alerts, and
+    /// `ready` for traffic.
     Health {
         #[command(flatten)]
         target: Target,
@@ -103,6 +100,14 @@ pub enum Command {
         #[arg(long)]
         all: bool,
     },
+    /// Exit with 0 if the node can serve in all of its groups
+    ///
+    /// Otherwise prints why not. Use it as the probe for traffic, not to decide whether to restart
+    /// a node: a restart does not help a group without a majority.
+    #[command(after_help = "Example, for each node of a rolling restart:
+  raftctl health --can-stop && systemctl restart orders
+  until raftctl ready; do sleep 1; done")]
+    Ready(Target),
     /// Show the members of a group and their replication progress
     ///
     /// On a node with several groups and without --group, shows in how many of them each node votes

@@ -72,6 +72,7 @@ fn run(command: Command, timeout: Option<Duration>) -> Outcome<ExitCode> {
     match command {
         Command::Health { target, can_stop: false, all } => return status::health(&target, all),
         Command::Health { target, can_stop: true, all } => return status::can_stop(&target, all),
+        Command::Ready(target) => return status::ready(&target),
         Command::OnStore(command) => return store::run(command, timeout),
         Command::OnCatalog(command) => catalog::run(command),
         Command::Status { target, all } => status::show(&target, all),

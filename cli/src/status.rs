@@ -1,11 +1,10 @@
-//! `raftctl status`, `health`, `metrics` and `events`.
+//! `raftctl status`, `ready`, `health`, `metrics` and `events`.
 
 use std::path::Path;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use libraft::control::{GroupCommand, Request, Session};
-use libraft::Code;
 use serde_json::{json, Value};
 
 use crate::arguments::Target;
@@ -61,7 +60,7 @@ pub fn leader_views<'a>(
 pub fn print(status: &Value, all: bool) {
     print_node(status);
     print_groups(status);
-    for problem in problems(status, all) {
+    for problem in problem_lines(status, all) {
         println!("! {problem}");
     }
 }
@@ -172,12 +171,17 @@ pub fn groups(status: &Value) -> &[Value] {
     status["groups"].as_array().map_or(&[], |groups| groups)
 }
 
-/// The problems of the node and its groups, as sentences.
-fn problems(status: &Value, all: bool) -> Vec<String> {
-    let problems = status["health"]["problems"].as_array().map_or(&[][..], |problems| problems);
+/// The problems of the node and its groups, the gravest first.
+fn problems(status: &Value) -> &[Value] {
+    status["health"]["problems"].as_array().map_or(&[], |problems| problems)
+}
+
+/// One line for each problem, and one for those that are left out.
+fn problem_lines(status: &Value, all: bool) -> Vec<String> {
+    let problems = problems(status);
     let count = status["problem_count"].as_u64().map_or(problems.len(), |count| count as usize);
     let shown = problems.iter().take(if all { count } else { PROBLEMS_MAX });
-    let mut lines: Vec<String> = shown.map(|problem| text(problem).to_string()).collect();
+    let mut lines: Vec<String> = shown.map(|it| text(&it["message"]).to_string()).collect();
     if let more @ 1.. = count.saturating_sub(lines.len()) {
         lines.push(format!("and {more} more problems: `raftctl health --all` lists them"));
     }
@@ -186,19 +190,28 @@ fn problems(status: &Value, all: bool) -> Vec<String> {
 
 /// Prints any problems. The exit code is 0 if there are none.
 pub fn health(target: &Target, all: bool) -> Outcome<ExitCode> {
-    let status = status_of(target, all)?;
-    let (problems, can_stop) = (problems(&status, all), status["health"]["can_stop"] == true);
-    if target.json {
-        println!(
-            "{}",
-            json!({ "healthy": problems.is_empty(), "can_stop": can_stop, "problems": problems })
-        );
-    } else if problems.is_empty() {
-        println!("the node and its groups work");
-    } else {
-        problems.iter().for_each(|problem| println!("{problem}"));
+    let status = status_of(target, all || target.json)?;
+    let is_healthy = status["health"]["healthy"] == true;
+    match (target.json, is_healthy) {
+        (true, _) => println!("{}", status["health"]),
+        (false, true) => println!("the node and its groups work"),
+        (false, false) => problem_lines(&status, all).iter().for_each(|line| println!("{line}")),
     }
-    Ok(if problems.is_empty() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+    Ok(if is_healthy { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+}
+
+/// Prints the first problems that keep the node from being ready. The exit code is 0 if it is.
+pub fn ready(target: &Target) -> Outcome<ExitCode> {
+    let status = status_of(target, false)?;
+    let is_ready = status["health"]["ready"] == true;
+    let reasons = problems(&status).iter().filter(|it| it["severity"] == "unready");
+    let reasons: Vec<&Value> = reasons.take(PROBLEMS_MAX).collect();
+    match (target.json, is_ready) {
+        (true, _) => println!("{}", json!({ "ready": is_ready, "problems": reasons })),
+        (false, true) => println!("the node is ready"),
+        (false, false) => reasons.iter().for_each(|it| println!("{}", text(&it["message"]))),
+    }
+    Ok(if is_ready { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
 /// Prints which groups need the node, and why. The exit code is 0 if none does.
@@ -217,9 +230,8 @@ pub fn can_stop(target: &Target, all: bool) -> Outcome<ExitCode> {
     if !can_stop {
         // Those of the node itself may be a reason too.
         let is_explained = !reasons.is_empty();
-        let is_of_groups = |line: &str| line.starts_with("group ") || line.starts_with("and ");
-        let own = problems(&status, all).into_iter();
-        reasons.extend(own.filter(|line| !(is_explained && is_of_groups(line))));
+        let own = problems(&status).iter().filter(|it| !is_explained || it["group_id"].is_null());
+        reasons.extend(own.take(PROBLEMS_MAX).map(|it| text(&it["message"]).to_string()));
     }
     if target.json {
         println!("{}", json!({ "can_stop": can_stop, "reasons": reasons }));
@@ -239,7 +251,7 @@ fn cannot_stop_reason(own: &Value, group: &Value) -> String {
     let mut member_problems = members::member_problems(group);
     member_problems.dedup();
     let why = match () {
-        () if warning["code"] == Code::Corrupted.to_string() => {
+        () if warning["problem"]["kind"] == "snapshot_lost" => {
             text(&warning["message"]).to_string()
         }
         () if voters == 0 => "it is still starting, so its members are not known".to_string(),

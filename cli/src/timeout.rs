@@ -63,6 +63,7 @@ impl Timeout {
             Command::Status { .. }
             | Command::Undrain(_)
             | Command::Health { .. }
+            | Command::Ready(_)
             | Command::Members(_)
             | Command::Metrics(_)
             | Command::Events { follow: false, .. } => (Some(OF_QUESTIONS), NO_ANSWER),

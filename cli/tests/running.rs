@@ -177,6 +177,7 @@ fn an_operator_sees_and_changes_a_cluster_from_any_of_its_nodes() {
     );
     assert!(status.contains("    7  follower") && !status.contains('!'), "{status}");
     assert_eq!(cluster.raftctl(follower, &["health"]), "the node and its groups work\n");
+    assert_eq!(cluster.raftctl(follower, &["ready"]), "the node is ready\n");
     // Only the leader knows the members' progress. The follower has queried it.
     cluster.until(follower, &["members"], "voters that may still fail: 1");
     let members = cluster.raftctl(follower, &["members"]);
@@ -221,10 +222,8 @@ fn a_group_without_a_majority_is_not_healthy_and_a_closed_node_says_so() {
         std::thread::sleep(Duration::from_millis(20));
     }
     let problem = cluster.refused(1, &["health"]);
-    assert!(
-        problem.contains("group 7: the group has no leader that this node knows: node 2 at "),
-        "{problem}"
-    );
+    assert!(cluster.refused(1, &["ready"]).contains("(docs/problems.md#"));
+    assert!(problem.contains("group 7: the group has no leader that this node knows"), "{problem}");
     assert!(!problem.contains("addresses"), "no node has moved: {problem}");
     assert!(cluster.refused(1, &["remove", "3"]).contains("no leader"));
     let closed = cluster.refused(2, &["status"]);
@@ -297,8 +296,8 @@ fn a_node_with_a_wrong_key_says_so() {
     cluster.key = libraft::generate_cluster_key().expect("a key is made");
     let node = cluster.open(3);
     let problems = cluster.refused(3, &["health"]);
-    assert!(problems.starts_with("group 7: this node is a voter, but the program has not started"));
-    assert!(problems.ends_with("no group runs on this node\n"), "{problems}");
+    assert!(problems.contains("this node is a voter, but the program has not started"));
+    assert!(problems.ends_with("(docs/problems.md#no_groups)\n"), "{problems}");
     cluster.join(node, &[]);
     cluster.until(3, &["health"], "it does not use a cluster key that this node has");
 }

@@ -82,7 +82,7 @@ fn what_is_wrong_is_said_in_a_sentence_and_not_again_and_again() {
     members.push(reopen(&folder, 3, waiting(), Behaviour::default()));
     let refused = |member: &Member| member.node.status().unwrap().refused_connections;
     eventually("ten refusals", || (members.iter().map(refused).sum::<u64>() >= 10).then_some(()));
-    let said = wait_for(&["its data directory was emptied", "add it to them as a new member"], 1);
+    let said = wait_for(&["its data directory was emptied", "problems.md#not_joined"], 1);
     assert!(said.len() <= 4, "three nodes say it {} times: {said:#?}", said.len());
 
     // All nodes have moved, and none knows the addresses of the others.
@@ -91,7 +91,7 @@ fn what_is_wrong_is_said_in_a_sentence_and_not_again_and_again() {
         close(&mut members);
     }
     let _moved = [1, 2].map(|node_id| reopen_elsewhere(&folder, node_id));
-    let lost = wait_for(&["WARN the group has no leader", "if it has moved, and the others"], 2);
+    let lost = wait_for(&["WARN the group has no leader", "but advertises"], 2);
     assert_eq!(lost.len(), 2, "{lost:#?}");
     assert!(lines().len() < 60, "too much to read: {:#?}", lines());
 }

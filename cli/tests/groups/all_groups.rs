@@ -155,6 +155,6 @@ fn health_names_the_emptied_node_that_a_majority_lacks() {
     cluster.until(
         1,
         "health",
-        "group 7: node 2 cannot answer for its member: it runs with another",
+        "runs with another data directory: node 2 cannot answer for its member",
     );
 }

@@ -21,7 +21,7 @@ fn a_group_of_the_catalog_that_lost_its_majority_is_recovered_and_gets_its_membe
     assert!(said.contains("`raftctl adopt 7`"), "{said}");
     cluster.open_with_catalog_timeout(1, Duration::from_secs(2));
     cluster.assert_awaits_adoption(1, 7);
-    cluster.until(1, "health", "run `raftctl adopt 7` on this node");
+    cluster.until(1, "health", "#unadopted");
     cluster.until(2, "adopt 7 --yes", "this replica does not await an adoption");
     cluster.until(1, "adopt 7", "nothing was changed");
     assert_eq!(cluster.json(1, "groups")["groups"][0]["members"], json!([1, 2, 3, 4, 5]));
@@ -226,7 +226,7 @@ fn a_replica_that_was_recovered_by_mistake_does_not_carry_out_a_pending_move() {
     cluster.raftctl(4, "recover --group 7 --yes");
     cluster.open_with_catalog(4);
     cluster.open_with_catalog_timeout(6, Duration::from_secs(2));
-    cluster.until(4, "health", "group 7: it was recovered");
+    cluster.until(4, "health", "group 7: the replica was recovered");
     cluster.until(6, "move 7 4 6", "has not settled yet");
 
     cluster.close(4);
@@ -247,7 +247,7 @@ fn a_replica_that_was_recovered_beside_a_majority_is_not_adopted() {
 
     cluster.raftctl(4, "recover --group 7 --yes");
     cluster.open_with_catalog(4);
-    cluster.until(4, "health", "group 7: it was recovered");
+    cluster.until(4, "health", "group 7: the replica was recovered");
     cluster.until(4, "groups", "unsettled");
     cluster.refused(5, "set-members 7 4");
     let said = cluster.refused(4, "adopt 7 --yes");
@@ -295,7 +295,7 @@ fn of_two_recovered_replicas_one_is_adopted_and_the_other_is_kept() {
     for node_id in [4, 5] {
         cluster.raftctl(node_id, "recover --group 7 --yes");
         cluster.open_with_catalog_timeout(node_id, Duration::from_secs(2));
-        cluster.until(node_id, "health", "raftctl adopt 7");
+        cluster.until(node_id, "health", "#unadopted");
     }
     [4, 5].into_iter().for_each(|node_id| cluster.assert_awaits_adoption(node_id, 7));
     cluster.close(4);
@@ -335,7 +335,7 @@ fn a_directory_that_returns_after_an_adoption_does_not_serve_its_old_replica() {
     cluster.lose(5);
     std::fs::rename(&volume, cluster.directory(5)).unwrap();
     cluster.open_with_catalog(5);
-    cluster.until(5, "health", "group 7: a recovered replica was adopted in the place of");
+    cluster.until(5, "health", "a recovered replica was adopted in the place of");
     assert!(cluster.node(5).group(7).is_none());
     cluster.close(5);
     cluster.raftctl(5, "forget-group 7 --force");
@@ -378,7 +378,7 @@ fn a_recovered_catalog_that_lacks_its_latest_decisions_loses_no_group() {
     }
     assert_eq!(cluster.read(4, 7), "known");
     assert_eq!(cluster.json(4, "groups")["groups"].as_array().map(Vec::len), Some(3));
-    cluster.until(4, "health", "group 8: this node was a voter when it last ran, but the catalog");
+    cluster.until(4, "health", "this node was a voter when it last ran, but the catalog");
 
     [4, 5].into_iter().for_each(|node_id| drop(cluster.start_group(node_id, 8, &[])));
     assert_eq!(cluster.read(4, 8), "unknown");
@@ -429,7 +429,9 @@ fn a_majority_that_a_recovered_catalog_does_not_list_prevents_an_adoption() {
     cluster.raftctl(2, "recover --group 7 --yes");
     recover_the_catalog_on_node_1(&mut cluster, &[3, 4, 5]);
     add_to_the_recovered_catalog(&mut cluster, &[2, 4, 5]);
-    [4, 5].iter().for_each(|id| drop(cluster.until(*id, "health", "it lacks a move")));
+    [4, 5].iter().for_each(|id| {
+        drop(cluster.until(*id, "health", "which the catalog lists on other nodes"))
+    });
 
     let said = cluster.refused(2, "adopt 7 --yes");
     assert!(said.contains("its other replicas may be a majority"), "{said}");
@@ -474,7 +476,7 @@ fn a_former_member_does_not_revive_its_data_once_a_lost_adoption_was_repeated() 
     add_to_the_recovered_catalog(&mut cluster, &[2, 4]);
 
     // The catalog lists the right members, but has the formation that node 5 still holds.
-    cluster.until(4, "health", "run `raftctl adopt 7` on this node");
+    cluster.until(4, "health", "#unadopted");
     cluster.until(4, "adopt 7 --yes", "group 7 has the voters 2, 4\n");
     [2, 4].into_iter().for_each(|node_id| cluster.until_healthy(node_id));
     add_to_the_recovered_catalog(&mut cluster, &[5]);
@@ -529,7 +531,7 @@ fn a_group_whose_creation_was_lost_gets_a_member_that_has_held_an_earlier_genera
     cluster.until(1, "groups --evicted --node 4", "no replica waits to be deleted");
 
     [4, 5].into_iter().for_each(|node_id| drop(cluster.start_group(node_id, 7, &[])));
-    cluster.until(4, "health", "use `raftctl add`");
+    cluster.until(4, "health", "a catalog has deleted its replica of generation");
     cluster.until(5, &format!("add 4 {} --group 7", cluster.address(4)), "node 4 is a voter");
     assert_eq!(cluster.read(4, 7), latest);
 }
@@ -567,7 +569,7 @@ fn a_node_that_has_joined_the_former_members_stops_its_replica_at_an_adoption() 
     cluster.raftctl(1, "set-members 7 3 5 6");
     add_to_the_recovered_catalog(&mut cluster, &[2, 4]);
     cluster.refused(2, "set-members 7 2 3 4 --timeout 2");
-    cluster.until(2, "health", "run `raftctl adopt 7` on this node");
+    cluster.until(2, "health", "#unadopted");
     let said = cluster.refused(2, "adopt 7 --yes");
     assert!(said.contains("its other replicas may be a majority"), "{said}");
 
@@ -635,11 +637,7 @@ fn a_removed_replica_fails_the_health_if_a_recovered_catalog_lacks_its_removal()
     recover_the_catalog_on_node_1(&mut cluster, &[2, 3, 5]);
     add_to_the_recovered_catalog(&mut cluster, &[2, 4, 5]);
 
-    cluster.until(
-        4,
-        "health",
-        "group 7: the catalog lists this node, but the group has removed it",
-    );
+    cluster.until(4, "health", "the catalog lists this node, but the group has removed it");
     cluster.raftctl(1, "set-members 7 2 5");
     cluster.until_healthy(4);
 }

@@ -192,13 +192,19 @@ impl Node {
         Ok(self.inner.handle.metrics())
     }
 
-    /// Whether the node is healthy, why not, and whether its groups remain available without it.
-    /// Use it for a readiness probe.
+    /// Whether the node can serve in all of its groups. Use it as the probe for traffic, and wait
+    /// for it in a rolling restart. [`Node::health`] says why it is false.
     ///
-    /// A node is not healthy while no group runs on it, or while one of its replicas waits to be
-    /// added, has no working leader, is restoring, lags, has not become a voter again after the
-    /// node was emptied, has a warning, or has failed. Nor is it if its disk is full or hangs, its
-    /// checkpoint store fails or hangs, its snapshot storage hangs, or its certificate has expired.
+    /// A node that was emptied is not ready until it has its state and its former role in every
+    /// group that lists it. With a catalog, it first reads that.
+    ///
+    /// **Threads**: any thread; never blocks. Also works after the node was closed.
+    pub fn ready(&self) -> Result<bool> {
+        Ok(self.health()?.ready)
+    }
+
+    /// The problems that the node has observed, whether it is ready in spite of them, and whether
+    /// its groups remain available without it. [`ProblemKind`](crate::ProblemKind) lists them.
     ///
     /// **Threads**: any thread; never blocks. Also works after the node was closed.
     pub fn health(&self) -> Result<Health> {

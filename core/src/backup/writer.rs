@@ -265,12 +265,8 @@ impl BackupWriter {
     }
 
     fn put_object(&self, name: &str, content: &[u8]) -> Result<()> {
-        self.archive.put(name, content).map_err(|error| {
-            let place = self.archive.display(name);
-            let is_named = error.message.contains(&place);
-            let place = if is_named { String::new() } else { format!("{place}: ") };
-            not_written(&place, error)
-        })
+        let place = || format!("{}: ", self.archive.display(name));
+        self.archive.put(name, content).map_err(|error| not_written(&place(), error))
     }
 
     fn sync(&self) -> Result<()> {

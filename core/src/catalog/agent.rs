@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use super::due::Due;
 use super::machine::{entry_of, outcome_of, Applied};
-use super::state::Command;
+use super::state::{Command, Record};
 use super::transit::{Transit, TRANSIT_LENGTH_MAX};
 use crate::os::lock::Mutex;
 use crate::runtime::{HealthReport, NodeHandle};
@@ -17,18 +17,11 @@ use crate::store::waiting::{detach, unless, Deadline, Latch};
 use crate::types::charter::{generation_of, Generation, Lineage, Site};
 use crate::{
     Change, ChangeKind, Code, Error, Group, GroupId, GroupStatus, MemberRole, Metric, NodeId,
-    Result, Scheduler, Uuid,
+    Problem, ProblemKind, Result, Scheduler, Uuid,
 };
 
 /// The first pause before something is tried again. Each further one is twice as long.
 const PAUSE_MIN: Duration = Duration::from_millis(5);
-
-const STOPPED: &str = "it is stopped on this node, until the catalog starts again";
-const STARTED_BY_HAND: &str = "the catalog gives it to this node, but the program runs it with \
-    `start_group`: restart the program without that call";
-const REMOVED: &str = "the catalog lists this node, but the group has removed it. If the \
-    catalog was recovered or restored, see \"What a repaired catalog lacks\" in \
-    docs/operations.md. Otherwise `raftctl groups --unsettled` shows why it is not added again";
 
 pub struct Agent {
     /// Not a `Node`, which would keep the node open.
@@ -59,7 +52,7 @@ pub struct Work {
     pub is_current: bool,
     /// No callback begins, because the node's previous catalog is still in a callback.
     pub awaits_predecessor: bool,
-    /// Why a group could not be started or deleted here.
+    /// Why a group could not be started or deleted here. Each error has a problem.
     pub failures: BTreeMap<GroupId, Error>,
     pub transit: Transit,
     /// The tasks of [`Agent::attend`].
@@ -204,7 +197,10 @@ impl Agent {
     pub fn check_space(&self) -> Result<()> {
         let mut voters = self.group.members()?;
         voters.retain(|member| member.role == MemberRole::Voter);
-        self.check_majority_has_space(voters.iter().map(|it| it.node_id).collect(), "the catalog")
+        let nodes = voters.iter().map(|it| it.node_id).collect();
+        self.check_majority_has_space(nodes, "the catalog").map_err(|error| {
+            Error::of_problem(error.code, ProblemKind::CatalogFull.with(error.message))
+        })
     }
 
     /// **Errors**: `NoSpace` if every majority of the `nodes` that can be reached has a full log.
@@ -217,7 +213,7 @@ impl Agent {
         }
         let message = format!(
             "the logs of the nodes {nodes:?} have no space left, and {group} has no majority \
-             without them: free space there, or delete a group"
+             without them"
         );
         Err(Error::rejected(Code::NoSpace, message))
     }
@@ -294,59 +290,85 @@ impl Agent {
     }
 
     pub fn health(&self) -> HealthReport {
-        let (problems, now) = (self.problems(), self.scheduler.now());
+        let (mut problems, now) = (self.problems(), self.scheduler.now());
+        problems.extend(self.check_space().err().and_then(|error| Some(*error.problem?)));
         let work = self.work.lock();
         let in_transit =
             work.is_current.then(|| work.transit.groups(&self.applied.state(), &self.node, now));
         HealthReport { problems, in_transit: in_transit.unwrap_or_default() }
     }
 
-    pub fn problems(&self) -> Vec<String> {
+    /// The node is not ready until it has read the catalog, and runs each group that lists it.
+    pub fn problems(&self) -> Vec<Problem> {
         let is_ready = self.ready().is_set();
         let (mut problems, work) = (Vec::new(), self.work.lock());
+        let starting = |why| ProblemKind::CatalogStarting.with(why);
         if work.awaits_predecessor && !work.due.is_empty() {
-            problems.push("a callback of the previous catalog still runs".to_string());
+            problems.push(starting("a callback of the previous catalog still runs"));
+        } else if self.is_outside() {
+            problems.push(starting("this node was removed from the catalog"));
+        } else if !self.caught_up.is_set() {
+            problems.push(starting("the catalog has not caught up on this node yet"));
         } else if !is_ready {
-            problems.push(String::from(match () {
-                () if self.is_outside() => "this node was removed from the catalog",
-                () if self.caught_up.is_set() => "the catalog is still starting this node's groups",
-                () => "the catalog has not caught up on this node yet",
-            }));
+            problems.push(starting("it is still starting them"));
+        } else {
+            problems.extend(self.missing_replicas(&work));
         }
-        if is_ready && work.busy.is_empty() && work.due.is_empty() && !self.is_outside() {
-            let mut missing = self.missing_replicas();
-            missing.retain(|(id, _)| !work.failures.contains_key(id));
-            problems.extend(missing.iter().map(|(id, why)| format!("group {id}: {why}")));
-        }
-        problems
-            .extend(work.failures.iter().map(|(id, why)| format!("group {id}: {}", why.message)));
+        problems.extend(work.failures.values().filter_map(|it| it.problem.as_deref().cloned()));
         for (group_id, since) in &work.busy {
             let length = self.scheduler.now().saturating_duration_since(*since);
-            problems.extend((length >= TRANSIT_LENGTH_MAX).then(|| {
-                format!(
-                    "group {group_id}: its start or deletion on this node has taken {} s so far: a \
-                     callback of the program hangs, or the catalog has no majority",
-                    length.as_secs()
-                )
-            }));
+            if length >= TRANSIT_LENGTH_MAX {
+                let detail =
+                    format!("its start or deletion has taken {} s so far", length.as_secs());
+                let since = self.scheduler.unix_time().saturating_sub(length).as_secs();
+                problems.push(
+                    self.setback_kind(*group_id).with(detail).of_group(*group_id).since(since),
+                );
+            }
         }
         problems
     }
 
-    /// The groups that this node should serve, but does not and is not about to start, and why.
-    fn missing_replicas(&self) -> Vec<(GroupId, &'static str)> {
+    /// What it means that this node does not finish its work for a group.
+    pub fn setback_kind(&self, group_id: GroupId) -> ProblemKind {
+        match self.applied.state().record(group_id).is_some_and(|it| it.is_on(self.node_id())) {
+            true => ProblemKind::GroupNotRunning,
+            false => ProblemKind::NotDeleted,
+        }
+    }
+
+    /// The groups that this node should serve, but does not. A new one gets time to start.
+    fn missing_replicas(&self, work: &Work) -> Vec<Problem> {
         let state = self.applied.state();
         let (node_id, now) = (self.node_id(), self.scheduler.now());
         // A replica may learn of an ordinary move before the catalog on its node does.
         let has_lasted = |since| now.saturating_duration_since(since) >= TRANSIT_LENGTH_MAX;
+        let missing = |(id, record): (GroupId, &Record)| {
+            let is_pending =
+                || work.busy.contains_key(&id) || work.due.contains(id) || self.applied.is_due(id);
+            let failure = work.failures.get(&id).and_then(|error| error.problem.as_deref());
+            let (kind, why) = match self.node.group(id) {
+                _ if failure.is_some_and(|problem| !problem.is_warning()) => return None,
+                None if work.transit.is_old(id, record) && is_pending() => {
+                    (ProblemKind::Starting, "")
+                }
+                None if work.transit.is_old(id, record) || record.is_settled() && !is_pending() => {
+                    (ProblemKind::GroupNotRunning, "it is stopped on this node")
+                }
+                Some(replica) if replica.charter.is_none() && !is_pending() => {
+                    (ProblemKind::IdInUse, "")
+                }
+                Some(replica) if replica.moved_at().is_some_and(has_lasted) && !is_pending() => (
+                    ProblemKind::Removed,
+                    "the catalog lists this node, but the group has removed it",
+                ),
+                _ => return None,
+            };
+            Some(kind.with(why).of_group(id))
+        };
         let own =
             state.records().filter(|(_, it)| it.is_on(node_id) && !it.leaving.contains(&node_id));
-        let missing = own.filter_map(|(id, record)| match self.node.group(id) {
-            None => record.is_settled().then_some((id, STOPPED)),
-            Some(replica) if replica.charter.is_none() => Some((id, STARTED_BY_HAND)),
-            Some(replica) => replica.moved_at().is_some_and(has_lasted).then_some((id, REMOVED)),
-        });
-        missing.filter(|(id, _)| !self.applied.is_due(*id)).collect()
+        own.filter_map(missing).collect()
     }
 
     /// Whether this node was removed from the catalog, and has not caught up after a return. It may

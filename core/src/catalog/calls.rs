@@ -413,7 +413,8 @@ impl Agent {
         let replica = self.node.group(group_id).filter(|it| it.charter.is_some());
         if let Some((replica, _)) = replica.zip(state.record(group_id).filter(|it| it.is_settled()))
         {
-            return format!("on this node, {}", replica.health().0.join("; "));
+            let problems = replica.health().0.into_iter().map(|problem| problem.message);
+            return format!("on this node, {}", Vec::from_iter(problems).join("; "));
         }
         if let Some(record) = state.record(group_id).filter(|it| !it.problem().is_empty()) {
             return record.problem().to_string();

@@ -107,7 +107,10 @@ impl Catalog {
                     failure.map_or(Ok(()), |(_, error)| Err(error.clone()))
                 }
                 Some(Err(())) => agent.read().await,
-                None => Err(Error::rejected(Code::Timeout, agent.problems().join("; "))),
+                None => Err(match agent.problems().into_iter().next() {
+                    Some(problem) => Error::of_problem(Code::Timeout, problem),
+                    None => Error::rejected(Code::Timeout, "the catalog was not ready in time"),
+                }),
             }
         })
     }

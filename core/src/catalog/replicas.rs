@@ -31,10 +31,11 @@ use crate::deliberate::{is_on, Bug};
 use crate::machine::{call_program, MachineError, MachineResult, Reply};
 use crate::os::lock::Mutex;
 use crate::store::waiting::{detach, unless, Latch};
-use crate::types::charter::{
-    Evicted, Generation, Lineage, Position, UndeletedState, DELETE_BY_HAND,
+use crate::types::charter::{Evicted, Generation, Lineage, Position, UndeletedState};
+use crate::{
+    Code, Error, Events, Group, GroupId, GroupOptions, Index, Machine, Pending, Problem,
+    ProblemKind, Result,
 };
-use crate::{Code, Error, Events, Group, GroupId, GroupOptions, Index, Machine, Pending, Result};
 
 /// How many groups are started or deleted at a time.
 const BUSY_MAX: usize = 32;
@@ -42,51 +43,27 @@ const BUSY_MAX: usize = 32;
 /// For how many election timeouts a node's replicas wait for a catalog without a leader.
 const PATIENCE_ELECTIONS: u32 = 3;
 
-const ID_IN_USE: &str = "the catalog has given this node the group, but another one has its id \
-    here: copy any data of the catalog's group to a group with another id, and then delete it in \
-    the catalog, which keeps the other one";
-const RUN_BY_HAND: &str = "the program runs the catalog's own replica with `start_group`: restart \
-    it without that call. Do not delete the group in the catalog: that deletes this replica too";
-const SUPERSEDED: &str = "a recovered replica was adopted in the place of the one that this node \
-    holds, which is stopped. It may have entries that the group lacks. Stop the node, copy its \
-    directory if you may need them, run `raftctl forget-group --force`, and delete the program's \
-    state. A move off this node deletes it too";
-
-fn describe_not_given(state: &State, group_id: GroupId, held: Lineage) -> String {
-    const FORGET: &str = "while this directory was away, stop the node, run `raftctl forget-group \
-        --force`, and delete the program's state";
+fn not_given(state: &State, group_id: GroupId, held: Lineage) -> Problem {
     let Lineage { generation, formation, .. } = held;
-    let advice = match state.record_of(group_id, generation) {
-        None => format!(
-            "If the catalog was recovered or restored, this may be the only copy, or an outdated \
-             one: see \"What a repaired catalog lacks\" in docs/operations.md. Otherwise, if the \
-             group was deleted {FORGET}"
-        ),
-        Some(record) if formation.is_nil() || record.knows(group_id, formation) => format!(
-            "If the catalog was recovered or restored, it lacks a move, and this may be the only \
-             copy: `raftctl set-members` brings it back. Otherwise, if the group was moved {FORGET}"
-        ),
-        Some(_) => "It is of a recovered group, and the catalog has no record of its adoption. \
-                    Either it or the members that the catalog lists have outdated data. Delete \
-                    nothing, and see \"What a repaired catalog lacks\" in docs/operations.md"
-            .to_string(),
+    let what = match state.record_of(group_id, generation) {
+        None => "which the catalog does not list",
+        Some(record) if formation.is_nil() || record.knows(group_id, formation) => {
+            "which the catalog lists on other nodes"
+        }
+        Some(_) => "was recovered, and the catalog has no record of its adoption",
     };
-    format!(
-        "this node holds a replica that the catalog has not given it, of generation {generation}, \
-         and has stopped it. {advice}"
-    )
+    ProblemKind::NotGiven.with(format!("it is of generation {generation}, {what}"))
 }
 
 /// The catalog gives this node a generation of a group, but the program has started that id itself.
 /// An eviction spares the program's replica only if it is of another generation.
-fn describe_conflict(agent: &Agent, group_id: GroupId, generation: Generation) -> &'static str {
+fn id_in_use(agent: &Agent, group_id: GroupId, generation: Generation) -> Problem {
     let is_same = agent.member(group_id, generation).is_some()
         || agent.node.stopped_lineage(group_id).is_some_and(|held| held.generation == generation);
-    if is_same {
-        RUN_BY_HAND
-    } else {
-        ID_IN_USE
-    }
+    ProblemKind::IdInUse.with(match is_same {
+        true => "the program runs the catalog's own replica with `start_group`",
+        false => "another group has its id here",
+    })
 }
 
 #[derive(Clone)]
@@ -108,8 +85,8 @@ enum Step {
     FinishDeletion(UndeletedState),
     /// The record names an earlier directory of this node.
     Rejoin,
-    /// This node holds a replica that must not run, and has no eviction for it. The text says why.
-    Disown(String),
+    /// This node holds a replica that must not run, and has no eviction for it.
+    Disown(Problem),
 }
 
 impl Replicas {
@@ -284,19 +261,25 @@ impl Replicas {
             Some(Step::Start(record)) => self.start(group_id, record).await,
             Some(Step::Evict(index, eviction)) => self.evict(group_id, index, eviction).await,
             Some(Step::FinishDeletion(state)) => self.finish_deletion(group_id, state).await,
-            Some(Step::Disown(why)) => self.disown(group_id, &why).await,
+            Some(Step::Disown(why)) => self.disown(group_id, why).await,
             Some(Step::Rejoin) => agent.propose(Command::Rejoin(agent.own_site())).await.map(drop),
         };
         {
-            let mut work = agent.work.lock();
+            let (kind, mut work) = (agent.setback_kind(group_id), agent.work.lock());
             work.busy.remove(&group_id);
             match &result {
                 Ok(()) => drop(work.failures.remove(&group_id)),
                 Err(error) if matches!(error.code, Code::Closed | Code::Stopped) => {}
                 Err(error) => {
-                    if work.failures.insert(group_id, error.clone()).is_none() {
+                    let problem = error.to_problem(kind).of_group(group_id);
+                    let earlier = work.failures.remove(&group_id).and_then(|it| it.problem);
+                    if earlier.is_none() {
                         tracing::warn!(group = group_id, "{}", error.message);
                     }
+                    let now = agent.scheduler.unix_time().as_secs();
+                    let problem = problem.since(earlier.map_or(now, |it| it.since_seconds));
+                    let failure = Error { problem: Some(problem.into()), ..error.clone() };
+                    work.failures.insert(group_id, failure);
                 }
             }
         }
@@ -329,13 +312,15 @@ impl Replicas {
             return is_due.then(|| Step::Evict(index, eviction.clone()));
         }
         if self.holds_superseded(&state, group_id) {
-            return is_caught_up.then_some(Step::Disown(SUPERSEDED.to_string()));
+            let why =
+                "a recovered replica was adopted in the place of the one that this node holds";
+            return is_caught_up.then(|| Step::Disown(ProblemKind::Superseded.with(why)));
         }
         let record = state.record(group_id).filter(|record| record.is_on(own.node_id));
         let generation = record.map_or(0, |record| record.charter.generation);
         let held = agent.node.recovered_lineage(group_id).unwrap_or_default();
         if is_caught_up && held.generation != 0 && held.generation != generation {
-            return Some(Step::Disown(describe_not_given(&state, group_id, held)));
+            return Some(Step::Disown(not_given(&state, group_id, held)));
         }
         let record = record?;
         let is_replaced = (record.members.iter())
@@ -360,11 +345,8 @@ impl Replicas {
             let Replicas { agent, factory, .. } = replicas.clone();
             // A replica that fails to start would still keep the program from starting its own.
             if agent.node.group(group_id).is_some() || agent.has_ordinary_group(group_id) {
-                let conflict = describe_conflict(&agent, group_id, record.charter.generation);
-                let message = format!(
-                    "{conflict}. The callback `start` must not start a group or a store itself"
-                );
-                return Err(Error::rejected(Code::GroupExists, message));
+                let problem = id_in_use(&agent, group_id, record.charter.generation);
+                return Err(Error::of_problem(Code::GroupExists, problem));
             }
             agent.node.check_not_barred(group_id)?;
             let (group, caller) =
@@ -399,7 +381,7 @@ impl Replicas {
 
     /// Fails, and so is repeated, until the program runs the group itself, and the catalog does not
     /// give this node its id.
-    async fn disown(&self, group_id: GroupId, mut why: &str) -> Result<()> {
+    async fn disown(&self, group_id: GroupId, mut why: Problem) -> Result<()> {
         let agent = &self.agent;
         if let Some(replica) = agent.replica(group_id, |_| true) {
             replica.abandon().await?;
@@ -411,9 +393,9 @@ impl Replicas {
                 .filter(|it| it.is_on(agent.node_id()))
                 .map(|it| it.charter.generation);
             let Some(generation) = given else { return Ok(()) };
-            why = describe_conflict(agent, group_id, generation);
+            why = id_in_use(agent, group_id, generation);
         }
-        Err(Error::rejected(Code::GroupExists, why))
+        Err(Error::of_problem(Code::GroupExists, why))
     }
 
     /// The eviction stays in the catalog until all of it is done, so a crash repeats it.
@@ -436,8 +418,7 @@ impl Replicas {
             let message = format!(
                 "the program has yet to delete its state of generation {generation}, and the id \
                  does not start on this node until then. The catalog has lost that deletion, and a \
-                 full log had no room for the `data` that the callback `delete` needs: \
-                 {DELETE_BY_HAND}"
+                 full log had no room for the `data` that the callback `delete` needs"
             );
             return Err(Error::rejected(Code::Busy, message));
         };

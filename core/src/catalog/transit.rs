@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use super::state::State;
+use super::state::{Record, State};
 use crate::runtime::{GroupHandle, NodeHandle};
 use crate::types::charter::Generation;
 use crate::{GroupId, NodeId, Role};
@@ -58,6 +58,13 @@ impl Transit {
                 arrival.is_move &= !record.is_settled();
             }
         }
+    }
+
+    /// Whether the group already listed this node when that caught up, perhaps with an earlier
+    /// directory. Other members rely on such a replica.
+    pub fn is_old(&self, group_id: GroupId, record: &Record) -> bool {
+        let given = self.0.get(&group_id);
+        given.is_some_and(|it| it.generation == record.charter.generation && it.arrival.is_none())
     }
 
     /// The groups whose replicas are in transit at `now`, and have not failed on their way.

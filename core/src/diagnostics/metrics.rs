@@ -15,7 +15,8 @@ use super::overview::{GroupCounts, GroupView, Overview};
 use crate::os::lock::Mutex;
 use crate::types::error::{Code, Error, Outcome};
 use crate::types::ids::NodeId;
-use crate::types::status::{Member, NodeStatus};
+use crate::types::problem::ProblemKind;
+use crate::types::status::{Health, Member, NodeStatus};
 
 /// One in this many calls is timed.
 pub const SAMPLED_EVERY: u64 = 64;
@@ -190,19 +191,23 @@ pub fn text_of_program(mut metrics: Vec<Metric>) -> String {
 /// Renders all metrics in the Prometheus text format, version 0.0.4.
 pub fn text(
     node: &NodeStatus,
-    healthy: bool,
+    health: &Health,
     now_seconds: u64,
     metrics: &NodeMetrics<'_>,
     overview: &Overview<'_>,
 ) -> String {
     let (mut text, groups) = (Text::default(), &overview.listed);
     node_metrics(&mut text, node, metrics);
-    text.family(
-        "libraft_healthy",
-        "gauge",
-        "1 if the node and all its groups serve. `raftctl health` says why not.",
-    );
-    text.sample("", "", u64::from(healthy));
+    text.family("libraft_ready", "gauge", "1 if the node can serve in all of its groups.");
+    text.sample("", "", u64::from(health.ready));
+    text.family("libraft_healthy", "gauge", "1 if the node has no problem.");
+    text.sample("", "", u64::from(health.healthy));
+    text.family("libraft_problems", "gauge", "Problems by kind: see docs/problems.md.");
+    let mut counts = BTreeMap::<ProblemKind, u64>::new();
+    health.problems.iter().for_each(|problem| *counts.entry(problem.kind).or_default() += 1);
+    for (kind, count) in counts {
+        text.sample("", &format!("kind=\"{kind}\""), count);
+    }
     group_counts(&mut text, &overview.counts);
     counter_metrics(&mut text, "libraft", &[(String::new(), metrics.counters)]);
     snapshot_ages(&mut text, now_seconds, groups);
@@ -308,7 +313,7 @@ fn group_counts(text: &mut Text, counts: &GroupCounts) {
     for (name, help, value) in [
         ("groups", "Groups that run on this node.", counts.groups),
         ("led_groups", "Groups that this node leads.", counts.led),
-        ("unhealthy_groups", "Groups whose replica on this node does not serve.", counts.unhealthy),
+        ("unhealthy_groups", "Groups whose replica here has a problem.", counts.unhealthy),
         ("leaderless_groups", "Groups of which this node knows no leader.", counts.leaderless),
         ("failed_groups", "Groups that are out of service on this node.", counts.failed),
         (
@@ -339,9 +344,7 @@ fn snapshot_ages(text: &mut Text, now_seconds: u64, groups: &[GroupView<'_>]) {
 fn group_metrics(text: &mut Text, groups: &[GroupView<'_>]) {
     type Value = fn(&GroupView<'_>) -> u64;
     let values: [(&str, &str, &str, Value); 14] = [
-        ("healthy", "gauge", "1 if the replica is serving. `raftctl health` says why not.", |g| {
-            u64::from(g.status.healthy)
-        }),
+        ("healthy", "gauge", "1 if the replica has no problem.", |g| u64::from(g.status.healthy)),
         ("leader", "gauge", "The node that leads the group; 0 if this node knows of none.", |g| {
             g.status.leader.as_ref().map_or(0, |leader| leader.node_id)
         }),
@@ -572,7 +575,7 @@ mod tests {
     fn text_of(group: GroupView<'_>) -> String {
         let (counters, sync) = (&Counters::default(), &Histogram::default());
         let metrics = NodeMetrics { counters, sync, round_trips: &BTreeMap::new() };
-        text(&NodeStatus::default(), true, 0, &metrics, &Overview::of([group]))
+        text(&NodeStatus::default(), &Health::default(), 0, &metrics, &Overview::of([group]))
     }
 
     fn member(node_id: u64, role: MemberRole, last_contact_ms: u64) -> Member {
@@ -637,7 +640,7 @@ mod tests {
         metrics.note_snapshot(40, || 1_900);
         let status = GroupStatus { group_id: 7, snapshot_index: 40, ..Default::default() };
         let group = GroupView { status, members: Vec::new(), metrics: &metrics };
-        let text = text(&node, true, 2_000, &of_node, &Overview::of([group]));
+        let text = text(&node, &Health::default(), 2_000, &of_node, &Overview::of([group]));
         for line in [
             "libraft_disk_sync_seconds_bucket{le=\"0.0001\"} 1",
             "libraft_disk_sync_seconds_bucket{le=\"0.00025\"} 3",

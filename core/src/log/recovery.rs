@@ -142,8 +142,7 @@ pub(super) fn recover(
 
 /// A segment that is zeroed cannot be told from a free one, so its loss shows only as a gap.
 fn name_unreadable(error: Error, unreadable: &[Unreadable]) -> Error {
-    let is_named = unreadable.iter().any(|it| error.message.contains(&*it.file.display));
-    match unreadable.first().filter(|_| !is_named) {
+    match unreadable.first() {
         Some(damaged) => with_likely_cause(error, &damaged.describe()),
         None => error,
     }

@@ -20,6 +20,7 @@ use crate::deliberate::{is_on, Bug};
 use crate::log::{HardState, Record, RecoveredGroup};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{Index, RaftId, Uuid};
+use crate::types::problem::ProblemKind;
 
 /// What the log says about the group.
 pub enum Found<'a> {
@@ -57,7 +58,8 @@ pub fn examine<'a, C>(cx: &mut Context<C>, group: Option<&'a RecoveredGroup>) ->
         return Ok(Found::Unformed(Unformed::Waiting));
     }
     if !cx.meta.stop_reason.is_empty() {
-        return Err(Error::rejected(Code::WrongIdentity, cx.meta.stop_reason.clone()));
+        let problem = ProblemKind::Superseded.with(&*cx.meta.stop_reason);
+        return Err(Error::of_problem(Code::WrongIdentity, problem));
     }
     // If the first record of the group was lost, the replica has never voted, so it can form again.
     let has_begun = group.compacted_index > 0 || !group.membership.is_empty();

@@ -12,6 +12,7 @@ use crate::os::lock::Mutex;
 use crate::types::change::Change;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::GroupId;
+use crate::types::problem::Problem;
 
 /// Begins to answer a request. If it returns an error, it has dropped the callback.
 pub(crate) type ControlHandler =
@@ -45,14 +46,13 @@ pub(crate) enum Handler {
     },
     /// The entries of this group delete replicas, so they may use the spare space of a full log.
     FreesSpace(GroupId),
-    /// A node has at most one, that of its catalog.
     Health(Arc<dyn Fn() -> HealthReport + Send + Sync>),
 }
 
-/// What a catalog contributes to the health of its node.
+/// What a catalog or a store contributes to the health of its node.
 #[derive(Default)]
 pub(crate) struct HealthReport {
-    pub(crate) problems: Vec<String>,
+    pub(crate) problems: Vec<Problem>,
     /// The groups whose replicas are arriving or being deleted. Their own problems do not count.
     pub(crate) in_transit: BTreeSet<GroupId>,
 }
@@ -110,11 +110,17 @@ impl Handlers {
     }
 
     pub(super) fn health(&self) -> HealthReport {
-        let handler = self.0.lock().handlers.values().find_map(|handler| match handler {
+        let of_health = |handler: &Handler| match handler {
             Handler::Health(handler) => Some(handler.clone()),
             _ => None,
-        });
-        handler.map(|handler| handler()).unwrap_or_default()
+        };
+        let handlers: Vec<_> = self.0.lock().handlers.values().filter_map(of_health).collect();
+        let mut all = HealthReport::default();
+        for mut report in handlers.iter().map(|handler| handler()) {
+            all.problems.append(&mut report.problems);
+            all.in_transit.append(&mut report.in_transit);
+        }
+        all
     }
 
     pub(super) fn metrics(&self) -> Vec<Metric> {

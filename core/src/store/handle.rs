@@ -344,15 +344,16 @@ impl Store {
         self.command(Command::SetLimits(changes.into()))
     }
 
+    /// [`Node::ready`], from whichever process runs the node.
+    pub fn ready(&self) -> Pending<'static, bool> {
+        self.health().map(|health| Ok(health?.ready))
+    }
+
     /// [`Node::health`], from whichever process runs the node.
     pub fn health(&self) -> Pending<'static, Health> {
-        self.ask(Request::Health, |answer| {
-            let Answer::Health { healthy, can_stop, problems } = answer? else {
-                return Err(unexpected_answer());
-            };
-            let mut health = Health::default();
-            (health.healthy, health.can_stop, health.problems) = (healthy, can_stop, problems);
-            Ok(health)
+        self.ask(Request::Health, |answer| match answer? {
+            Answer::Health(health) => Ok(health),
+            _ => Err(unexpected_answer()),
         })
     }
 

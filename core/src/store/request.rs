@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::{Changes, KeyRange, LeaseId, LeaseInfo, Page, Query, Revision, StoreStatus};
-use crate::{Bytes, GroupId, NodeId};
+use crate::{Bytes, GroupId, Health, NodeId};
 
 /// The name of a store's control handler. Its number rises when a request changes its meaning.
 pub(super) fn handler_name(group_id: GroupId) -> String {
@@ -71,11 +71,7 @@ pub(super) enum Answer {
     Status(StoreStatus),
     Lease(Option<LeaseInfo>),
     Leases(Vec<LeaseId>),
-    Health {
-        healthy: bool,
-        can_stop: bool,
-        problems: Vec<String>,
-    },
+    Health(Health),
     Metrics(String),
 }
 

@@ -256,12 +256,6 @@ impl Error {
         "If its groups have a leader without it, empty its directories and start it (with \
         protected connections it is taken back; with plain ones use `raftctl replace`); else delete nothing";
 
-    /// Explains what happens to a node whose data directory was emptied or replaced.
-    pub(crate) const TAKEN_BACK: &'static str =
-        "Its groups take it back by themselves if they have a leader, connections are protected \
-         (`cluster_key`) and `refuse_emptied_nodes` is off; else add it to them as a new member, \
-         and remove the old one, named by its incarnation, in the same change";
-
     /// An error for a file on this node that is damaged or missing, and cannot be repaired. `what`
     /// is a sentence without its full stop.
     pub(crate) fn damaged(what: impl std::fmt::Display) -> Error {
@@ -300,6 +294,11 @@ impl Error {
     pub(crate) fn of_problem(code: Code, problem: Problem) -> Error {
         let error = Error::rejected(code, &*problem.message);
         Error { problem: Some(problem.into()), ..error }
+    }
+
+    /// The same error, with a message that begins with `what`.
+    pub(crate) fn prefixed(&self, what: &str) -> Error {
+        Error { message: format!("{what}: {}", self.message), ..self.clone() }
     }
 
     /// Its problem, or else one of `kind` that has its message as the detail.

@@ -164,6 +164,7 @@ pub enum PeerMessage {
     /// | `Removed` | the receiver was removed |
     /// | `UnknownMember` | follows `Removed` if a majority of the voters has the removal on disk |
     /// | `InitialMembersConflict` | the receiver cannot form the group with the sender |
+    /// | `MembershipInvalid` | the group has formed without the receiver's data directory |
     /// | `WrongIdentity` | the group was recovered without the receiver |
     /// | `GroupNotFound` | the sender has forgotten the group |
     /// | `GroupExists` | two formations of the group have a leader |

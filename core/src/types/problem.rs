@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::types::ids::{GroupId, NodeId};
 
@@ -35,6 +35,7 @@ pub struct Problem {
 
 /// How a problem affects its node. A node with any problem is not healthy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
 #[repr(i32)]
 #[cfg_attr(not(feature = "internals"), non_exhaustive)]
 pub enum Severity {
@@ -73,11 +74,13 @@ macro_rules! table {
 
 table! {
     /// What a node has observed. Each kind has a section in `docs/problems.md`.
-    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
     #[repr(i32)]
     #[cfg_attr(not(feature = "internals"), non_exhaustive)]
     pub enum ProblemKind {
         // 1xx: the node.
+        /// A newer version of libraft has reported a kind that this one does not know.
+        #[severity(Warning)] Unknown = 100,
         /// The node is out of service.
         #[severity(Unready)] NodeFailed = 101,
         /// The node was closed.
@@ -209,11 +212,6 @@ impl ProblemKind {
         format!("docs/problems.md#{self}")
     }
 
-    /// The kind with this number, if there is one.
-    pub fn from_number(number: i32) -> Option<ProblemKind> {
-        ProblemKind::ALL.iter().copied().find(|kind| *kind as i32 == number)
-    }
-
     /// A problem of this kind. `detail` is a phrase without advice, or empty.
     pub(crate) fn with(self, detail: impl Into<String>) -> Problem {
         // A message of the program may have several lines.
@@ -239,6 +237,10 @@ impl Problem {
         Problem { node_id: node_id.into(), ..self }
     }
 
+    pub(crate) fn is_warning(&self) -> bool {
+        self.severity == Severity::Warning
+    }
+
     pub(crate) fn since(self, since_seconds: u64) -> Problem {
         Problem { since_seconds, ..self }
     }
@@ -253,12 +255,16 @@ impl Observed {
         &self.0
     }
 
-    /// Replaces them. A new problem begins at `now_seconds`, unless it knows an earlier time.
-    pub(crate) fn update(&mut self, mut current: Vec<Problem>, now_seconds: u64) -> &[Problem] {
+    /// Replaces them. A new problem begins now, unless it knows an earlier time.
+    pub(crate) fn update(
+        &mut self,
+        mut current: Vec<Problem>,
+        now_seconds: impl Fn() -> u64,
+    ) -> &[Problem] {
         let key = |problem: &Problem| (problem.kind, problem.group_id);
         let onsets = BTreeMap::from_iter(self.0.iter().map(|it| (key(it), it.since_seconds)));
         for problem in current.iter_mut().filter(|problem| problem.since_seconds == 0) {
-            problem.since_seconds = onsets.get(&key(problem)).copied().unwrap_or(now_seconds);
+            problem.since_seconds = onsets.get(&key(problem)).copied().unwrap_or_else(&now_seconds);
         }
         self.0 = current;
         &self.0
@@ -276,6 +282,24 @@ impl fmt::Display for ProblemKind {
             name.push(letter.to_ascii_lowercase());
         }
         f.pad(&name)
+    }
+}
+
+/// Its name in JSON. Otherwise its number, since its position changes when kinds are added.
+impl Serialize for ProblemKind {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        match serializer.is_human_readable() {
+            true => serializer.collect_str(self),
+            false => serializer.serialize_i32(*self as i32),
+        }
+    }
+}
+
+impl<'de> Deserialize<'de> for ProblemKind {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<ProblemKind, D::Error> {
+        let number = i32::deserialize(deserializer)?;
+        let known = ProblemKind::ALL.iter().find(|kind| **kind as i32 == number);
+        Ok(known.copied().unwrap_or(ProblemKind::Unknown))
     }
 }
 
@@ -304,9 +328,9 @@ mod tests {
     fn a_problem_keeps_its_onset_while_its_detail_changes_and_loses_it_when_it_ends() {
         let mut observed = Observed::default();
         let lag = |detail| vec![ProblemKind::Lags.with(detail).of_group(7)];
-        observed.update(lag("a"), 100);
-        assert_eq!(observed.update(lag("b"), 105)[0].since_seconds, 100);
-        observed.update(Vec::new(), 106);
-        assert_eq!(observed.update(lag("b"), 107)[0].since_seconds, 107);
+        observed.update(lag("a"), || 100);
+        assert_eq!(observed.update(lag("b"), || 105)[0].since_seconds, 100);
+        observed.update(Vec::new(), || 106);
+        assert_eq!(observed.update(lag("b"), || 107)[0].since_seconds, 107);
     }
 }

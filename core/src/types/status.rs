@@ -8,18 +8,21 @@ use serde::{Deserialize, Serialize};
 
 use crate::types::error::{Error, Leader};
 use crate::types::ids::{GroupId, Index, NodeId, RawRaftId, Term, Uuid};
+use crate::types::problem::Problem;
 
-/// Whether a node is healthy, and if not, why. `raftctl health` reports the same.
+/// Whether a node can serve, and whether it needs attention. `raftctl health` reports the same.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(not(feature = "internals"), non_exhaustive)]
 pub struct Health {
-    /// Whether the node and all of its groups are in service. If so, a rolling restart can proceed
-    /// to the next node.
+    /// Whether the node can serve in all of its groups: its problems are at most warnings. If so,
+    /// it can take traffic, and a rolling restart can proceed to the next node.
+    pub ready: bool,
+    /// Whether the node has no problem at all.
     pub healthy: bool,
     /// Whether every group of the node remains available if the node stops now.
     pub can_stop: bool,
-    /// Why the node is not healthy: one human-readable sentence for each cause.
-    pub problems: Vec<String>,
+    /// What the node has observed, beginning with the problems that keep it from being ready.
+    pub problems: Vec<Problem>,
 }
 
 /// The status of a node.
@@ -136,8 +139,10 @@ pub struct GroupStatus {
     /// How many more voters may fail before the group becomes unavailable, as last reported by the
     /// leader. 0 if there is no leader.
     pub failures_tolerated: u64,
-    /// Whether this replica is in service: it is a member, has a working leader, has caught up, and
-    /// has no warning. If not, the node's health gives the reason.
+    /// Whether this replica can serve: it is a member, has a working leader, and has caught up. If
+    /// not, the node's health gives the reason.
+    pub ready: bool,
+    /// Whether this replica has no problem at all.
     pub healthy: bool,
     /// Whether the group remains available if this replica stops now. False for a voter that knows
     /// no leader.

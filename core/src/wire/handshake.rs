@@ -18,6 +18,7 @@ use crate::log::Lsn;
 use crate::types::error::{Code, Error};
 use crate::types::ids::{NodeId, Uuid, ADDRESS_BYTES_MAX};
 use crate::types::message::PeerIdentity;
+use crate::types::problem::ProblemKind;
 
 /// The largest body of a handshake frame in bytes.
 pub const HANDSHAKE_BYTES_MAX: usize = 4096;
@@ -289,10 +290,10 @@ pub fn wrong_incarnation(actual: PeerIdentity, known: Uuid) -> Refuse {
         false => "its data directory was emptied or replaced",
     };
     let sentence = format!(
-        "node {} has incarnation {}, but it is known with incarnation {known}: {cause}. {}",
+        "node {} has incarnation {}, but it is known with incarnation {known}: {cause} ({})",
         actual.node_id,
         actual.incarnation,
-        Error::TAKEN_BACK,
+        ProblemKind::NotJoined.link(),
     );
     Refuse { incarnation: actual.incarnation, ..Refuse::new(Code::HandshakeRefused, sentence) }
 }
@@ -303,8 +304,8 @@ pub fn second_process(actual: PeerIdentity, connected: Uuid) -> Refuse {
     let sentence = format!(
         "two processes use node id {node_id}: this one has incarnation {incarnation}, and one with incarnation {connected} is \
          connected. Stop the one that was started by mistake, and delete nothing. If the other one has just ended, and this node \
-         was emptied: {}",
-        Error::TAKEN_BACK,
+         was emptied, see {}",
+        ProblemKind::NotJoined.link(),
     );
     Refuse::new(Code::HandshakeRefused, sentence)
 }

@@ -7,10 +7,11 @@ use std::time::{Duration, Instant};
 
 use crate::support::membership::{change_at_leader, same_everywhere, waiting};
 use crate::support::{
-    cluster_with, eventually, group_options, keeping_nothing, leader, node_options, propose, read,
-    recorder, reopen, start, take_snapshot, transfer, Behaviour, Folder, Member, TIMEOUT,
+    await_problem, cluster_with, eventually, group_options, keeping_nothing, leader, node_options,
+    propose, read, recorder, reopen, start, take_snapshot, transfer, Behaviour, Folder, Member,
+    Messages, TIMEOUT,
 };
-use libraft::{Change, GroupOptions, InitialMember, Node, NodeOptions};
+use libraft::{Change, GroupOptions, InitialMember, Node, NodeOptions, ProblemKind};
 
 /// Reopens a node at another address.
 fn reopen_elsewhere(folder: &Folder, node_id: u64, options: GroupOptions) -> Member {
@@ -180,7 +181,7 @@ fn a_handshake_may_take_as_long_as_the_election_timeout() {
 }
 
 #[test]
-fn two_members_that_moved_one_after_the_other_are_not_healthy_until_an_address_is_set() {
+fn two_members_that_moved_one_after_the_other_are_ready_but_not_healthy_until_an_address_is_set() {
     let folder = Folder::new();
     let mut members = cluster_with(&folder, 3, |_| Behaviour::default(), keeping_nothing);
     eventually("a leader that stays", || transfer(&members[leader(&members)].group, 1).ok());
@@ -190,9 +191,11 @@ fn two_members_that_moved_one_after_the_other_are_not_healthy_until_an_address_i
         members[at] = reopen_elsewhere(&folder, node_id, waiting());
         members[at].group.wait_ready(TIMEOUT).wait().unwrap();
     }
-    let problems = || members[2].node.health().unwrap().problems.join("; ");
+    let problems = || members[2].node.health().unwrap().messages().join("; ");
     eventually("the cause", || problems().contains("cannot connect to node 2").then_some(()));
-    assert!(problems().contains("`raftctl set-address`"), "{}", problems());
+    assert_eq!(await_problem(&members[2].node, ProblemKind::Unlinked).node_id, Some(2));
+    let are_ready = || members.iter().all(|member| member.node.ready().unwrap());
+    eventually("three nodes that are ready", || are_ready().then_some(()));
     let tolerates = |count| {
         let is_so = || members[0].group.status().unwrap().failures_tolerated == count;
         eventually("the failures that are tolerated", || is_so().then_some(()));

@@ -8,7 +8,7 @@ use crate::support::file_machine::{records, FileMachine};
 use crate::support::{
     callback, change, cluster, cluster_with, eventually, group_options, keeping_nothing, large,
     leader, members_of, node_options, propose, propose_many, read, recorder, reopen, same_texts,
-    start, status, Behaviour, Folder, Hook, Member, TIMEOUT,
+    start, status, Behaviour, Folder, Hook, Member, Messages, TIMEOUT,
 };
 use libraft::disk::FileSystem;
 use libraft::machine::MachineKind;
@@ -306,7 +306,7 @@ fn a_group_gets_its_backup_once_a_shortage_has_ended() {
     let options = restoring(&short, options);
     let group = node.start_group(options, recorder(Behaviour::default()).0).unwrap();
     let cause = if cfg!(windows) { "no free handle" } else { "file descriptor" };
-    let names_cause = || node.health().unwrap().problems.concat().contains(cause);
+    let names_cause = || node.health().unwrap().messages().concat().contains(cause);
     eventually("health names the cause", || names_cause().then_some(()));
     drop(running_short);
     group.wait_ready(TIMEOUT).wait().unwrap();

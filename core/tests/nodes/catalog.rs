@@ -14,7 +14,7 @@ use libraft::{
 
 use crate::support::{
     change, eventually, group_options, node_options, propose, read, recorder, status,
-    take_snapshot, Behaviour, Folder, Probe, TIMEOUT,
+    take_snapshot, Behaviour, Folder, Messages, Probe, TIMEOUT,
 };
 
 const CATALOG: GroupId = 1;
@@ -174,7 +174,7 @@ impl Host {
     }
 
     fn wait_for_problem(&self, text: &str) {
-        let problems = || self.node.health().unwrap().problems;
+        let problems = || self.node.health().unwrap().messages();
         eventually(text, || problems().iter().any(|problem| problem.contains(text)).then_some(()));
     }
 
@@ -328,7 +328,7 @@ fn a_new_group_fails_the_health_of_its_nodes_only_if_it_is_slow_to_form() {
         let spec = GroupSpec::new(group_id, [1, 2]);
         hosts[0].catalog.create_group(spec).on_complete(drop).unwrap();
         eventually("its start", || hosts[0].node.group(group_id));
-        let (problems, own) = (hosts[0].node.health().unwrap().problems, format!("{group_id}:"));
+        let (problems, own) = (hosts[0].node.health().unwrap().messages(), format!("{group_id}:"));
         problems.iter().all(|problem| !problem.contains(&own)).then_some(group_id)
     });
     hosts[0].wait_for_problem(&format!("group {group_id}:"));
@@ -448,7 +448,7 @@ fn a_restarted_node_keeps_a_replica_that_was_once_moved_away() {
     // The catalog has no majority now.
     let alone = Host::open(&folder, 1);
     assert_eq!((alone.texts(), alone.deletions()), (vec!["kept".to_string()], 0));
-    let problems = alone.node.health().unwrap().problems;
+    let problems = alone.node.health().unwrap().messages();
     assert!(problems.iter().any(|problem| problem.contains("has not caught up")), "{problems:?}");
 }
 
@@ -628,13 +628,13 @@ fn a_node_is_unhealthy_if_the_catalog_reuses_the_id_of_a_group_that_it_has_lost(
     let lost = create(&hosts[0], &[1]);
     let [host, survivor] = recover_the_catalog(&folder, hosts);
     add_learner(&folder, &survivor, 1);
-    host.wait_for_problem(&format!("has not given it, of generation {}", lost.generation));
+    host.wait_for_problem(&format!("it is of generation {}", lost.generation));
     let options = GroupOptions { group_id: ROOM, ..group_options(&[]) };
     let by_hand = host.node.start_group(options, recorder(Behaviour::default()).0).unwrap();
     host.wait_healthy();
 
     survivor.catalog.create_group(GroupSpec::new(ROOM, [1])).on_complete(drop).unwrap();
-    host.wait_for_problem("another one has its id here");
+    host.wait_for_problem("another group has its id here");
     // Follow the advice.
     eventually("the deletion", || survivor.catalog.delete_group(ROOM).wait().ok());
     host.wait_healthy();
@@ -643,7 +643,7 @@ fn a_node_is_unhealthy_if_the_catalog_reuses_the_id_of_a_group_that_it_has_lost(
 }
 
 #[test]
-fn health_does_not_advise_deleting_a_group_whose_own_replica_the_program_has_started() {
+fn health_says_so_if_the_program_has_started_the_own_replica_of_the_catalog() {
     let folder = Folder::new();
     let [host, survivor] = recover_the_catalog(&folder, return_after_an_eviction(&folder));
     add_learner(&folder, &survivor, 1);
@@ -651,7 +651,7 @@ fn health_does_not_advise_deleting_a_group_whose_own_replica_the_program_has_sta
     let options = GroupOptions { group_id: ROOM, ..group_options(&[]) };
     host.node.start_group(options, recorder(Behaviour::default()).0).unwrap();
     host.catalog.set_members(ROOM, [1]).on_complete(drop).unwrap();
-    host.wait_for_problem("restart it without that call. Do not delete the group");
+    host.wait_for_problem("runs the catalog's own replica");
 
     host.close();
     assert_eq!(Host::open(&folder, 1).texts(), ["the only copy"]);
@@ -683,7 +683,7 @@ fn move_to_a_replica_from_start_group(hosts: &[Host]) -> Group {
     hosts[0].catalog.move_replica(ROOM, 1, 3).on_complete(drop).unwrap();
     eventually("the move", || (status(&by_hand).role == Role::Leader).then_some(()));
     eventually("a write", || propose(&by_hand, "by hand").ok());
-    hosts[2].wait_for_problem("restart it without that call");
+    hosts[2].wait_for_problem("#id_in_use");
     by_hand
 }
 
@@ -733,7 +733,7 @@ fn a_stopped_replica_that_the_program_starts_again_itself_fails_the_health() {
     let options = GroupOptions { group_id: ROOM, ..group_options(&[]) };
     let by_hand = hosts[0].node.start_group(options, recorder(Behaviour::default()).0).unwrap();
     eventually("a write", || propose(&by_hand, "by hand").ok());
-    hosts[0].wait_for_problem("with `start_group`: restart");
+    hosts[0].wait_for_problem("#id_in_use");
 }
 
 fn room_by_hand(folder: &Folder) -> GroupOptions {
@@ -795,7 +795,7 @@ fn a_deletion_that_fails_asynchronously_bars_the_id_even_if_its_node_is_emptied(
     create(&hosts[2], &[1, 2, 3]);
     hosts[2].program.abandons_next_deletion.store(true, Ordering::SeqCst);
     let _deleting = hosts[2].catalog.delete_group(ROOM).submit().unwrap();
-    let problems = || hosts[2].node.health().unwrap().problems.into_iter();
+    let problems = || hosts[2].node.health().unwrap().messages().into_iter();
     eventually("the next attempt", || problems().find(|it| it.contains("restart the process")));
     assert_eq!(hosts[2].deletions(), 0);
     let line = "libraft_catalog_barred_groups{catalog=\"1\"} 1";
@@ -814,12 +814,16 @@ fn a_deletion_that_fails_asynchronously_bars_the_id_even_if_its_node_is_emptied(
 }
 
 #[test]
-fn an_emptied_node_is_unhealthy_until_it_votes_in_its_groups_again() {
+fn an_emptied_node_is_not_ready_until_it_has_its_state_and_its_vote_in_every_group() {
     // Without a key, an operator vouches for the node once, in the catalog.
     for folder in [Folder::with_key(), Folder::new()] {
         let mut hosts = hosts(&folder, 3);
         create(&hosts[0], &[1, 2, 3]);
         propose(&hosts[0].room(), "kept").unwrap();
+        // More than a node starts at a time.
+        let specs = (100..140).map(|group_id| GroupSpec::new(group_id, [1, 2, 3]));
+        let created = Vec::from_iter(specs.map(|it| hosts[0].catalog.create_group(it).submit()));
+        created.into_iter().for_each(|call| drop(call.unwrap().wait().unwrap()));
         let old = hosts[2].node.status().unwrap().incarnation;
         hosts.remove(2).close();
         std::fs::remove_dir_all(folder.node(3)).unwrap();
@@ -831,10 +835,12 @@ fn an_emptied_node_is_unhealthy_until_it_votes_in_its_groups_again() {
                 change(hosts[0].catalog.group(), replace.clone()).ok()
             });
         }
-        emptied.wait_healthy();
-        let room = emptied.node.group(ROOM).expect("a healthy node runs its groups");
-        let (members, own) = (room.members().unwrap(), status(&room).raft_id);
-        assert!(members.iter().any(|it| it.raft_id == own && it.role == MemberRole::Voter));
+        eventually("readiness", || emptied.node.ready().unwrap().then_some(()));
+        for group_id in (100..140).chain([CATALOG, ROOM]) {
+            let group = emptied.node.group(group_id).expect("a ready node runs its groups");
+            let (members, own) = (group.members().unwrap(), status(&group).raft_id);
+            assert!(members.iter().any(|it| it.raft_id == own && it.role == MemberRole::Voter));
+        }
         assert_eq!(emptied.texts(), ["kept"]);
     }
 }
@@ -905,8 +911,8 @@ fn a_node_that_is_added_to_the_catalog_again_is_not_ready_until_its_groups_run()
     let add = vec![Change::add_learner(4, folder.address(4))];
     eventually("its return", || change(catalog, add.clone()).ok());
     eventually("a start", || (returned.program.starts.load(Ordering::SeqCst) > 1).then_some(()));
-    let problems = returned.node.health().unwrap().problems;
-    assert!(problems.iter().any(|it| it.contains("starting this node's groups")), "{problems:?}");
+    let problems = returned.node.health().unwrap().messages();
+    assert!(problems.iter().any(|it| it.contains("still starting them")), "{problems:?}");
     drop(hanging);
     returned.catalog.wait_ready(TIMEOUT).wait().unwrap();
     assert!(returned.node.group(ROOM).is_some());
@@ -925,8 +931,8 @@ fn the_catalog_leaves_another_group_with_the_same_id_alone() {
 
     create(&hosts[0], &[1, 2, 3]);
     eventually("the refusal", || {
-        let problems = hosts[2].node.health().unwrap().problems;
-        problems.iter().find(|problem| problem.contains("another one has its id")).map(drop)
+        let problems = hosts[2].node.health().unwrap().messages();
+        problems.iter().find(|problem| problem.contains("another group has its id")).map(drop)
     });
     assert!(hosts[2].node.group(ROOM).is_none());
     hosts[0].catalog.delete_group(ROOM).wait().unwrap();
@@ -971,7 +977,7 @@ fn a_directory_that_was_away_during_a_deletion_stops_its_replica_and_keeps_the_d
 
     let back = Host::open(&folder, 3);
     eventually("the report", || {
-        let problems = back.node.health().unwrap().problems;
+        let problems = back.node.health().unwrap().messages();
         problems.iter().find(|problem| problem.contains("has not given it")).map(drop)
     });
     assert!(back.node.group(ROOM).is_none());
@@ -1295,7 +1301,7 @@ fn a_group_that_is_stopped_on_all_of_its_members_fails_their_health() {
     create(&hosts[0], &[1]);
     hosts[0].wait_healthy();
     hosts[0].room().stop().wait().unwrap();
-    let problems = || hosts[0].node.health().unwrap().problems;
+    let problems = || hosts[0].node.health().unwrap().messages();
     eventually("a problem", || problems().into_iter().find(|it| it.contains("is stopped")));
 }
 

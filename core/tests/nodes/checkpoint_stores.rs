@@ -12,7 +12,7 @@ use libraft::{
 use crate::support::{
     callback, eventually, group_options, keeping_nothing, leader, members_of, node_options,
     propose, read, same_texts, start, status, take_snapshot, transfer, Behaviour, Folder, Member,
-    TIMEOUT,
+    Messages, TIMEOUT,
 };
 
 type Rows = BTreeMap<Vec<u8>, Vec<u8>>;
@@ -202,7 +202,7 @@ fn spill(member: &Member, store: &Store) {
 }
 
 fn wait_for_problem(node: &Node, words: &str) {
-    let has_it = || node.health().unwrap().problems.iter().any(|problem| problem.contains(words));
+    let has_it = || node.health().unwrap().messages().iter().any(|problem| problem.contains(words));
     eventually(words, || has_it().then_some(()));
 }
 
@@ -400,7 +400,7 @@ fn a_full_store_refuses_entries_until_it_has_space_again() {
     store.set_fault(Some(("write", Fault::Fails(Code::NoSpace))));
     assert_eq!(fill(&member).unwrap_err().code, Code::NoSpace);
     wait_for_problem(&member.node, "`write` of the checkpoint store failed");
-    let problems = member.node.health().unwrap().problems;
+    let problems = member.node.health().unwrap().messages();
     assert!(!problems.iter().any(|problem| problem.contains("disk")), "{problems:?}");
     store.set_fault(None);
     wait_until_healthy(&member.node);
@@ -521,7 +521,7 @@ fn a_store_that_fails_only_for_entries_is_reported_until_it_can_read_them() {
         same_texts(&lagging.probe, &members[1].probe);
         // Node 1 no longer leads, and nothing needs the entries.
         wait_for_problem(node, "`first` of the checkpoint store keeps failing");
-        let is_reported = || node.health().unwrap().problems.concat().contains("keeps failing");
+        let is_reported = || node.health().unwrap().messages().concat().contains("keeps failing");
         let calls = store.state().faulty_calls;
         store.set_fault((!heals).then_some(("first", Fault::Fails(Code::Corrupted))));
         if heals {

@@ -9,7 +9,7 @@ use crate::support::membership::{add_voter, change_at_leader, waiting};
 use crate::support::{
     cluster_with, eventually, form_alone, group_options, keeping_nothing, listen, propose,
     propose_many, read, recorder, reopen, same_texts, start, status, take_snapshot, Behaviour,
-    Folder, Hook, Member, TIMEOUT,
+    Folder, Hook, Member, Messages, TIMEOUT,
 };
 use libraft::machine::MachineKind;
 use libraft::{Code, GroupEvent, GroupOptions, Health};
@@ -203,7 +203,7 @@ fn no_snapshot_is_taken_in_place_of_a_snapshot_directory_that_has_vanished() {
         assert!(error.message.contains("identity has vanished"), "{error}");
     }
     assert_eq!(fs::read_dir(&snapshots).unwrap().count(), 0, "a later mount would hide these");
-    let problems = || member.node.health().unwrap().problems.concat();
+    let problems = || member.node.health().unwrap().messages().concat();
     eventually("bad health", || problems().contains("snapshots are unavailable").then_some(()));
     fs::copy(folder.node(1).join("identity"), snapshots.join("identity")).unwrap();
     eventually("new snapshots", || problems().is_empty().then_some(()));
@@ -239,7 +239,7 @@ fn a_member_is_not_healthy_and_may_not_stop_until_it_has_replaced_a_lost_snapsho
         await_health();
         let held = gate.lock().unwrap();
         fs::remove_dir_all(folder.node(3).join("snapshots").join(kind)).unwrap();
-        let is_lost = |health: &Health| health.problems.concat().contains("is damaged or gone");
+        let is_lost = |health: &Health| health.messages().concat().contains("is damaged or gone");
         assert!(!eventually("bad health", || Some(health()).filter(is_lost)).can_stop);
         drop(held);
     }
@@ -258,7 +258,7 @@ fn an_idle_member_says_that_its_snapshot_directory_is_unmounted_and_keeps_its_sn
     eventually("health", || health().can_stop.then_some(()));
     let (before, snapshots) = (manifests(), folder.node(3).join("snapshots"));
     fs::rename(&snapshots, folder.node(9)).unwrap();
-    let is_missed = |health: &Health| health.problems.concat().contains("identity has vanished");
+    let is_missed = |health: &Health| health.messages().concat().contains("identity has vanished");
     eventually("bad health", || Some(health()).filter(|it| is_missed(it) && !it.can_stop));
     let is_marked =
         |it: &Member| it.group.members().unwrap()[2].problem.contains("no usable snapshot");
@@ -266,7 +266,7 @@ fn an_idle_member_says_that_its_snapshot_directory_is_unmounted_and_keeps_its_sn
     fs::create_dir(&snapshots).unwrap();
     fs::copy(folder.node(2).join("identity"), snapshots.join("identity")).unwrap();
     eventually("its cause", || {
-        health().problems.concat().contains("belongs to node 2").then_some(())
+        health().messages().concat().contains("belongs to node 2").then_some(())
     });
     take_snapshot(&members[2].group).unwrap_err();
     assert_eq!(fs::read_dir(&snapshots).unwrap().count(), 1, "it wrote into the wrong directory");

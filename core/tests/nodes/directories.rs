@@ -9,7 +9,7 @@ use crate::support::membership::{add_voter, change_at_leader, waiting};
 use crate::support::{
     cluster, eventually, form_alone, group_options, keeping_nothing, leader, members_of,
     node_options, propose, propose_many, recorder, reopen, same_texts, start, status,
-    take_snapshot, transfer, Behaviour, Folder, Member, TIMEOUT,
+    take_snapshot, transfer, Behaviour, Folder, Member, Messages, TIMEOUT,
 };
 use libraft::directory::Mark;
 use libraft::disk::FileSystem;
@@ -385,7 +385,7 @@ fn assert_doubted_but_serving(member: &Member) {
     let says = |problem: &String| problem.contains("has seen more of this data directory");
     eventually("the refusal", || {
         assert!(member.node.status().unwrap().failure.is_none(), "it was stopped");
-        member.node.health().unwrap().problems.into_iter().find(says)
+        member.node.health().unwrap().messages().into_iter().find(says)
     });
     propose(&member.group, "still serving").unwrap();
 }

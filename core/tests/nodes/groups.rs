@@ -7,7 +7,7 @@ use std::time::Duration;
 use crate::support::{
     callback, eventually, form_alone, group_options, keeping_nothing, members_of, node_options,
     propose, read, recorder, reopen, same_texts, status, take_snapshot, Behaviour, Folder, Hook,
-    Probe, TIMEOUT,
+    Messages, Probe, TIMEOUT,
 };
 use libraft::{Change, Code, Group, GroupOptions, InitialMember, Node, NodeOptions};
 
@@ -258,14 +258,14 @@ fn a_restarted_node_is_not_healthy_before_all_groups_in_which_it_votes_are_start
     nodes[1].close().wait().unwrap();
     let node = open(2);
     start(&node, &members, 1).0.wait_ready(TIMEOUT).wait().unwrap();
-    let problems = node.health().unwrap().problems.join("; ");
-    assert!(problems.contains("group 2: this node is a voter"), "{problems}");
+    let problems = node.health().unwrap().messages().join("; ");
+    assert!(problems.contains("group 2: this node is listed as a member"), "{problems}");
     // A start that is refused does not count.
     let refused = start(&node, &members[1..], 2).0;
     refused.wait_ready(TIMEOUT).wait().unwrap_err();
     refused.stop().wait().unwrap();
-    let problems = node.health().unwrap().problems.join("; ");
-    assert!(problems.contains("group 2: this node is a voter"), "{problems}");
+    let problems = node.health().unwrap().messages().join("; ");
+    assert!(problems.contains("group 2: this node is listed as a member"), "{problems}");
     start(&node, &members, 2);
     eventually("health", || node.health().unwrap().healthy.then_some(()));
 }
@@ -282,8 +282,8 @@ fn a_node_is_not_healthy_while_a_leader_addresses_it_for_a_group_that_does_not_r
     groups.iter().flatten().for_each(|group| group.wait_ready(TIMEOUT).wait().unwrap());
     let misses_only_group_2 = |node: &Node| {
         eventually("the problem", || {
-            let problems = node.health().unwrap().problems;
-            matches!(&problems[..], [only] if only.starts_with("group 2: its leader")).then_some(())
+            let problems = node.health().unwrap().messages();
+            matches!(&problems[..], [only] if only.starts_with("group 2: ") && only.contains("its leader")).then_some(())
         })
     };
     groups[2][1].stop().wait().unwrap();

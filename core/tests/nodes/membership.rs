@@ -81,8 +81,8 @@ fn a_wiped_node_is_refused_under_its_old_identity_and_replaced_in_one_change() {
     let (machine, _probe) = recorder(Behaviour::default());
     let group = node.start_group(keeping_nothing(group_options(&initial)), machine).unwrap();
     // The advice differs while the others elect a leader.
-    let has_advice = |warning: &libraft::Error| warning.message.contains("`raftctl replace`");
-    let failure = eventually("the refusal", || status(&group).warning.filter(has_advice));
+    let has_cause = |warning: &libraft::Error| warning.message.contains("connections are plain");
+    let failure = eventually("the refusal", || status(&group).warning.filter(has_cause));
     assert_eq!(failure.code, Code::InitialMembersConflict);
     propose(&members[0].group, "the others do not mind").unwrap();
 

@@ -10,7 +10,7 @@ use libraft::{Code, Group, GroupOptions, InitialMember, Node, NodeOptions, Store
 use crate::groups::start;
 use crate::support::{
     eventually, group_options, members_of, node_options, recorder, status, Behaviour, Folder, Hook,
-    TIMEOUT,
+    Messages, TIMEOUT,
 };
 
 /// On a node with 1 MiB, it exceeds a group's share for batches.
@@ -98,8 +98,8 @@ fn state_machines_take_turns_with_large_entries_and_the_others_say_why_they_wait
     let propose = |group: &Group| group.propose(&LARGE_ENTRY).submit().unwrap();
     let calls: Vec<_> = groups.iter().map(propose).collect();
     eventually("four groups to wait for memory, and four in `apply`", || {
-        let problems = node.health().unwrap().problems;
-        let waiting = problems.iter().filter(|it| it.contains("raise `memory_bytes_max`"));
+        let problems = node.health().unwrap().messages();
+        let waiting = problems.iter().filter(|it| it.contains("hold the memory"));
         (waiting.count() == 4 && entered.load(Ordering::Relaxed) == 4).then_some(())
     });
 
@@ -184,7 +184,7 @@ fn state_machines_that_are_stuck_leave_turns_for_the_calls_of_the_others() {
     let _closed = gate.write().unwrap();
     stuck.iter().for_each(|group| group.propose(b"small").on_complete(drop).unwrap());
     eventually("health to report them", || {
-        let problems = node.health().unwrap().problems;
+        let problems = node.health().unwrap().messages();
         (problems.iter().filter(|it| it.contains("has applied nothing")).count() == 6).then_some(())
     });
     for group in &stuck {
@@ -220,7 +220,7 @@ fn state_machines_that_save_do_not_hold_the_turns_of_the_others() {
     };
     let saving: Vec<_> = (1..=4).map(start_saving).collect();
     eventually("the pauses to count as long", || {
-        let problems = node.health().unwrap().problems;
+        let problems = node.health().unwrap().messages();
         (problems.iter().filter(|it| it.contains("has been saving")).count() == 4).then_some(())
     });
     for (group, _) in &saving {

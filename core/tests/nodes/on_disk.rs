@@ -11,7 +11,7 @@ use crate::support::proxy::Proxy;
 use crate::support::{
     change, eventually, form_alone, freeze, group_options, hear, keeping_nothing, large, listen,
     members_of, node_options, propose, propose_many, read, reopen, status, take_snapshot,
-    Behaviour, Folder, TIMEOUT,
+    Behaviour, Folder, Messages, TIMEOUT,
 };
 use libraft::{Change, Code, Group, GroupEvent, GroupOptions, Node, NodeOptions, Role};
 
@@ -418,7 +418,7 @@ fn a_transfer_outlasts_a_silent_save_unless_that_counts_as_hung() {
     let events = listen(&hung.1.group);
     for ((leader, joiner), folder) in [&patient, &hung].into_iter().zip(&folders) {
         change(&leader.group, vec![Change::add_learner(2, folder.address(2))]).unwrap();
-        let problems = || joiner.node.health().unwrap().problems.concat();
+        let problems = || joiner.node.health().unwrap().messages().concat();
         eventually("the transfer", || problems().contains("receives a snapshot").then_some(()));
     }
     // By then the other transfer has carried nothing but pings for even longer.
@@ -447,7 +447,7 @@ fn the_old_state_is_saved_once_although_the_leader_changes_meanwhile() {
     eventually("a handover", || members[0].group.transfer_leadership(next).wait().ok());
     let sendings = |at: usize| members[at].node.status().unwrap().sending_snapshots;
     eventually("one transfer", || ((sendings(0), sendings(1)) == (0, 1)).then_some(()));
-    let problems = || node.health().unwrap().problems.concat();
+    let problems = || node.health().unwrap().messages().concat();
     eventually("the cause", || problems().contains("has saved its old state").then_some(()));
     drop(held);
     behind.wait_ready(TIMEOUT).wait().unwrap();

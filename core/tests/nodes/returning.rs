@@ -7,7 +7,7 @@ use crate::support::membership::{
 use crate::support::{
     cluster, cluster_with, eventually, group_options, keeping_nothing, leader, members_of,
     node_options, propose, propose_many, reopen, start, status, take_snapshot, transfer, Behaviour,
-    Folder, Member, TIMEOUT,
+    Folder, Member, Messages, TIMEOUT,
 };
 use libraft::stopped::StoppedNode;
 use libraft::{Change, Code, GroupOptions, MemberRole, Node, NodeOptions};
@@ -91,7 +91,7 @@ fn a_node_that_proves_nothing_is_not_taken_back() {
     let at = (leader(&members) + 1) % 3;
     empty(&folder, &mut members, at);
     let warning = eventually("a warning", || members[at].group.status().unwrap().warning);
-    assert!(warning.message.contains("proves nothing without `cluster_key`"), "{warning}");
+    assert!(warning.message.contains("prove nothing without `cluster_key`"), "{warning}");
     assert_eq!(roles(&members[leader(&members)].group).len(), 3);
 }
 
@@ -192,7 +192,7 @@ fn voters_that_form_their_group_again_are_unhealthy_while_a_member_of_the_first_
         survivor = reopen(&folder, 4, waiting(), Behaviour::default());
         for member in &members {
             let names_survivor = |it: &String| it.contains("node 4 still has a replica");
-            let problems = || member.node.health().unwrap().problems;
+            let problems = || member.node.health().unwrap().messages();
             eventually("the warning", || problems().iter().any(names_survivor).then_some(()));
         }
         // The second formation may be a restore, so it continues to serve.

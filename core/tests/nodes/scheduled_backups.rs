@@ -5,8 +5,9 @@ use std::sync::{mpsc, Arc, Mutex, OnceLock};
 
 use crate::backups::{back_up, hooked, open_archive};
 use crate::support::{
-    change, cluster_with, eventually, group_options, leader, members_of, node_options, propose,
-    recorder, reopen, status, transfer, Behaviour, Folder, Member, TIMEOUT,
+    await_problem, change, cluster_with, eventually, group_options, leader, members_of,
+    node_options, propose, recorder, reopen, status, transfer, Behaviour, Folder, Member, Messages,
+    TIMEOUT,
 };
 use libraft::catalog::{CatalogGroup, GroupFactory, GroupSpec};
 use libraft::machine::{MachineKind, MachineResult};
@@ -64,7 +65,7 @@ fn pruned_to(archive: &Arc<dyn Storage>, count: usize) {
 }
 
 fn unhealthy(node: &Node, cause: &str) {
-    eventually(cause, || node.health().unwrap().problems.concat().contains(cause).then_some(()));
+    eventually(cause, || node.health().unwrap().messages().concat().contains(cause).then_some(()));
 }
 
 fn assert_intact(archive: &Arc<dyn Storage>) {
@@ -209,6 +210,8 @@ fn no_backup_is_removed_for_one_that_has_rotted_and_its_block_is_written_again()
     rots.store(true, SeqCst);
     let index = propose(&group, "c").unwrap().index;
     unhealthy(&node, "is damaged");
+    assert_eq!(await_problem(&node, libraft::ProblemKind::BackupsFail).group_id, Some(1));
+    assert!(node.ready().unwrap() && status(&group).ready && !status(&group).healthy);
     assert_eq!(indexes(&files), [made[0], made[1], index]);
     assert_eq!(status(&group).backup_index, made[1]);
     assert!(node.metrics().unwrap().contains("libraft_group_backup_failed{group=\"1\"} 1\n"));
@@ -514,7 +517,7 @@ fn archives_that_hang_are_named_and_do_not_stop_the_backups_into_another() {
     }
     eventually("they hang", || (calls.load(SeqCst) >= 4).then_some(()));
     backed_up(&start_beside(&node, 1, &open_archive(&folder.node(9))), "a");
-    unhealthy(&node, "group 2: the backup to `backup_to` is overdue: `list` has not returned");
+    unhealthy(&node, "group 2: scheduled backups fail: the backup to `backup_to` is overdue: `list` has not returned");
     drop(end);
 }
 

@@ -14,7 +14,7 @@ use crate::pending::{answer, deferring};
 use crate::support::{
     eventually, group_options, hear, keeping_nothing, leader, listen, members_of, node_options,
     propose, propose_many, recorder, same_texts, status, take_snapshot, transfer, Behaviour,
-    Folder, Member, TIMEOUT,
+    Folder, Member, Messages, TIMEOUT,
 };
 
 /// A storage that responds only while the test allows it.
@@ -327,8 +327,8 @@ fn a_node_is_not_healthy_while_its_storage_hangs() {
     storage.set_shut(true);
     let (callback, _result) = crate::support::callback();
     member.group.take_snapshot().on_complete(callback).unwrap();
-    let hangs = |problem: &String| problem.starts_with("the snapshot storage hangs: `");
-    eventually("the problem", || health().problems.iter().any(hangs).then_some(()));
+    let hangs = |problem: &String| problem.contains("the snapshot storage hangs: `");
+    eventually("the problem", || health().messages().iter().any(hangs).then_some(()));
     assert!(member.node.metrics().unwrap().contains("\nlibraft_healthy 0\n"));
     storage.set_shut(false);
     eventually("health", || health().healthy.then_some(()));

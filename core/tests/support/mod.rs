@@ -557,3 +557,19 @@ pub fn copy_tree(from: &std::path::Path, to: &std::path::Path) -> std::io::Resul
     }
     Ok(())
 }
+
+pub trait Messages {
+    fn messages(&self) -> Vec<String>;
+}
+
+impl Messages for libraft::Health {
+    fn messages(&self) -> Vec<String> {
+        self.problems.iter().map(|problem| problem.message.clone()).collect()
+    }
+}
+
+/// Waits until the node reports a problem of this kind.
+pub fn await_problem(node: &libraft::Node, kind: libraft::ProblemKind) -> libraft::Problem {
+    let find = || node.health().unwrap().problems.into_iter().find(|problem| problem.kind == kind);
+    eventually(kind.sentence(), find)
+}

@@ -11,7 +11,6 @@ use bytes::Bytes;
 
 use self::forwarded::Forwarded;
 use self::pending::Proposals;
-pub use self::pending::WAIT_SAMPLES;
 pub use self::proposing::CallHandler;
 use self::reads::Reads;
 use self::room::{fits, RoomWaiters};
@@ -94,7 +93,7 @@ impl<C> Calls<C> {
         self.proposals.queue_bytes() + self.forwarded.bytes()
     }
 
-    /// Whether some proposal has been pending for [`WAIT_SAMPLES`] election timeouts.
+    /// Whether some proposal has been pending for three election timeouts.
     pub fn has_overdue_proposals(&self) -> bool {
         self.proposals.has_overdue()
     }
@@ -210,7 +209,7 @@ impl<C> Calls<C> {
     }
 
     /// Fails the proposals and reads that have reached their deadline. `why` says what delays them.
-    pub fn expire(&mut self, cx: &mut Context<C>, why: &str) {
+    pub fn expire(&mut self, cx: &mut Context<C>, why: &Error) {
         self.proposals.expire(cx.now(), why, cx.outbox.completions());
         self.reads.expire(cx.now(), why, cx.outbox.completions());
     }

@@ -20,12 +20,12 @@ use bytes::{Bytes, BytesMut};
 use crate::deliberate::{is_on, Bug};
 use crate::replica::data::entry::{Payload, ProposalId, BLOCK_BYTES, PROPOSAL_ID_BYTES_MAX};
 use crate::replica::outbox::Done;
-use crate::types::error::{Code, Error, Result};
+use crate::types::error::{Error, Outcome, Result};
 use crate::types::ids::{RaftId, Term};
 use crate::types::message::Completion;
 
 /// A proposal counts as long-waiting after this many sampling intervals.
-pub const WAIT_SAMPLES: usize = 3;
+const WAIT_SAMPLES: usize = 3;
 
 /// A proposal that has not been dispatched.
 struct Queued<C> {
@@ -317,7 +317,7 @@ impl<C> Proposals<C> {
 
     /// Fails all proposals that have reached their deadline at tick `now`. `why` says what the
     /// group waits for.
-    pub fn expire(&mut self, now: u64, why: &str, done: &mut Done<C>) {
+    pub fn expire(&mut self, now: u64, why: &Error, done: &mut Done<C>) {
         if self.queue_deadline_min <= now {
             self.expire_queue(now, why, done);
         }
@@ -331,13 +331,10 @@ impl<C> Proposals<C> {
                     self.count -= 1;
                     self.bytes -= u64::from(slot.bytes);
                     let error = if is_on(Bug::RejectWhatIsUnknown) {
-                        let message = format!("the proposal was not made in time: {why}");
-                        Error::rejected(Code::Timeout, message)
+                        why.prefixed("the proposal was not made in time")
                     } else {
-                        let message = format!(
-                            "the group did not apply the proposal in time, but still may: {why}"
-                        );
-                        Error::unknown(Code::Timeout, message)
+                        let what = "the group did not apply the proposal in time, but still may";
+                        Error { outcome: Outcome::Unknown, ..why.prefixed(what) }
                     };
                     done.push((completion, Err(error)));
                 }
@@ -349,7 +346,7 @@ impl<C> Proposals<C> {
         self.drop_done_runs();
     }
 
-    fn expire_queue(&mut self, now: u64, why: &str, done: &mut Done<C>) {
+    fn expire_queue(&mut self, now: u64, why: &Error, done: &mut Done<C>) {
         self.queue_deadline_min = u64::MAX;
         for queued in std::mem::take(&mut self.queue) {
             if queued.deadline > now {
@@ -360,8 +357,7 @@ impl<C> Proposals<C> {
             self.count -= 1;
             self.bytes -= queued.payload.len() as u64;
             self.queue_bytes -= queued.payload.len() as u64;
-            let message = format!("the proposal was not made in time: {why}");
-            done.push((queued.completion, Err(Error::rejected(Code::Timeout, message))));
+            done.push((queued.completion, Err(why.prefixed("the proposal was not made in time"))));
         }
     }
 

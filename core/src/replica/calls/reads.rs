@@ -8,7 +8,7 @@ use std::collections::VecDeque;
 use crate::deliberate::{is_on, Bug};
 use crate::replica::data::options::ReplicaOptions;
 use crate::replica::outbox::Done;
-use crate::types::error::{Code, Error};
+use crate::types::error::Error;
 use crate::types::ids::{Index, RaftId};
 use crate::types::message::Completion;
 
@@ -202,7 +202,7 @@ impl<C> Reads<C> {
 
     /// Rejects all reads that have reached their deadline at tick `now`. `why` says
     /// what they were waiting for.
-    pub fn expire(&mut self, now: u64, why: &str, done: &mut Done<C>) {
+    pub fn expire(&mut self, now: u64, why: &Error, done: &mut Done<C>) {
         if self.deadline_min > now {
             return;
         }
@@ -215,8 +215,8 @@ impl<C> Reads<C> {
                     count += 1;
                     reads.push(read);
                 } else {
-                    let message = format!("the group did not serve in time: {why}");
-                    done.push((read.completion, Err(Error::rejected(Code::Timeout, message))));
+                    let error = why.prefixed("the group did not serve in time");
+                    done.push((read.completion, Err(error)));
                 }
             }
         };

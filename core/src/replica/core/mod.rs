@@ -34,6 +34,7 @@ use crate::types::error::{Code, Error, Outcome, Result};
 use crate::types::event::GroupEvent;
 use crate::types::ids::{Index, NodeId, RaftId, Term, Uuid};
 use crate::types::message::{Envelope, PeerIdentity};
+use crate::types::problem::ProblemKind;
 use crate::types::status::{self, GroupStatus};
 
 /// One member of a Raft group, without I/O. The [module](super) says what its driver must do.
@@ -284,7 +285,12 @@ impl<C> Replica<C> {
     /// Fails if this replica's state differs from the majority's.
     pub(crate) fn check_not_diverged(&self) -> Result<()> {
         let (comparisons, own) = (self.machine.comparisons(), self.cx.raft_id());
-        comparisons.warning(own).filter(|_| comparisons.is_outvoted(own)).map_or(Ok(()), Err)
+        match comparisons.describe(own) {
+            Some(detail) if comparisons.is_outvoted(own) => {
+                Err(Error::of_problem(Code::Corrupted, ProblemKind::StateDiffers.with(detail)))
+            }
+            _ => Ok(()),
+        }
     }
 
     /// Whether no member is known to have had a wrong state at `index`: one that differs, or that

@@ -226,8 +226,8 @@ impl<C> Replica<C> {
 
     fn expire_calls(&mut self) {
         if self.calls.are_late(self.cx.now()) {
-            let why = self.diagnosis().describe_delay();
-            self.calls.expire(&mut self.cx, &why);
+            let delay = self.diagnosis().delay(Code::Timeout);
+            self.calls.expire(&mut self.cx, &delay);
         }
         if self.calls.are_waiters_late(self.cx.now()) {
             let overload = overload(&self.cx, &self.machine).filter(|_| self.phase.leads());
@@ -236,7 +236,7 @@ impl<C> Replica<C> {
             let why = match overload {
                 Some(overload) => overload.message,
                 None if waits_for_others => OTHER_GROUPS.to_string(),
-                None => self.diagnosis().describe_delay(),
+                None => self.diagnosis().delay(Code::Timeout).message,
             };
             self.calls.expire_waiters(&mut self.cx, &why);
         }
@@ -246,9 +246,8 @@ impl<C> Replica<C> {
         }
         self.health_handler().expire_transfer();
         for call in self.snapshots.take_expired_calls(&self.cx, self.machine.is_restoring()) {
-            let why = self.diagnosis().describe_delay();
-            let message = format!("no snapshot could be started in time: {why}");
-            self.cx.outbox.fail(call, Error::rejected(Code::Timeout, message));
+            let delay = self.diagnosis().delay(Code::Timeout);
+            self.cx.outbox.fail(call, delay.prefixed("no snapshot could be started in time"));
         }
     }
 
@@ -270,7 +269,7 @@ impl<C> Replica<C> {
         let diagnosis = self.diagnosis();
         let checked = diagnosis.check_in_service().and_then(|()| match self.phase.is_running() {
             true => Ok(()),
-            false => Err(Error::rejected(Code::Forming, diagnosis.describe_delay())),
+            false => Err(diagnosis.delay(Code::Forming)),
         });
         if let Some(call) = self.admit(call, checked) {
             self.snapshots.request(call);
@@ -295,7 +294,7 @@ impl<C> Replica<C> {
                 let message = match (&leader, reports) {
                     _ if self.phase.is_removed() => Removal::error(&self.cx).message,
                     (Some(_), _) => "only the leader of the group can do this".to_string(),
-                    (None, Some(reports)) => diagnosis.describe_missing_leader(&reports),
+                    (None, Some(reports)) => diagnosis.missing_leader(&reports).message,
                     (None, None) => "this node knows of no leader".to_string(),
                 };
                 Err(Error::rejected(Code::NotLeader, message).with_leader(leader))
@@ -508,8 +507,8 @@ impl<C> Replica<C> {
         let (from, reason) =
             (envelope.from, reason.chars().take(REFUSAL_CHARS_MAX).collect::<String>());
         match (&mut self.phase, code) {
-            (Phase::Forming(forming), Code::InitialMembersConflict) => {
-                forming.on_refused(&self.cx, peer, &reason)
+            (Phase::Forming(forming), Code::InitialMembersConflict | Code::MembershipInvalid) => {
+                forming.on_refused(&self.cx, peer, code, &reason)
             }
             (Phase::Running(_), Code::WrongIdentity) => {
                 self.health_handler().on_recovered_without(peer.node_id)?

@@ -13,6 +13,7 @@ use crate::types::change::{Change, ChangeKind};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{Index, NodeId, RaftId, Uuid, ADDRESS_BYTES_MAX};
 use crate::types::message::PeerIdentity;
+use crate::types::problem::ProblemKind;
 
 /// The raft-rs transition type in which a separate entry leaves the joint configuration.
 const EXPLICIT: i32 = 2;
@@ -214,26 +215,17 @@ fn check_votes(current: &Membership, next: &Membership) -> Result<()> {
     let votes_of = |node_id| next.voters().filter(|voter| voter.node_id == node_id).count();
     let is_new = |new: &&Member| current.voters().all(|voter| voter.raft_id() != new.raft_id());
     let doubled = next.voters().filter(is_new).find(|new| votes_of(new.node_id) > 1);
-    let Some(new @ Member { node_id, address, .. }) = doubled else { return Ok(()) };
+    let Some(Member { node_id, .. }) = doubled else { return Ok(()) };
     let what = match current.voters().find(|voter| votes_of(voter.node_id) == 0) {
         Some(replaced) => format!("take the place of node {}", replaced.node_id),
         None => "get a second vote".to_string(),
     };
     let voter = current.voters().find(|voter| voter.node_id == *node_id);
     let incarnation = voter.map_or(Uuid::NIL, Member::incarnation);
-    let otherwise = match voter.is_some_and(|voter| voter.raft_id() > new.raft_id()) {
-        true => format!(
-            "If its earlier directory is back, run `raftctl remove {node_id} --incarnation \
-             {incarnation}`, and then `raftctl promote {node_id}`"
-        ),
-        false => format!(
-            "If that directory is gone or has forgotten the group, let the node take its own \
-             place: `raftctl replace {node_id} {node_id} {address}`"
-        ),
-    };
     Err(refuse(&format!(
         "node {node_id} cannot {what}: its other member, {incarnation}, is a voter. If the node \
-         runs with that data directory, it needs no change. {otherwise}"
+         runs with that data directory, it needs no change. Otherwise see {}",
+        ProblemKind::Returning.link()
     )))
 }
 
@@ -380,9 +372,8 @@ fn add(next: &mut Membership, step: &Change, role: ConfiguredRole) -> Result<()>
             let incarnation = learner.incarnation();
             let is_shared = next.of_node(node_id).all(|it| it.is_of_directory(incarnation));
             let what = if is_shared { "both its members" } else { "its learner" };
-            let then = if is_shared { "use `raftctl add`" } else { "repeat this change" };
-            let remove = format!("`raftctl remove {node_id} --incarnation {incarnation}`");
-            format!("{what} ({remove}), and then {then}")
+            let then = if is_shared { "add the node" } else { "repeat this change" };
+            format!("{what}, by the incarnation {incarnation}, and then {then}")
         });
         return Err(refuse(&format!(
             "node {node_id} is already being replaced; first remove {spare}"

@@ -11,7 +11,7 @@ use crate::replica::machine::{released_log, Machine};
 use crate::replica::members::removal::Removal;
 use crate::replica::members::{Changes, Members, Phase, Reports, Roster};
 use crate::replica::snapshots::Snapshots;
-use crate::types::error::{Code, Error, Outcome, Result};
+use crate::types::error::{Code, Error, Leader, Outcome, Result};
 use crate::types::ids::{Index, RaftId};
 use crate::types::report::{LeaderReport, MemberReport, SnapshotOutlook};
 
@@ -69,16 +69,15 @@ impl<'a, C> Diagnosis<'a, C> {
     pub fn check_leading(&self) -> Result<()> {
         self.check_in_service()?;
         let leader = self.roster().and_then(|roster| roster.leader());
-        let (code, why) = match (self.roster(), &leader) {
+        let why = match (self.roster(), &leader) {
             (Some(roster), _) if roster.leads() => return Ok(()),
-            (Some(_), Some(leader)) => {
-                (Code::NotLeader, format!("node {} leads it", leader.node_id))
+            (Some(_), Some(Leader { node_id, .. })) => {
+                Error::rejected(Code::NotLeader, format!("node {node_id} leads it"))
             }
-            (Some(roster), None) => (Code::NoLeader, self.describe_missing_leader(&roster)),
-            (None, _) => (Code::Forming, self.describe_delay()),
+            (Some(roster), None) => Error::of_problem(Code::NoLeader, self.missing_leader(&roster)),
+            (None, _) => self.delay(Code::Forming),
         };
-        let message = format!("only the leader of the group can do this, but {why}");
-        Err(Error::rejected(code, message).with_leader(leader))
+        Err(why.prefixed("only the leader of the group can do this").with_leader(leader))
     }
 
     /// The error for leader-only work that is pending when this replica loses leadership.

@@ -8,8 +8,7 @@ use super::quorum::Quorum;
 use crate::replica::data::membership::Member;
 use crate::replica::members::Roster;
 use crate::types::ids::RaftId;
-
-const ADVICE: &str = "if a node has moved, `raftctl set-address` tells the others";
+use crate::types::problem::{Problem, ProblemKind};
 
 impl Quorum<'_> {
     /// Whether two members can connect to each other, according to their reports to this leader.
@@ -68,7 +67,7 @@ impl Quorum<'_> {
         let missed: Vec<String> =
             missed.map(|to| format!("node {} at {}", to.node_id, to.address)).collect();
         (!missed.is_empty() && self.roster.membership().is_voter(voter))
-            .then(|| format!("cannot connect to {} ({ADVICE})", missed.join(" and ")))
+            .then(|| format!("cannot connect to {}", missed.join(" and ")))
     }
 }
 
@@ -105,7 +104,7 @@ pub fn are_missing(roster: &Roster<'_>) -> bool {
 }
 
 /// `actual` is the address that this node advertises.
-pub fn describe_missing(roster: &Roster<'_>, actual: &str) -> String {
+pub fn describe_missing(roster: &Roster<'_>, actual: &str) -> Problem {
     let unlinked = roster.leader_report().map_or(&[][..], |report| &report.unlinked);
     let listed = roster.own_member().map_or("", |own| &own.address);
     let describe = |Member { node_id, address, .. }: &Member| {
@@ -114,11 +113,10 @@ pub fn describe_missing(roster: &Roster<'_>, actual: &str) -> String {
         };
         format!("this node cannot connect to node {node_id} at {address} ({why})")
     };
-    let voters = roster.membership().voters().filter(|voter| unlinked.contains(&voter.raft_id()));
-    let mut causes: Vec<String> = voters.map(describe).collect();
+    let voters = || roster.membership().voters().filter(|it| unlinked.contains(&it.raft_id()));
+    let mut causes: Vec<String> = voters().map(describe).collect();
     if !actual.is_empty() && actual != listed {
         causes.push(format!("this node is at {actual}, but listed at {listed}"));
     }
-    causes.push(ADVICE.to_string());
-    format!("an election may fail: {}", causes.join("; "))
+    ProblemKind::Unlinked.with(causes.join("; ")).of_node(voters().next().map(|it| it.node_id))
 }

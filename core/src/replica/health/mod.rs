@@ -204,7 +204,7 @@ impl<C> HealthHandler<'_, C> {
             let is_repeated = clock.since(led_at) == clock.elections(6);
             let is_due = clock.since(led_at) > clock.elections(2) && !is_logged || is_repeated;
             if is_due && !is_removed {
-                tracing::warn!(group, "{}", self.diagnosis().describe_missing_leader(&roster));
+                tracing::warn!(group, "{}", self.diagnosis().missing_leader(&roster));
                 self.health.announced.leaderless_since = Some(led_at);
             }
             return;

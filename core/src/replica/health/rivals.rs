@@ -1,6 +1,6 @@
 //! Handles contact between two formations of one group.
 //!
-//! A second formation comes from `raftctl recover`, or from initial members that form the group
+//! A second formation comes from a recovery, or from initial members that form the group
 //! again on empty directories. A replica stops, and keeps its data, when it has proof that its own
 //! formation is the wrong one:
 //!
@@ -24,21 +24,11 @@ use crate::replica::data::membership::Member;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{Index, NodeId, RaftId};
 use crate::types::message::{Envelope, PeerIdentity, PeerMessage};
+use crate::types::problem::ProblemKind;
 
 /// A formation that has had a leader within this many election timeouts is alive. A warning lasts
 /// equally long.
 const RECENT_ELECTIONS: u64 = 10;
-
-const ADVICE: &str = "This replica has stopped, and keeps its data. If the other side is to be \
-    kept: stop the node, copy its directory if you may need it, run `raftctl forget-group --force`, \
-    start it without `initial_members`, and add it if the group does not take it back. If this side \
-    is to be kept: stop all nodes of the other side for good, and only then run `raftctl recover` \
-    here";
-const ADVICE_WITH_CATALOG: &str =
-    "This replica has stopped, and keeps its data. If the other side \
-    is to be kept: copy this directory if you may need it, and run `raftctl adopt` there, which \
-    deletes this replica. If this side is to be kept, see \"A group of the catalog has lost its \
-    majority\" in docs/operations.md";
 
 /// The grounds for a warning.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -129,8 +119,7 @@ impl<C> HealthHandler<'_, C> {
             return Err(self.record_stop(format!(
                 "this node has formed the group a second time, on an empty data directory: node \
                  {node} leads the group that an earlier directory of this node belonged to. Writes \
-                 that were acknowledged here are not in that group. If it was formed with other nodes, \
-                 stop all of them first, or they take this one back. {ADVICE}"
+                 that were acknowledged here are not in that group"
             )));
         }
         if self.had_leader_recently() {
@@ -155,10 +144,9 @@ impl<C> HealthHandler<'_, C> {
             // This formation continued after the recovery, and may have acknowledged writes.
             return Ok(());
         }
-        let advice = if self.cx.options.charter.is_some() { ADVICE_WITH_CATALOG } else { ADVICE };
         Err(self.record_stop(format!(
             "the group was recovered without this member, on node {node}. This member may hold \
-             entries that the group lacks. {advice}"
+             entries that the group lacks"
         )))
     }
 
@@ -167,10 +155,7 @@ impl<C> HealthHandler<'_, C> {
     pub fn on_conflict(&mut self, from: RaftId, index: Index) {
         let Some(Member { node_id, .. }) = self.members.membership().get(from) else { return };
         let message = format!(
-            "node {} has committed another entry at index {index} than its leader, node {node_id}, \
-             so a member has voted with an older copy of its directory. Both sides may have \
-             acknowledged writes: stop the clients, delete nothing, and see \"When a directory is \
-             marked\" in docs/operations.md",
+            "node {} has committed another entry at index {index} than its leader, node {node_id}",
             self.cx.node_id()
         );
         self.warn_of_rival(Rivalry::Divergence, &message, None);
@@ -198,7 +183,8 @@ impl<C> HealthHandler<'_, C> {
         self.health.rivals.warning = Some(Error::rejected(Code::WrongIdentity, message));
         (self.health.rivals.warns_until, self.health.rivals.rivalry) = (until, rivalry);
         if !was_raised {
-            tracing::error!(group = self.cx.group_id(), "{message}");
+            let problem = ProblemKind::SecondGroup.with(message);
+            tracing::error!(group = self.cx.group_id(), "{problem}");
         } else if is_led && rivalry == Rivalry::SplitBrain {
             self.set_contested(true);
         }
@@ -220,35 +206,21 @@ impl<C> HealthHandler<'_, C> {
     fn record_stop(&mut self, reason: String) -> Error {
         self.cx.meta.stop_reason.clone_from(&reason);
         self.cx.sync_meta();
-        Error::rejected(Code::WrongIdentity, reason)
+        Error::of_problem(Code::WrongIdentity, ProblemKind::Superseded.with(reason))
     }
 }
 
 fn describe_survivor(founder: NodeId, survivor: NodeId) -> String {
     format!(
         "the group was formed again on empty data directories, and node {survivor} still has a \
-         replica of the earlier formation, which lists an earlier directory of node {founder}. That \
-         replica may have data that this group lacks: delete nothing, and see \"When a group was \
-         formed a second time\" in docs/operations.md"
+         replica of the earlier formation, which lists an earlier directory of node {founder}"
     )
 }
 
 fn describe_split_brain<C>(cx: &Context<C>, other: NodeId) -> String {
-    let advice = match cx.options.charter {
-        Some(_) => {
-            "A recovered one that the catalog has not adopted does not serve, but may have done so \
-             before. Delete nothing, and see \"A group of the catalog has lost its majority\" in \
-             docs/operations.md"
-        }
-        None => {
-            "Both may have acknowledged writes: stop the clients, back up both sides into separate \
-             archives, and decide which one to keep. If one of the two nodes was only just added by \
-             mistake, `raftctl remove` it instead"
-        }
-    };
     format!(
         "the group runs twice: node {} and node {other} belong to different formations of it, and \
-         each has a leader, or had one seconds ago. {advice}",
+         each has a leader, or had one seconds ago",
         cx.node_id()
     )
 }

@@ -11,7 +11,7 @@ use crate::replica::context::Context;
 use crate::replica::data::effect::MachineWork;
 use crate::replica::data::event::StateHash;
 use crate::replica::members::{Members, Reports, Roster};
-use crate::types::error::{Code, Error, Result};
+use crate::types::error::Result;
 use crate::types::event::GroupEvent;
 use crate::types::ids::{Index, RaftId};
 use crate::types::message::PeerMessage;
@@ -95,18 +95,17 @@ impl Comparisons {
         self.verdicts.values().any(Verdict::differs)
     }
 
-    /// The warning of the replica `own`, if its state differs.
-    pub fn warning(&self, own: RaftId) -> Option<Error> {
+    /// How the state of the replica `own` differs, if it does.
+    pub fn describe(&self, own: RaftId) -> Option<String> {
         let index = Some(self.different_at(own)).filter(|index| *index > 0)?;
         let effect = match self.is_outvoted(own) {
             true => "It is outvoted, and withholds its state unless it leads or restarts",
-            false => "No majority agrees, so copy the states before you replace any",
+            false => "No majority agrees",
         };
-        let message = format!(
+        Some(format!(
             "at index {index}, the state machine of this node had a different state from those of \
-             other members; its `apply` may depend on more than the entries. {effect}"
-        );
-        Some(Error::rejected(Code::Corrupted, message))
+             other members. {effect}"
+        ))
     }
 
     pub fn is_hashing(&self) -> bool {

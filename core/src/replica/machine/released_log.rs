@@ -5,7 +5,7 @@
 //! gets the state from another member.
 //!
 //! Two things must be preserved. A majority must keep each entry, so the leader releases only what
-//! a majority has in working state machines. And `raftctl skip` relies on a member that has failed
+//! a majority has in working state machines. And a skip relies on a member that has failed
 //! at the entry to build the state without it. So the member first withdraws that offer, and the
 //! leader releases nothing until it has seen the withdrawal, nor while a skip may be pending.
 

@@ -78,7 +78,7 @@ pub fn check_skippable(meta: &Meta, reports: &Reports<'_>, index: Index) -> Resu
         return refuse(format!(
             "entry {index} cannot be skipped: a majority has applied it. Give the members that \
              have failed a program that can apply it, or start each on an empty directory once \
-             `raftctl health --can-stop` passes there"
+             its health has `can_stop`"
         ));
     }
     if membership.is_majority(counts) {
@@ -100,7 +100,7 @@ fn describe_no_failure(reports: &Reports<'_>, index: Index) -> String {
         format!(". Node {node_id} has not reported to this leader: repeat the call once it has")
     });
     format!(
-        "the leader knows of no running member that has failed at entry {index}: `raftctl status` \
+        "the leader knows of no running member that has failed at entry {index}: its status \
          names the entry. If it names several, start the program again on one node{unknown}"
     )
 }

@@ -126,19 +126,19 @@ impl Machine {
         }
         let distrusted = &cx.meta.distrusted;
         let is_alone = membership.raft_ids().eq([cx.raft_id()]);
-        let (cause, remedy) = match distrusted.reason(reported) {
+        let cause = match distrusted.reason(reported) {
             None if applied >= compacted => {
                 return Opened::Resumed { snapshot_wanted: self.on_trusted_state(cx, reported) }
             }
-            Some(reason @ Distrust::HasSkipped(_)) => (reason.describe(), KEEP),
-            Some(reason) if applied >= compacted => (reason.describe(), REBUILD),
+            Some(reason @ Distrust::HasSkipped(_)) => reason.describe(),
+            Some(reason) if applied >= compacted => reason.describe(),
             None if compacted < distrusted.end() && !cx.has_on_disk_machine() => {
-                ("is in no stored snapshot, or only in one with a skipped entry".to_string(), KEEP)
+                "is in no stored snapshot, or only in one with a skipped entry".to_string()
             }
-            _ => ("ends before the log begins".to_string(), ""),
+            _ => "ends before the log begins".to_string(),
         };
         self.search_state(match is_alone {
-            true => format!("the state machine's state {cause}; {ALONE}{remedy}"),
+            true => format!("the state machine's state {cause}; no other member has the state"),
             false => format!("the state machine's state {cause}; {WAITS}"),
         });
         Opened::Waiting
@@ -185,11 +185,7 @@ impl Machine {
     }
 
     pub fn on_restore_delayed(&mut self, error: &Error) {
-        let message = format!(
-            "the state machine waits for its snapshot, which cannot be read now: {}",
-            error.message
-        );
-        self.restore_delay = Some(Error::rejected(error.code, message));
+        self.restore_delay = Some(error.prefixed("it cannot be read now"));
     }
 
     /// Asks another member for its state, if that is needed. Called at every tick.
@@ -333,14 +329,6 @@ impl Machine {
 }
 
 const WAITS: &str = "the replica waits for a snapshot of another member";
-const ALONE: &str = "this node has lost its state, and no other member has the state. Put its \
-                     files back and restart it, unless the group has since been recovered or \
-                     restored on another node. See \"When a member is lost\" in docs/operations.md";
-
-const KEEP: &str = ". If only a state with the skipped entry is left, `raftctl recover` continues \
-                    from that";
-const REBUILD: &str = ". If they are lost, another `raftctl recover` rebuilds the state from the \
-                       log, without the effect of skipped entries";
 
 fn check_not_ahead<C>(cx: &Context<C>, applied: Index, last_index: Index) -> Result<()> {
     if applied <= last_index {

@@ -26,14 +26,14 @@ use crate::types::ids::{NodeId, RaftId, Uuid, FEATURE_LEVEL_MIN};
 use crate::types::message::{Envelope, PeerIdentity, PeerMessage};
 
 const WAITS: &str = "this node was not started as an initial member: it waits to be added";
-const FORGOTTEN: &str = "the group had formed on this node, and was forgotten there (`raftctl \
-    forget-group`): this node never forms it again. Add the node to the running group, or form a \
-    group with another id";
-const WIPED: &str = "was wiped while the group formed: stop all initial members, and if `raftctl \
-    inspect` shows no voters on any, run `raftctl forget-group` on each";
+const FORGOTTEN: &str = "the group had formed on this node, and was forgotten there";
+const WIPED: &str = "was wiped while the group formed";
 const OTHER_LIST: &str = "the nodes were given different lists of initial members";
 const OTHER_STATE: &str = "not all initial members begin with the same backup: start the group on \
     each of them with the same `restore_from` and `restore_index`";
+
+/// The refusal of a member whose group has formed without the data directory that asks.
+const GROUP_EXISTS: Code = Code::MembershipInvalid;
 
 /// Sorts after every listed node.
 const UNLISTED: NodeId = NodeId::MAX;
@@ -135,7 +135,12 @@ pub fn listed_nodes<C>(cx: &Context<C>) -> Vec<NodeId> {
 
 impl Forming {
     pub fn refusal(&self) -> Option<&Error> {
-        self.refusals.values().next()
+        self.refusals.values().find(|refusal| refusal.code != GROUP_EXISTS)
+    }
+
+    /// Whether a member has said that the group exists without this data directory.
+    pub fn is_left_out(&self) -> bool {
+        self.exists_at.is_some()
     }
 
     fn node_of(&self, raft_id: RaftId) -> Option<NodeId> {
@@ -168,7 +173,7 @@ impl Forming {
             self.refusals.remove(&UNLISTED);
         }
         if self.exists_at.is_none_or(|at| cx.clock.since(at) > cx.clock.elections(3)) {
-            self.refusals.retain(|_, refusal| !refusal.message.contains(GROUP_EXISTS));
+            self.refusals.retain(|_, refusal| refusal.code != GROUP_EXISTS);
         }
         if cx.now() < self.next_round_at || self.durable.is_empty() {
             return;
@@ -190,7 +195,7 @@ impl Forming {
         if *members != cx.meta.members || self.node_of(from) != Some(peer.node_id) {
             let is_same_list = have_same_members(*members, cx.meta.members);
             let reason = if is_same_list { OTHER_STATE } else { OTHER_LIST };
-            self.on_refused(cx, peer, reason);
+            self.on_refused(cx, peer, code, reason);
             return cx.refuse(peer, from, code, reason);
         }
         if cx.meta.stored.get(&from).is_some_and(|known| *known != peer.incarnation) {
@@ -224,7 +229,7 @@ impl Forming {
         }
     }
 
-    pub fn on_refused<C>(&mut self, cx: &Context<C>, peer: PeerIdentity, reason: &str) {
+    pub fn on_refused<C>(&mut self, cx: &Context<C>, peer: PeerIdentity, code: Code, reason: &str) {
         let message = format!("node {} refuses this member: {reason}", peer.node_id);
         if self.refusals.is_empty() {
             tracing::warn!(group = cx.group_id(), "{message}");
@@ -234,11 +239,11 @@ impl Forming {
         if !is_listed {
             self.unlisted_at = cx.now();
         }
-        if reason.contains(GROUP_EXISTS) {
+        if code == GROUP_EXISTS {
             self.exists_at = Some(cx.now());
         }
         let key = if is_listed { peer.node_id } else { UNLISTED };
-        self.refusals.insert(key, Error::rejected(Code::InitialMembersConflict, message));
+        self.refusals.insert(key, Error::rejected(code, message));
     }
 
     /// A peer has sent a message in `formation`. If that follows from the incarnations stored here,
@@ -287,10 +292,10 @@ impl Forming {
             .filter(|(id, _)| !cx.meta.stored.contains_key(id));
         let unmet = unmet.map(|(_, InitialMember { node_id, address })| {
             let cause = members.peers().describe_dial_failure(*node_id);
-            if cause.is_empty() && self.refusals.contains_key(node_id) {
-                return format!("node {node_id} at {address} refuses this member");
+            match self.refusals.get(node_id) {
+                Some(refusal) if cause.is_empty() => refusal.message.clone(),
+                _ => format!("node {node_id} at {address} has not been reached{cause}"),
             }
-            format!("node {node_id} at {address} has not been reached{cause}")
         });
         let mut causes: Vec<String> = unmet.collect();
         if causes.is_empty() {
@@ -298,20 +303,14 @@ impl Forming {
                 match self.refusals.contains_key(&node) {
                     true => format!("node {node} and this member are in conflict"),
                     false => {
-                        format!("node {node} has not reached all the others (its health says why)")
+                        format!("node {node} has not reached all the others")
                     }
                 }
             }));
         }
         causes.extend(self.describe_wrong_address(&cx.options.node));
-        let state = match self.exists_at {
-            Some(_) => "this node has not joined the group, which a member has said exists",
-            None => "the group is still forming",
-        };
-        match causes.is_empty() {
-            true => state.to_string(),
-            false => format!("{state}: {}", causes.join("; ")),
-        }
+        causes.extend(self.refusals.get(&UNLISTED).map(|refusal| refusal.message.clone()));
+        causes.join("; ")
     }
 
     /// The usual reason why initial members do not connect: this node is not at its listed address.
@@ -322,8 +321,7 @@ impl Forming {
         let is_elsewhere = listed.rsplit(':').next() != actual.rsplit(':').next();
         (is_elsewhere && !actual.is_empty()).then(|| {
             format!(
-                "`initial_members` says that node {node_id} is at {listed}, but it is at {actual}: \
-                 set `listen_address`, or `advertised_address`"
+                "`initial_members` says that node {node_id} is at {listed}, but it is at {actual}"
             )
         })
     }
@@ -357,8 +355,6 @@ pub fn first_candidate<C>(cx: &Context<C>) -> RaftId {
     let count = cx.meta.initial_nodes.len().max(1) as u64;
     initial_raft_id((cx.group_id().wrapping_sub(1) % count) as usize)
 }
-
-const GROUP_EXISTS: &str = "the group already exists, without this data directory";
 
 /// The version of the state machine that is in force from the first entry on. It is never below
 /// that of a backup.
@@ -423,29 +419,18 @@ pub fn answer_when_formed<C>(
         }
         return;
     }
-    let is_learner = roster.membership().voters().all(|voter| voter.node_id != peer.node_id);
-    let by_hand = match is_learner {
-        true => {
-            "use `raftctl remove` for each member of this node, and then `raftctl add --learner`, \
-             or repeat the change that was to give it a vote"
-        }
-        false => "let the node take its own place with `raftctl replace`",
-    };
-    let advice = if !roster.hears_leader() {
-        "It has no leader, and takes no node back without one. If a majority has lost its disks, \
-         bring one back, or see `raftctl recover`"
-            .to_string()
+    let reason = if !roster.hears_leader() {
+        "the group has no leader, and takes no node back without one"
     } else if roster.membership().of_node(peer.node_id).next().is_none() {
-        "This node is not a member of it: use `raftctl add`".to_string()
+        "it is not a member of the group"
     } else if cx.options.group.refuse_emptied_nodes {
-        format!("It has `refuse_emptied_nodes`: {by_hand}")
+        "the group has `refuse_emptied_nodes`"
     } else if !cx.options.node.has_credentials() {
-        format!("A node proves nothing without `cluster_key` or `certificate`: {by_hand}")
+        "connections are plain, and prove nothing without `cluster_key` or `certificate`"
     } else {
-        "It takes the node back by itself".to_string()
+        "the group takes it back by itself, as a new member"
     };
-    let reason = format!("{GROUP_EXISTS}. {advice}");
-    cx.refuse(peer, from, Code::InitialMembersConflict, &reason);
+    cx.refuse(peer, from, GROUP_EXISTS, reason);
 }
 
 /// Takes the raft id and the formation from a message that addresses this node as a member, and

@@ -105,8 +105,7 @@ pub fn recover_alone(
     let refuse = |message: &str| Error::rejected(Code::MembershipInvalid, message);
     if group.meta.is_empty() || group.membership.is_empty() {
         let message = "the group has never formed on this node: recover it on another member, or \
-                       restore a backup if none has it. If it has formed nowhere, use `raftctl \
-                       forget-group`";
+                       restore a backup if none has it. If it has formed nowhere, forget it";
         return Err(refuse(message));
     }
     if group.unrestored.is_some_and(|(snapshot, _)| !snapshot.is_nil()) {

@@ -24,6 +24,7 @@ use crate::replica::data::membership::{ConfiguredRole, Membership};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{Index, RaftId};
 use crate::types::message::{PeerIdentity, PeerMessage};
+use crate::types::problem::ProblemKind;
 
 /// Whether the others may still need a removed replica.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -42,14 +43,11 @@ impl Default for Removal {
 impl Removal {
     /// The error with which a removed replica answers calls.
     pub fn error<C>(cx: &Context<C>) -> Error {
-        let message = match cx.options.charter {
-            Some(_) => "this replica has moved to another node: the catalog lists the members",
-            None => {
-                "this replica was removed from the group; it takes part again when its node is \
-                 added again, after `raftctl forget-group` if the group was recovered since"
-            }
+        let detail = match cx.options.charter {
+            Some(_) => "it has moved to another node, and the catalog lists the members",
+            None => "it takes part again when its node is added again",
         };
-        Error::rejected(Code::Removed, message)
+        Error::of_problem(Code::Removed, ProblemKind::Removed.with(detail))
     }
 
     /// Whether the replica `own` has applied the entry that removes it, or is needed no more.

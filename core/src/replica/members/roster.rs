@@ -78,11 +78,6 @@ impl<'a> Roster<'a> {
             || self.peers().get(raft_id).is_some_and(|peer| self.clock.is_recent(peer.heard_at))
     }
 
-    /// Whether a message of a member has arrived since the last one of a leader.
-    pub fn was_heard_after_leader(&self, raft_id: RaftId) -> bool {
-        self.peers().get(raft_id).map(|peer| peer.heard_at) > self.peers().leader_heard_at()
-    }
-
     /// Whether a voter is silent although this replica should have heard from it. A follower hears
     /// only its leader, and a replica without one hears the others only when somebody campaigns.
     pub fn is_missed(&self, raft_id: RaftId) -> bool {

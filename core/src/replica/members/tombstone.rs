@@ -80,7 +80,7 @@ pub(super) fn refuses<C>(cx: &mut Context<C>, peer: PeerIdentity, envelope: &Env
     let last_raft_id = cx.meta.forgotten.get(&envelope.formation);
     let is_forgotten = last_raft_id.is_some_and(|last| envelope.to <= *last);
     if is_forgotten && envelope.raft_type() == Some(MessageType::MsgHeartbeat) {
-        let reason = "the group was forgotten on this node (`raftctl forget-group`)";
+        let reason = "the group was forgotten on this node";
         cx.refuse_as_addressee(peer, envelope, Code::GroupNotFound, reason);
     }
     is_forgotten

@@ -37,10 +37,6 @@ use crate::types::report::PauseLength;
 /// timeouts.
 const RETRY_ELECTIONS: u64 = 5;
 
-const SNAPSHOT_LOST: &str =
-    "the stored snapshot of this node is damaged or gone, so its state may exist only in memory: \
-     do not stop it until it has taken a new one";
-
 pub struct Snapshots<C> {
     schedule: Schedule<C>,
     pause: Pause,
@@ -107,9 +103,9 @@ impl<C> Snapshots<C> {
         self.schedule.failure().or(self.transfers.warning())
     }
 
-    /// The warning that the last snapshot is damaged or gone, until another has replaced it.
-    pub fn loss(&self) -> Option<&'static str> {
-        self.schedule.is_lost().then_some(SNAPSHOT_LOST)
+    /// Whether the last snapshot is damaged or gone, and no other has replaced it.
+    pub fn is_lost(&self) -> bool {
+        self.schedule.is_lost()
     }
 
     /// The warning about a snapshot that was not stored, until `applied` has reached its index.
@@ -284,11 +280,7 @@ impl<C> Snapshots<C> {
     }
 
     pub fn on_not_stored(&mut self, index: Index, error: &Error) {
-        let message = format!(
-            "this node needs a snapshot, and an attempt to receive it has failed: {}",
-            error.message
-        );
-        self.refused = Some((index, Error::rejected(error.code, message)));
+        self.refused = Some((index, error.clone()));
     }
 
     /// See [`Transfers::on_wait`].

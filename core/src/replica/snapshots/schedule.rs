@@ -6,7 +6,7 @@ use std::ops::Range;
 
 use super::log_size::LogSize;
 use super::save_progress::SaveProgress;
-use super::{RETRY_ELECTIONS, SNAPSHOT_LOST};
+use super::RETRY_ELECTIONS;
 use crate::log::Admission;
 use crate::machine::MachineKind;
 use crate::replica::context::Context;
@@ -19,6 +19,7 @@ use crate::types::error::{Code, Error, Result};
 use crate::types::event::GroupEvent;
 use crate::types::ids::{Index, Uuid};
 use crate::types::message::Completion;
+use crate::types::problem::ProblemKind;
 
 /// The least log for which a snapshot is taken at once because a large entry was refused.
 const WORTHWHILE_BYTES: u64 = 1 << 20;
@@ -224,7 +225,7 @@ impl<C> Schedule<C> {
 
     pub fn on_lost(&mut self, cx: &Context<C>) {
         if !std::mem::replace(&mut self.is_lost, true) {
-            tracing::warn!(group = cx.group_id(), "{SNAPSHOT_LOST}");
+            tracing::warn!(group = cx.group_id(), "{}", ProblemKind::SnapshotLost.with(""));
         }
     }
 
@@ -380,7 +381,7 @@ impl<C> Schedule<C> {
         let has_met_damage =
             has_met_damage || self.is_lost && self.failure.is_none() && error.code == Code::Busy;
         if was_due || wanted.is_some() {
-            let message = format!("snapshots fail, so the log is not compacted: {}", error.message);
+            let message = format!("the log is not compacted: {}", error.message);
             self.failure = Some(Error::rejected(error.code, message));
         }
         // An in-memory state machine must not spend most of its time on attempts that fail late.

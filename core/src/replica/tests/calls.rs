@@ -58,7 +58,7 @@ fn a_proposal_that_left_is_unknown_when_its_time_is_over() {
     assert_eq!(world.code(own), (Code::Timeout, Outcome::Unknown));
     assert_eq!(world.code(forwarded), (Code::Timeout, Outcome::Unknown));
     let message = &world.outcome(forwarded).as_ref().unwrap_err().message;
-    assert!(message.contains("has no leader") && message.contains("node 3 at"), "{message}");
+    assert!(message.contains("has no leader") && message.contains("node 1 at"), "{message}");
 }
 
 #[test]

@@ -90,7 +90,7 @@ fn a_learner_does_not_take_the_questions_of_a_demoted_leader_for_heartbeats() {
     world.crash(2);
     world.run(&[&[1, 3]], 50);
     let problems = world.node(3).replica.as_ref().unwrap().condition().problems;
-    assert!(problems[0].contains("no leader"), "{problems:?}");
+    assert!(problems[0].kind == crate::ProblemKind::NoLeader, "{problems:?}");
 }
 
 /// Delivers the messages in flight from `from` to `to`, and syncs `to`.

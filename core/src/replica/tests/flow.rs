@@ -66,7 +66,7 @@ fn a_proposal_that_the_disk_kept_waiting_was_never_made() {
     }
     assert_eq!(world.code(calls[11]), (Code::Timeout, Outcome::Rejected));
     let late = world.outcome(calls[11]).as_ref().unwrap_err();
-    assert!(late.message.contains("the disk of this node has not answered"), "{late}");
+    assert!(late.message.contains("the disk of this node does not answer"), "{late}");
     assert_eq!(world.code(calls[0]), (Code::Timeout, Outcome::Unknown), "it is on its way");
 }
 

@@ -112,7 +112,7 @@ fn a_member_that_was_wiped_while_the_group_formed_is_refused_with_a_reason() {
     assert!(failure.message.contains("wiped"), "{failure}");
     assert_eq!(world.status(1).role, Role::Forming, "no majority of amnesiacs");
     let cause = world.status(1).warning.expect("the member that refuses says why").message;
-    assert!(cause.contains("node 2 was wiped") && cause.contains("forget-group"), "{cause}");
+    assert!(cause.contains("node 2 was wiped") && cause.contains("#formation_refused"), "{cause}");
     (1..=3).for_each(|node_id| world.forget(node_id));
     (1..=3).for_each(|node_id| world.restart(node_id).unwrap());
     world.await_leader();
@@ -129,8 +129,9 @@ fn a_member_that_was_wiped_after_the_group_formed_is_refused_and_the_rest_contin
     }
     assert_eq!(world.status(3).role, Role::Forming);
     assert_eq!(world.status(3).warning.unwrap().code, Code::InitialMembersConflict);
-    let problems = world.node(3).replica.as_ref().unwrap().condition().problems.join("\n");
-    assert!(!problems.contains("not been reached"), "{problems}");
+    let problems = world.node(3).replica.as_ref().unwrap().condition().problems;
+    assert_eq!(Vec::from_iter(problems.iter().map(|it| it.kind)), [crate::ProblemKind::NotJoined]);
+    assert!(!problems[0].detail.contains("not been reached"), "{problems:?}");
     let call = world.propose(2, "goes on");
     world.settle();
     assert!(world.outcome(call).is_ok());
@@ -160,7 +161,10 @@ fn a_refusal_ends_when_the_other_member_has_the_same_list() {
     world.add(options(2, &[1, 2, 3])).unwrap();
     (0..5).for_each(|_| world.settle());
     let problems = world.node(1).replica.as_ref().unwrap().condition().problems;
-    assert_eq!(problems, ["the group is still forming: node 3 at host3:1 has not been reached"]);
+    assert_eq!(
+        problems,
+        [crate::ProblemKind::Forming.with("node 3 at host3:1 has not been reached")]
+    );
 }
 
 #[test]
@@ -275,7 +279,7 @@ fn a_node_that_the_initial_members_do_not_name_says_so_and_can_be_added() {
     let mut world = World::formed(3);
     world.add(options(4, &[1, 2, 3])).unwrap();
     let problems = world.node(4).replica.as_ref().unwrap().condition().problems;
-    assert!(problems[0].contains("`initial_members` does not name it"), "{problems:?}");
+    assert!(problems[0].detail.contains("`initial_members` does not name it"), "{problems:?}");
     world.propose(1, "kept");
     world.change(1, vec![super::world::learner(4)]);
     world.run(&[&[1, 2, 3, 4]], 5);

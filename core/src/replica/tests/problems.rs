@@ -8,6 +8,7 @@ use crate::types::change::Change;
 use crate::types::error::{Code, Error, Outcome};
 use crate::types::ids::{NodeId, Uuid};
 use crate::types::message::{PeerIdentity, PeerMessage};
+use crate::types::problem::ProblemKind;
 use crate::types::status::Role;
 
 fn condition(world: &World, node_id: NodeId) -> Condition {
@@ -15,7 +16,17 @@ fn condition(world: &World, node_id: NodeId) -> Condition {
 }
 
 fn problems(world: &World, node_id: NodeId) -> String {
-    condition(world, node_id).problems.join("\n")
+    let lines = condition(world, node_id).problems.into_iter().map(|problem| problem.message);
+    Vec::from_iter(lines).join("\n")
+}
+
+/// The kind and the detail of the only problem.
+#[track_caller]
+fn only(world: &World, node_id: NodeId) -> (ProblemKind, String) {
+    match &condition(world, node_id).problems[..] {
+        [problem] => (problem.kind, problem.detail.clone()),
+        others => panic!("node {node_id} says: {others:?}"),
+    }
 }
 
 #[track_caller]
@@ -73,11 +84,12 @@ fn a_leader_that_commits_nothing_names_the_members_that_hold_it_up_and_its_follo
     world.propose(1, "waits");
     live(&mut world, 15, &[4], &[]);
     assert_eq!(
-        problems(&world, 1),
-        "this node leads the group, but commits nothing: node 3 has no space for its log; node 4 has a disk that does not answer; \
+        only(&world, 1).1,
+        "this node leads the group, but node 3 has no space for its log; node 4 has a disk that does not answer; \
          node 5 does not answer (its connection is still open)"
     );
-    assert_says(&world, 2, "node 1 leads the group, but commits no proposals");
+    let stall = &condition(&world, 2).problems[0];
+    assert_eq!((stall.kind, stall.node_id), (ProblemKind::Stalled, Some(1)));
     live(&mut world, 2, &[], &[]);
     assert_eq!(problems(&world, 1) + &problems(&world, 2), "");
 }
@@ -93,12 +105,12 @@ fn a_member_that_has_restarted_is_not_healthy_before_it_has_caught_up() {
     // It gets heartbeats, but no entries.
     world.step(3, space(Admission::Behind));
     live(&mut world, 2, &[], &[]);
-    assert_eq!(problems(&world, 3), "the state machine of this node is still opening");
+    assert_eq!(only(&world, 3).0, ProblemKind::Opening);
     world.step(3, Event::MachineOpened { applied_index });
     live(&mut world, 2, &[], &[]);
     assert_eq!(
-        problems(&world, 3),
-        "this node is behind: it has applied the log up to index 3 of 4"
+        only(&world, 3),
+        (ProblemKind::Lags, "this node has applied the log up to index 3 of 4".into())
     );
     assert!(!condition(&world, 3).can_progress);
     world.step(3, space(Admission::Admitted));
@@ -119,7 +131,10 @@ fn an_emptied_node_is_healthy_only_once_it_votes() {
     let mut has_waited_for_its_vote = false;
     for _ in 0..40 {
         live(&mut world, 1, &[], &[]);
-        has_waited_for_its_vote |= problems(&world, 3).starts_with("this node was emptied");
+        has_waited_for_its_vote |= condition(&world, 3)
+            .problems
+            .first()
+            .is_some_and(|it| it.kind == ProblemKind::Returning);
         assert_eq!(problems(&world, 3).is_empty(), world.status(3).role == Role::Follower);
     }
     assert!(has_waited_for_its_vote && problems(&world, 3).is_empty());
@@ -136,16 +151,16 @@ fn a_learner_notices_that_its_leader_is_gone() {
     world.step(3, Event::ConnectionLost { node_id: 1 });
     live(&mut world, 12, &[], &[]);
     assert_eq!(
-        problems(&world, 3),
-        "the group has no leader that this node knows: node 1 at host1:1 does not answer"
+        only(&world, 3),
+        (ProblemKind::NoLeader, "node 1 at host1:1 has stopped sending heartbeats".into())
     );
     // Without a leader it cannot tell whether a voter still counts on it, from before a demotion.
     assert!(!condition(&world, 3).can_stop && !condition(&world, 2).can_stop);
     live(&mut world, 12, &[], &[]);
     assert_eq!(world.status(3).leader, None, "clients are not sent to a leader that is gone");
     assert_eq!(
-        problems(&world, 3),
-        "the group has no leader that this node knows: node 1 at host1:1 does not answer"
+        only(&world, 3),
+        (ProblemKind::NoLeader, "node 1 at host1:1 has stopped sending heartbeats".into())
     );
 }
 
@@ -155,7 +170,8 @@ fn a_change_on_a_node_without_a_leader_is_refused_with_the_cause() {
     world.add(options(3, &[])).unwrap();
     world.crash(1);
     live(&mut world, 30, &[], &[]);
-    for (node_id, cause) in [(2, "node 1 at host1:1 does not answer"), (3, "waits to be added")] {
+    for (node_id, cause) in [(2, "node 1 at host1:1 has stopped sending"), (3, "waits to be added")]
+    {
         let call = world.change(node_id, vec![learner(4)]);
         let message = &world.outcome(call).as_ref().unwrap_err().message;
         assert!(message.contains(cause), "{message}");
@@ -167,7 +183,7 @@ fn a_follower_whose_messages_do_not_reach_the_leader_says_why() {
     let mut world = running(3);
     world.step(3, Event::DialFailures { failures: [(1, "no route".to_string())].into() });
     live_losing(&mut world, 15, &[], &[], &mut |packet| packet.from == 3);
-    assert_eq!(problems(&world, 3), "the messages of this node do not reach the leader (no route)");
+    assert_eq!(only(&world, 3), (ProblemKind::Unheard, "no route".into()));
 }
 
 #[test]
@@ -197,27 +213,39 @@ fn a_forming_group_names_only_the_node_that_is_missing() {
     world.crash(3);
     live(&mut world, 5, &[], &[]);
     assert_eq!(
-        problems(&world, 1),
-        "the group is still forming: node 3 at host3:1 has not been reached"
+        only(&world, 1),
+        (ProblemKind::Forming, "node 3 at host3:1 has not been reached".into())
     );
 }
 
 #[test]
-fn survivors_without_a_majority_name_the_dead_and_never_each_other() {
-    for survivors in [[1, 2], [4, 5]] {
-        let mut world = running(5);
-        let dead = Vec::from_iter((1..=5).filter(|id| !survivors.contains(id)));
-        dead.iter().for_each(|id| world.crash(*id));
-        for tick in 0..200 {
-            world.run(&[&survivors], 1);
-            for (own, other) in [(survivors[0], survivors[1]), (survivors[1], survivors[0])] {
-                let said = problems(&world, own);
-                let names = |id: &u64| said.contains(&format!("host{id}:1 does not answer"));
-                assert!(!names(&other), "{tick}: {said}");
-                assert!(tick < 100 || dead.iter().all(names), "{tick}: {said}");
-            }
-        }
+fn a_follower_that_has_lost_only_its_link_to_the_leader_does_not_blame_the_third_member() {
+    let mut world = running(3);
+    let failures = [(1, "timed out".to_string())].into();
+    world.step(3, Event::DialFailures { failures });
+    let (call, mut has_reported) = (world.propose(3, "waits"), false);
+    for _ in 0..200 {
+        let is_cut = |from, to| from + to == 4;
+        live_losing(&mut world, 1, &[], &[], &mut |packet| is_cut(packet.from, packet.to));
+        let problems = condition(&world, 3).problems;
+        let Some(problem) = problems.iter().find(|it| it.kind == ProblemKind::NoLeader) else {
+            continue;
+        };
+        assert_eq!(problem.detail, "node 1 at host1:1 cannot be reached (timed out)");
+        assert_eq!(problem.node_id, Some(1));
+        has_reported = true;
     }
+    assert!(has_reported && world.is_done(call));
+}
+
+#[test]
+fn a_call_that_times_out_has_the_problem_that_delays_it() {
+    let mut world = running(3);
+    [1, 2].into_iter().for_each(|node_id| world.crash(node_id));
+    let call = world.propose(3, "waits");
+    live(&mut world, 200, &[], &[]);
+    let error = world.outcome(call).clone().unwrap_err();
+    assert_eq!(error.problem.map(|problem| problem.kind), Some(ProblemKind::NoLeader));
 }
 
 #[test]
@@ -244,7 +272,7 @@ fn a_failed_machine_is_not_said_to_be_opening() {
     machine_fails(&mut world, 3);
     live(&mut world, 30, &[], &[]);
     assert!(world.status(3).warning.is_none(), "{:?}", world.status(3).warning);
-    assert_eq!(problems(&world, 3), "a defect of the program");
+    assert_eq!(only(&world, 3), (ProblemKind::GroupFailed, "a defect of the program".into()));
 }
 
 #[test]
@@ -260,7 +288,10 @@ fn a_snapshot_that_fails_is_a_warning_and_is_repeated_without_new_entries() {
     let result = Err(Error::rejected(Code::SaveFailed, "no memory"));
     world.step(1, Event::SnapshotTaken { result });
     live(&mut world, 20, &[], &[]);
-    assert_eq!(problems(&world, 1), "snapshots fail, so the log is not compacted: no memory");
+    assert_eq!(
+        only(&world, 1),
+        (ProblemKind::SnapshotsFail, "the log is not compacted: no memory".into())
+    );
     assert_eq!(world.status(1).warning.unwrap().code, Code::SaveFailed);
     live(&mut world, 40, &[], &[]);
     assert_eq!((problems(&world, 1), world.status(1).first_index), (String::new(), 4));
@@ -305,8 +336,8 @@ fn a_member_whose_proposals_wait_for_long_is_not_healthy_although_its_leader_is(
     assert_eq!(problems(&world, 2), "");
     lose_proposals(&mut world, 20);
     assert_eq!(
-        problems(&world, 2),
-        "proposals have waited for more than 3.0 s: node 1 leads the group, and has not answered yet"
+        only(&world, 2),
+        (ProblemKind::ProposalsWait, "node 1 leads the group, and has not answered yet".into())
     );
     live(&mut world, 10, &[], &[]);
     assert!(world.is_done(call) && problems(&world, 2).is_empty());
@@ -508,7 +539,7 @@ fn voters_that_cannot_connect_to_each_other_are_named_and_tolerate_no_loss_of_th
     live(&mut world, 12, &[], &[]);
     assert_says(&world, 2, "this node cannot connect to node 3 at host3:1 (connection refused)");
     assert_says(&world, 3, "node 2 cannot connect to this node at host3:1");
-    assert_says(&world, 3, "`raftctl set-address`");
+    assert!(condition(&world, 3).problems.iter().all(|problem| problem.is_warning()));
     let leader = world.node(1).replica.as_ref().unwrap();
     let mut members = leader.members();
     leader.fill_in_progress(&mut members);
@@ -615,11 +646,11 @@ fn the_warning_of_a_leader_whose_transfer_has_waited_ends_when_it_moves() {
 }
 
 #[test]
-fn a_node_that_has_forgotten_its_group_says_that_no_backup_brings_it_back() {
+fn a_node_that_has_forgotten_its_group_says_so() {
     let mut world = running(3);
     (1..=3).for_each(|node_id| world.forget(node_id));
     world.restart(1).unwrap();
-    assert_says(&world, 1, "`initial_members` and `restore_from` are ignored");
+    assert_says(&world, 1, "the group was forgotten here");
 }
 
 /// Three voters and the learner 55, which shares its bit in the reports of links with node 2.

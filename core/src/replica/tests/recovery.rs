@@ -56,7 +56,10 @@ fn calls_on_any_member_wait_until_the_catalog_has_adopted_its_formation() {
     for call in early {
         assert_eq!(world.code(call), (Code::Timeout, Outcome::Rejected));
     }
-    assert!(world.status(2).warning.is_some_and(|it| it.message.contains("raftctl adopt")));
+    assert!(world
+        .status(2)
+        .warning
+        .is_some_and(|it| it.problem.unwrap().kind == crate::ProblemKind::Unadopted));
 
     let late = call(&mut world, "late");
     world.settle();
@@ -157,7 +160,7 @@ fn a_node_that_was_recovered_by_mistake_stops_no_other_member() {
     assert_eq!(world.applied(1), ["goes on"]);
     for node_id in 1..=3 {
         let warning = world.status(node_id).warning.expect("all members of both sides warn");
-        assert!(warning.message.contains("back up both sides"), "{warning}");
+        assert_eq!(warning.problem.unwrap().kind, crate::ProblemKind::SecondGroup);
     }
     world.crash(3);
     (0..110).for_each(|_| world.settle());

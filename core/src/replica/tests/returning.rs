@@ -137,13 +137,14 @@ fn a_learner_is_not_healthy_while_a_later_directory_of_its_node_has_the_vote() {
     world.restart(3).unwrap();
     world.run(&[&[1, 2, 3]], 50);
 
-    let advice = format!("`raftctl remove 3 --incarnation {incarnation}`");
-    let problems = world.node(3).replica.as_ref().unwrap().condition().problems.join("; ");
-    assert!(problems.contains(&advice), "{problems}");
+    let problems = world.node(3).replica.as_ref().unwrap().condition().problems;
+    assert_eq!(problems[0].kind, crate::ProblemKind::Returning);
+    let other = incarnation.to_string();
+    assert!(problems[0].detail.contains(&other), "{problems:?}");
     let refused = world.change(1, vec![Change::promote(3)]);
     world.run(&[&[1, 2, 3]], 5);
     let refusal = world.outcome(refused).clone().unwrap_err();
-    assert!(refusal.message.contains(&advice), "{refusal}");
+    assert!(refusal.message.contains(&other), "{refusal}");
 
     for step in [Change::remove(3).of(incarnation), Change::promote(3)] {
         let changed = world.change(1, vec![step]);
@@ -424,7 +425,7 @@ fn an_emptied_node_is_notified_when_its_group_has_no_leader_to_take_it_back() {
     empty(&mut world, 33);
     world.run(&[&[1, 3]], 40);
     let warning = world.status(3).warning.expect("it is refused");
-    assert!(warning.message.contains("It has no leader, and takes no node back"), "{warning}");
+    assert!(warning.message.contains("has no leader, and takes no node back"), "{warning}");
 }
 
 #[test]
@@ -436,7 +437,7 @@ fn an_emptied_node_does_not_take_the_place_of_another_one_while_its_earlier_memb
     let slip = world.change(1, vec![add.clone(), Change::remove(2)]);
     world.run_until(|world| world.is_done(slip));
     let message = &world.outcome(slip).as_ref().unwrap_err().message;
-    assert!(message.contains("`raftctl replace 3 3 host3:1`"), "{message}");
+    assert!(message.contains("problems.md#returning"), "{message}");
     assert_eq!(roles(&world, 1).len(), 3);
     let meant = world.change(1, vec![add, Change::remove(3).of(old)]);
     world.run_until(|world| world.has_succeeded(meant));

@@ -201,7 +201,7 @@ fn a_node_gets_no_vote_while_its_earlier_member_keeps_one() {
     world.run(&[&[1, 2, 3]], 20);
     assert_eq!(roles_of(&world, 3), [MemberRole::Voter]);
     let error = world.outcome(added).as_ref().unwrap_err();
-    assert!(error.message.contains("`raftctl replace 3 3"), "{error}");
+    assert!(error.message.contains("problems.md#returning"), "{error}");
 }
 
 #[test]

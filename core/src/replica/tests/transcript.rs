@@ -296,7 +296,7 @@ fn run(world: &mut World, command: &str) {
             let (node_id, spare) = (number(0), condition.failures_tolerated);
             let state = if condition.problems.is_empty() { "healthy" } else { "not healthy" };
             world.trace.push(format!("{node_id}: {state}, failures tolerated: {spare}"));
-            world.trace.extend(condition.problems.iter().map(|why| format!("{node_id}: {why}")));
+            world.trace.extend(condition.problems.iter().map(|it| format!("{node_id}: {it}")));
         }
         "commit-lost" => world.node_mut(number(0)).durable.hard_state.commit = 1,
         "status" => {

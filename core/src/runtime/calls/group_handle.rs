@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use super::super::memory::{Account, Budget, PendingBytes, Refusal};
+use super::super::system::System;
 use super::saving_state::OldStateSave;
 use super::subscriptions::Subscriptions;
 use super::{Done, GroupKey};
@@ -19,6 +20,7 @@ use crate::types::charter::{Charter, Formations, Generation, Mandate};
 use crate::types::error::{Code, Error, Outcome, Result};
 use crate::types::event::GroupEvent;
 use crate::types::ids::{Index, NodeId, Term};
+use crate::types::problem::{Observed, Problem, ProblemKind};
 use crate::types::status::{GroupStatus, Member, Role};
 
 /// How many events may wait for a group's listener.
@@ -46,6 +48,8 @@ pub(crate) struct GroupHandle {
     refused_bytes: AtomicUsize,
     room_waiters: AtomicUsize,
     view: Mutex<View>,
+    /// Dates the problems. `None` until the group is on a node.
+    system: Option<Arc<dyn System>>,
     listener: Mutex<ListenerPlace>,
     pub(crate) subscriptions: Subscriptions,
     /// How many events are queued for the listener.
@@ -85,6 +89,7 @@ struct View {
     /// The snapshot that is being received.
     receiving: Option<Moved>,
     backups: BackupReport,
+    problems: Observed,
 }
 
 /// The state of a group's backup schedule.
@@ -108,23 +113,21 @@ impl View {
         (self.leader_term() == Some(self.backups.term)).then_some(&self.backups)
     }
 
-    fn problems(&self) -> Vec<String> {
+    fn find_problems(&self) -> Vec<Problem> {
         let mut problems = match (&self.status.failure, &self.condition) {
-            (Some(failure), _) => {
-                return vec![format!("out of service on this node: {}", failure.message)]
-            }
+            (Some(failure), _) => return vec![failure.to_problem(ProblemKind::GroupFailed)],
             (None, Some(condition)) => condition.problems.clone(),
-            (None, None) => {
-                let why = "which reads its log, or starts other groups first";
-                vec![format!("the group is still starting on this node, {why}")]
-            }
+            (None, None) => vec![ProblemKind::Starting.with("")],
         };
-        problems.extend(self.receiving.map(|Moved { bytes, total_bytes }| match total_bytes {
-            0 => format!("this node receives a snapshot: {bytes} bytes so far"),
-            _ => format!("this node receives a snapshot: {bytes} of {total_bytes} bytes"),
+        problems.extend(self.receiving.map(|Moved { bytes, total_bytes }| {
+            ProblemKind::Receiving.with(match total_bytes {
+                0 => format!("{bytes} bytes so far"),
+                _ => format!("{bytes} of {total_bytes} bytes"),
+            })
         }));
         let lasting = self.backups().filter(|backups| backups.is_lasting);
-        problems.extend(lasting.and_then(|it| it.failure.as_ref()).map(|it| it.message.clone()));
+        let failure = lasting.and_then(|backups| backups.failure.as_ref());
+        problems.extend(failure.map(|failure| ProblemKind::BackupsFail.with(&*failure.message)));
         problems
     }
 
@@ -162,6 +165,7 @@ impl GroupHandle {
             refused_bytes: AtomicUsize::new(0),
             room_waiters: AtomicUsize::new(0),
             view: Mutex::new(view),
+            system: None,
             listener: Mutex::default(),
             subscriptions: Subscriptions::default(),
             group_events: AtomicUsize::new(0),
@@ -174,6 +178,7 @@ impl GroupHandle {
 
     pub(crate) fn on_node(
         self,
+        system: Arc<dyn System>,
         budget: Arc<Budget>,
         threads: ThreadPool,
         mandate: Option<Mandate>,
@@ -181,7 +186,10 @@ impl GroupHandle {
         let (charter, formations) = mandate.map(|it| (it.charter, it.formations)).unzip();
         let formations = Mutex::new(formations.unwrap_or_default());
         let pending_bytes = PendingBytes::new(self.key, threads, budget).into();
-        GroupHandle { pending_bytes, charter, formations, ..self }
+        let group =
+            GroupHandle { pending_bytes, charter, formations, system: Some(system), ..self };
+        group.note_problems(&mut group.view());
+        group
     }
 
     /// Returns the error that put the group out of service on this node, if there is one.
@@ -203,6 +211,7 @@ impl GroupHandle {
             view.status.failure = Some(error);
         }
         view.status.role = Role::Stopped;
+        self.note_problems(&mut view);
         drop(view);
         self.out_of_service.store(true, Ordering::Release);
     }
@@ -319,7 +328,9 @@ impl GroupHandle {
     pub(crate) fn status(&self) -> GroupStatus {
         let view = self.view();
         let (mut status, received) = (view.status.clone(), view.receiving.unwrap_or_default());
-        (status.healthy, status.can_stop) = (view.problems().is_empty(), view.can_stop());
+        let problems = view.problems.problems();
+        (status.healthy, status.can_stop) = (problems.is_empty(), view.can_stop());
+        status.ready = problems.iter().all(Problem::is_warning);
         if let Some(condition) = &view.condition {
             status.failures_tolerated = condition.failures_tolerated;
             status.pending_change.clone_from(&condition.pending_change);
@@ -344,7 +355,9 @@ impl GroupHandle {
     }
 
     pub(crate) fn publish_backups(&self, backups: BackupReport) {
-        self.view().backups = backups;
+        let mut view = self.view();
+        view.backups = backups;
+        self.note_problems(&mut view);
     }
 
     /// Whether the state machine has been dropped.
@@ -375,16 +388,16 @@ impl GroupHandle {
     }
 
     /// The replica's problems, and whether the group stays available without it.
-    pub(crate) fn health(&self) -> (Vec<String>, bool) {
+    pub(crate) fn health(&self) -> (Vec<Problem>, bool) {
         let saves_old_state = self.old_state_save.is_awaited();
         let view = self.view();
         if self.is_moved(&view.status) {
             return (Vec::new(), view.can_stop());
         }
-        let mut problems = view.problems();
+        let mut problems = view.problems.problems().to_vec();
         if saves_old_state && !problems.is_empty() {
-            let why = "a snapshot waits until this node has saved its old state";
-            problems.push(format!("{why} (`snapshot_reuse_state`)"));
+            let why = "it waits until this node has saved its old state (`snapshot_reuse_state`)";
+            problems.push(ProblemKind::Receiving.with(why));
         }
         (problems, view.can_stop())
     }
@@ -433,23 +446,29 @@ impl GroupHandle {
             self.put_out_of_service(error.clone());
         }
         let mut view = self.view();
-        let first_failure = view.status.failure.take();
+        let (was_leading, first_failure) = (view.leader_term(), view.status.failure.take());
+        let had_failed = first_failure.is_some();
         let was_removed = first_failure.as_ref().is_some_and(|error| error.code == Code::Removed);
         view.status = status;
-        if !self.out_of_service.load(Ordering::Acquire) {
-            return;
+        if self.out_of_service.load(Ordering::Acquire) {
+            if was_removed && !stopped {
+                self.out_of_service.store(false, Ordering::Release);
+                *self.moved_at.lock() = None;
+            } else {
+                view.status.failure = first_failure;
+                view.status.role = Role::Stopped;
+            }
         }
-        if was_removed && !stopped {
-            self.out_of_service.store(false, Ordering::Release);
-            *self.moved_at.lock() = None;
-        } else {
-            view.status.failure = first_failure;
-            view.status.role = Role::Stopped;
+        // Any other change of the problems comes with a condition.
+        if had_failed != view.status.failure.is_some() || was_leading != view.leader_term() {
+            self.note_problems(&mut view);
         }
     }
 
     pub(crate) fn publish_condition(&self, condition: Condition) {
-        self.view().condition = Some(condition);
+        let mut view = self.view();
+        view.condition = Some(condition);
+        self.note_problems(&mut view);
     }
 
     /// Lasts until the next `publish_condition`.
@@ -475,7 +494,9 @@ impl GroupHandle {
 
     /// Updates how much of a snapshot has arrived; `None` when the transfer has ended.
     pub(crate) fn publish_receiving(&self, received: Option<Moved>) {
-        self.view().receiving = received;
+        let mut view = self.view();
+        view.receiving = received;
+        self.note_problems(&mut view);
     }
 
     /// Calls `done` once the state machine has been dropped, which may be immediately.
@@ -546,6 +567,11 @@ impl GroupHandle {
         if place.version == version {
             place.listener = Some(listener);
         }
+    }
+
+    fn note_problems(&self, view: &mut View) {
+        let problems = view.find_problems();
+        view.problems.update(problems, || self.system.as_ref().map_or(0, |it| it.unix_seconds()));
     }
 
     fn view(&self) -> MutexGuard<'_, View> {

@@ -269,14 +269,9 @@ impl StoppedGroups {
                 refuse(group_id, Code::GroupNotFound, "has a later replica on this node")
             }
             Some(Exemption::WasRecovered) => {
-                let why = format!(
-                    "was recovered, but the catalog has moved it off this node without adopting \
-                     this replica. Its data is kept. If you need none of it, stop this node, run \
-                     `raftctl forget-group {group_id} --force`, and delete the program's state. \
-                     Otherwise the program can run this replica with `start_group`, and copy its \
-                     data to a new group. Add no members to it"
-                );
-                refuse(group_id, Code::GroupExists, &why)
+                let why = "was recovered, but the catalog has moved it off this node without \
+                           adopting this replica. Its data is kept";
+                refuse(group_id, Code::GroupExists, why)
             }
         }
     }

@@ -28,7 +28,7 @@ use super::super::supervisor::{Lane, Supervisor};
 use super::super::system::System;
 use super::super::timers::Timers;
 use super::super::watched_store::WatchedStore;
-use super::health::{self, NodeFacts};
+use super::health::{self, GroupFacts, NodeFacts, Onsets};
 use crate::diagnostics::metrics::{self, Counters, GroupMetrics, Histogram, NodeMetrics};
 use crate::diagnostics::overview::Overview;
 use crate::directory::Identity;
@@ -105,6 +105,7 @@ pub(crate) struct NodeHandle {
     status: Mutex<NodeStatus>,
     /// When the event loop last gave the replicas a tick.
     ticked_at: Mutex<Instant>,
+    onsets: Mutex<Onsets>,
     /// The last node that claimed, without causing a mark, that the data directory was rolled back,
     /// and when.
     rollback_claim: Mutex<Option<(NodeId, Instant)>>,
@@ -230,6 +231,7 @@ impl NodeHandle {
             )),
             handlers: Handlers::default(),
             ticked_at: Mutex::new(system.now()),
+            onsets: Mutex::default(),
             rollback_claim: Mutex::default(),
             audit_failure: Mutex::default(),
             system,
@@ -296,7 +298,8 @@ impl NodeHandle {
         self.check_state_deleted(options.group_id)?;
         let key = self.next_key.fetch_add(1, Ordering::Relaxed);
         let group = GroupHandle::new(key, options, self.options.tick_ms);
-        let mut group = group.on_node(self.budget.clone(), machine.pool, mandate);
+        let mut group =
+            group.on_node(self.system.clone(), self.budget.clone(), machine.pool, mandate);
         group.metrics = Arc::new(GroupMetrics::new(self.counters.clone()));
         let group = Arc::new(group);
         // This runs the program's code. If that panics, the group id must remain free.
@@ -514,20 +517,19 @@ impl NodeHandle {
     }
 
     pub(crate) fn status(&self) -> NodeStatus {
-        let snapshot_bytes = self.snapshots.total_bytes();
+        NodeStatus { snapshot_bytes: self.snapshots.total_bytes(), ..self.brief_status() }
+    }
+
+    /// Without the sum over all snapshots, which takes too long for every tick.
+    fn brief_status(&self) -> NodeStatus {
         let expires = self.security.as_ref().map_or(0, |security| security.expires_seconds());
-        NodeStatus {
-            snapshot_bytes,
-            certificate_expires_seconds: expires,
-            ..self.status.lock().clone()
-        }
+        NodeStatus { certificate_expires_seconds: expires, ..self.status.lock().clone() }
     }
 
     /// See [`crate::Node::health`].
     pub(crate) fn health(&self) -> Health {
-        let now = self.system.now();
-        // Read this first: when it ends, the groups have published what the audit has found.
-        let audit_failure = self.audit_failure.lock().clone();
+        // Read this first: when the audit's failure ends, the groups have published its findings.
+        let node = self.facts();
         let groups = self.groups();
         let mut awaited_groups: Vec<GroupId> = self.awaited_groups.lock().iter().copied().collect();
         let runs =
@@ -538,8 +540,21 @@ impl NodeHandle {
         let (awaited_from_catalog, awaited_groups) = (awaited_groups.into_iter())
             .partition(|id| self.recovered_lineage(*id).is_some_and(|held| held.generation != 0));
         let lingering = lingering::on_disk(self.state_owner);
-        let facts = NodeFacts {
-            status: self.status(),
+        let facts = GroupFacts {
+            of_handlers: self.handlers.health(),
+            awaited_groups,
+            awaited_from_catalog,
+            missed_groups,
+            lingering_groups: lingering.iter().map(|state| state.group_id).collect(),
+            peers: self.reachable_nodes.lock().iter().map(|(peer, _)| *peer).collect(),
+        };
+        health::of_node(&node, &facts, &groups, &mut self.onsets.lock())
+    }
+
+    fn facts(&self) -> NodeFacts<'_> {
+        let now = self.system.now();
+        NodeFacts {
+            status: self.brief_status(),
             options: &self.options,
             is_closing: self.end.lock().begun,
             now_seconds: self.system.unix_seconds(),
@@ -549,18 +564,11 @@ impl NodeHandle {
                 .lock()
                 .map(|(by, at)| (by, now.saturating_duration_since(at))),
             storage_problem: self.snapshots.check_open().err().map(|error| error.message),
-            audit_failure,
+            audit_failure: self.audit_failure.lock().clone(),
             checkpoint_hang: self.checkpoint_store.as_ref().and_then(|store| store.hang()),
             shortages: self.shortages.lock().clone(),
             storage_hang: self.supervisor.hang(Lane::Storage),
-            of_catalog: self.handlers.health(),
-            awaited_groups,
-            awaited_from_catalog,
-            missed_groups,
-            lingering_groups: lingering.iter().map(|state| state.group_id).collect(),
-            peers: self.reachable_nodes.lock().iter().map(|(peer, _)| *peer).collect(),
-        };
-        health::of_node(&facts, &groups)
+        }
     }
 
     /// Makes the caller the only catalog that calls a factory. False while another one does.
@@ -602,7 +610,7 @@ impl NodeHandle {
         let now = self.system.now();
         let before = self.rollback_claim.lock().replace((by, now));
         if before.is_none_or(|(_, at)| now.saturating_duration_since(at) > health::DOUBT_LASTS) {
-            tracing::error!("{}", health::describe_rollback_claim(by));
+            tracing::error!("{}", health::rollback_claim(by));
         }
     }
 
@@ -617,6 +625,8 @@ impl NodeHandle {
 
     pub(in crate::runtime) fn note_tick(&self, now: Instant) {
         *self.ticked_at.lock() = now;
+        let facts = self.facts();
+        self.onsets.lock().observe(&facts);
     }
 
     /// Requests a measurement of the free space for the next status. Measuring may block, so this
@@ -628,12 +638,12 @@ impl NodeHandle {
     /// See [`crate::Node::metrics`].
     pub(crate) fn metrics(&self) -> String {
         self.refresh_free_space();
-        let (groups, healthy) = (self.groups(), self.health().healthy);
+        let (groups, health) = (self.groups(), self.health());
         let overview = Overview::of(groups.iter().filter_map(|group| group.reported()));
         let of_program = metrics::text_of_program(self.handlers.metrics());
         let (counters, sync) = (&*self.counters, &self.sync_times);
         let metrics = NodeMetrics { counters, sync, round_trips: &self.round_trips.lock() };
-        metrics::text(&self.status(), healthy, self.system.unix_seconds(), &metrics, &overview)
+        metrics::text(&self.status(), &health, self.system.unix_seconds(), &metrics, &overview)
             + &of_program
     }
 

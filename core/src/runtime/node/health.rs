@@ -1,5 +1,5 @@
-//! The health of a node: its own problems, and those of its replicas
-//! (`replica/health/problems.rs`).
+//! A node is healthy if it has no problem, and ready if all of its problems are warnings. They are
+//! its own, those of its replicas (`replica/health/problems.rs`), its catalog and its stores.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,17 +10,15 @@ use super::super::supervisor::Job;
 use crate::options::NodeOptions;
 use crate::types::ids::{GroupId, NodeId, Uuid};
 use crate::types::message::PeerIdentity;
-use crate::types::status::{GroupStatus, Health, MemberRole, NodeStatus};
+use crate::types::problem::{Observed, Problem, ProblemKind};
+use crate::types::status::{Health, MemberRole, NodeStatus};
 
 /// How long a rollback claim affects this node's health. The claiming node repeats it at every
 /// dial.
 pub(super) const DOUBT_LASTS: Duration = Duration::from_secs(10);
 
-pub(super) fn describe_rollback_claim(by: NodeId) -> String {
-    format!(
-        "node {by} has seen more of this data directory than it holds, so the directory is an older copy. Node {by} may run its groups \
-         without this node: stop the clients and this node, and see \"When a directory is marked\" in docs/operations.md"
-    )
+pub(super) fn rollback_claim(by: NodeId) -> Problem {
+    ProblemKind::RolledBack.with(format!("node {by} reports that")).of_node(by)
 }
 
 /// The state of the parts of a node at one moment.
@@ -45,7 +43,12 @@ pub(super) struct NodeFacts<'a> {
     pub checkpoint_hang: Option<String>,
     /// The call of the snapshot storage that hangs, labelled with its method.
     pub storage_hang: Option<Job>,
-    pub of_catalog: HealthReport,
+}
+
+/// What the node knows of its groups, besides the replicas that run.
+#[derive(Default)]
+pub(super) struct GroupFacts {
+    pub of_handlers: HealthReport,
     /// The groups in which this node is a voter, and which the program has not started since it
     /// opened the node.
     pub awaited_groups: Vec<GroupId>,
@@ -60,67 +63,75 @@ pub(super) struct NodeFacts<'a> {
 }
 
 /// To a replica, a member whose directory was replaced is only silent.
-fn emptied_members(group: &GroupHandle, peers: &[PeerIdentity]) -> Vec<String> {
+fn emptied_members(group: &GroupHandle, peers: &[PeerIdentity]) -> Vec<Problem> {
     let members = group.members();
     let is_emptied = |peer: &&PeerIdentity| {
         let of_node = || members.iter().filter(|member| member.node_id == peer.node_id);
         of_node().any(|it| it.role != MemberRole::Learner && it.incarnation != Uuid::default())
             && of_node().all(|member| member.incarnation != peer.incarnation)
     };
-    let describe = |peer: &PeerIdentity| {
-        format!(
-            "node {} cannot answer for its member: it runs with another data directory",
-            peer.node_id
-        )
+    let describe = |&PeerIdentity { node_id, .. }: &PeerIdentity| {
+        let detail = format!("node {node_id} cannot answer for its member");
+        ProblemKind::MemberEmptied.with(detail).of_node(node_id)
     };
     peers.iter().filter(is_emptied).map(describe).collect()
 }
 
-pub(super) fn of_node(facts: &NodeFacts<'_>, groups: &[Arc<GroupHandle>]) -> Health {
-    let mut problems = facts.problems();
-    let mut can_stop = !facts.is_stuck();
-    let counts = |group_id: GroupId| !facts.of_catalog.in_transit.contains(&group_id);
+/// The problems that were observed last, which date those that do not know when they began.
+#[derive(Default)]
+pub(super) struct Onsets {
+    of_node: Observed,
+    of_groups: Observed,
+}
+
+impl Onsets {
+    /// Called at every tick too.
+    pub(super) fn observe(&mut self, node: &NodeFacts<'_>) -> &[Problem] {
+        self.of_node.update(node.problems(), || node.now_seconds)
+    }
+}
+
+pub(super) fn of_node(
+    node: &NodeFacts<'_>,
+    facts: &GroupFacts,
+    groups: &[Arc<GroupHandle>],
+    onsets: &mut Onsets,
+) -> Health {
+    let mut problems = facts.of_handlers.problems.clone();
+    let mut can_stop = !node.is_stuck();
+    let counts = |group_id: GroupId| !facts.of_handlers.in_transit.contains(&group_id);
     for group in groups {
         let (group_id, (mut of_group, group_can_stop)) = (group.options.group_id, group.health());
         can_stop &= group_can_stop;
         if of_group.is_empty() || !counts(group_id) {
             continue;
         }
-        let lacks_leader = |it: GroupStatus| it.leader.is_none() && it.failure.is_none();
-        if lacks_leader(group.status()) {
+        if of_group.iter().any(|problem| problem.kind == ProblemKind::NoLeader) {
             of_group.extend(emptied_members(group, &facts.peers));
         }
         if facts.lingering_groups.contains(&group_id) {
-            of_group.push(String::from(
-                "a callback of its previous state machine still runs, or has abandoned work: if this \
-                 lasts, restart the process",
-            ));
+            of_group.push(ProblemKind::MachineLingers.with(""));
         }
-        problems.extend(of_group.iter().map(|problem| format!("group {group_id}: {problem}")));
+        problems.extend(of_group.into_iter().map(|problem| problem.of_group(group_id)));
     }
-    problems.extend(facts.awaited_groups.iter().map(|group_id| {
-        format!(
-            "group {group_id}: this node is a voter, but the program has not started the group (if the node was removed from it, \
-             `raftctl forget-group --force` deletes it)"
-        )
-    }));
-    problems.extend(facts.awaited_from_catalog.iter().map(|group_id| {
-        format!("group {group_id}: this node was a voter when it last ran, but the catalog has not started the group")
-    }));
+    let not_running =
+        |id: &GroupId, why: &str| ProblemKind::GroupNotRunning.with(why).of_group(*id);
+    let why = "this node is a voter, but the program has not started the group";
+    problems.extend(facts.awaited_groups.iter().map(|id| not_running(id, why)));
+    let why = "this node was a voter when it last ran, but the catalog has not started the group";
+    problems.extend(facts.awaited_from_catalog.iter().map(|id| not_running(id, why)));
     let missed = facts.missed_groups.iter().filter(|(group_id, _)| counts(*group_id));
-    problems.extend(missed.map(|(group_id, leader)| {
-        format!(
-            "group {group_id}: its leader, node {leader}, has this node as a member, but the group does not run here: \
-             start it, unless a catalog does that, or remove the node from it"
-        )
+    problems.extend(missed.map(|(id, leader)| {
+        not_running(id, &format!("its leader, node {leader}, sends heartbeats")).of_node(*leader)
     }));
-    if groups.is_empty() && !facts.is_closing {
-        problems.push("no group runs on this node".to_string());
+    if groups.is_empty() && !node.is_closing {
+        problems.push(ProblemKind::NoGroups.with(""));
     }
-    // Some bindings pass the problems as lines, and a message from the program may contain
-    // newlines.
-    let problems: Vec<String> = problems.iter().map(|problem| problem.replace('\n', " ")).collect();
-    Health { healthy: problems.is_empty(), can_stop, problems }
+    let of_groups = onsets.of_groups.update(problems, || node.now_seconds).to_vec();
+    let mut problems = [onsets.observe(node), &of_groups].concat();
+    problems.sort_by_key(Problem::is_warning);
+    let ready = problems.iter().all(Problem::is_warning);
+    Health { ready, healthy: problems.is_empty(), can_stop, problems }
 }
 
 impl NodeFacts<'_> {
@@ -128,50 +139,53 @@ impl NodeFacts<'_> {
         !self.is_closing && self.since_tick > 2 * self.options.election_timeout()
     }
 
-    fn problems(&self) -> Vec<String> {
+    fn problems(&self) -> Vec<Problem> {
         let status = &self.status;
-        let mut problems = Vec::new();
-        if let Some(failure) = &status.failure {
-            problems.push(format!("the node is out of service: {}", failure.message));
-        }
+        let ago = |age: Duration| self.now_seconds.saturating_sub(age.as_secs());
+        let failure = status.failure.as_ref();
+        let mut problems =
+            Vec::from_iter(failure.map(|it| ProblemKind::NodeFailed.with(&*it.message)));
         if self.is_closing {
-            problems.push("the node was closed".to_string());
+            problems.push(ProblemKind::NodeClosed.with(""));
             return problems;
         }
         if self.is_stuck() {
-            let seconds = self.since_tick.as_secs_f64();
-            problems.push(format!("the event loop of the node has not run for {seconds:.1} s"));
+            let detail = format!("its last turn was {:.1} s ago", self.since_tick.as_secs_f64());
+            problems.push(ProblemKind::EventLoopStuck.with(detail).since(ago(self.since_tick)));
         }
-        let doubt =
-            self.rollback_claim.filter(|(_, age)| *age <= DOUBT_LASTS && status.failure.is_none());
-        problems.extend(doubt.map(|(by, _)| describe_rollback_claim(by)));
-        problems.extend(self.shortages.iter().chain(&self.of_catalog.problems).cloned());
-        if status.full && status.free_bytes < 2 * status.free_bytes_min {
-            problems.push(format!(
-                "the disk is full: new entries are refused, since the log cannot grow and leave \
-                 {} MiB free",
-                status.free_bytes_min.div_ceil(1 << 20)
+        let doubt = self.rollback_claim.filter(|(_, age)| *age <= DOUBT_LASTS && failure.is_none());
+        problems.extend(doubt.map(|(by, _)| rollback_claim(by)));
+        problems.extend(self.shortages.iter().map(|why| ProblemKind::WorkFails.with(why)));
+        if status.full {
+            let reserve = status.free_bytes_min.div_ceil(1 << 20);
+            problems.push(ProblemKind::LogFull.with(
+                match status.free_bytes < 2 * status.free_bytes_min {
+                    true => {
+                        format!("the disk is full, apart from the {reserve} MiB that stay free")
+                    }
+                    // A quota applies, or the shortages name a write that has failed.
+                    false => String::new(),
+                },
             ));
-        } else if status.full && self.shortages.is_empty() {
-            // Usually the shortages name the write that has failed although the disk has space.
-            problems.push("the log has no space left: new entries are refused".to_string());
         }
-        if status.disk_wait_ms >= 1000 {
-            problems.push(format!("the disk has not answered for {} ms", status.disk_wait_ms));
+        let disk_wait = Duration::from_millis(status.disk_wait_ms);
+        if disk_wait >= self.options.election_timeout() {
+            let detail = format!("a write has waited for {} ms", status.disk_wait_ms);
+            problems.push(ProblemKind::DiskHangs.with(detail).since(ago(disk_wait)));
         }
-        problems.extend(self.checkpoint_hang.clone());
-        problems.extend(self.storage_problem.clone());
-        problems.extend(self.audit_failure.clone());
+        problems.extend(self.checkpoint_hang.iter().map(|why| ProblemKind::JobHangs.with(why)));
+        let unavailable = self.storage_problem.iter().chain(&self.audit_failure);
+        problems.extend(unavailable.map(|why| ProblemKind::SnapshotsUnavailable.with(why)));
         if let Some(call) = &self.storage_hang {
-            let (method, seconds) = (call.label(), call.idle().as_secs());
-            problems.push(format!(
-                "the snapshot storage hangs: `{method}` has not returned for {seconds} s"
-            ));
+            let (method, age) = (call.label(), call.idle());
+            let seconds = age.as_secs();
+            let detail =
+                format!("the snapshot storage hangs: `{method}` has not returned for {seconds} s");
+            problems.push(ProblemKind::JobHangs.with(detail).since(ago(age)));
         }
-        if (1..self.now_seconds).contains(&status.certificate_expires_seconds) {
-            let message = "the certificate of this node has expired, so other nodes refuse new connections: replace it with \
-                           `set_credentials`";
-            problems.push(message.to_string());
+        let expiry = status.certificate_expires_seconds;
+        if (1..self.now_seconds).contains(&expiry) {
+            problems.push(ProblemKind::CertificateExpired.with("").since(expiry));
         }
         problems
     }
@@ -197,28 +211,23 @@ mod tests {
             storage_problem: None,
             audit_failure: None,
             checkpoint_hang: None,
-            of_catalog: HealthReport::default(),
-            awaited_groups: Vec::new(),
-            awaited_from_catalog: Vec::new(),
-            missed_groups: Vec::new(),
-            lingering_groups: Vec::new(),
-            peers: Vec::new(),
             storage_hang: None,
         };
         change(&mut facts);
-        of_node(&facts, &[Arc::new(group)])
+        of_node(&facts, &GroupFacts::default(), &[Arc::new(group)], &mut Onsets::default())
     }
 
     #[test]
-    fn a_node_whose_certificate_has_expired_is_not_healthy() {
+    fn a_node_whose_certificate_has_expired_is_ready_but_not_healthy() {
         assert!(health_with(|_| {}).healthy);
         let health = health_with(|facts| facts.now_seconds += 1);
-        assert!(!health.healthy && health.problems[0].contains("has expired"), "{health:?}");
+        assert!(health.ready && !health.healthy, "{health:?}");
+        assert_eq!(health.problems[0].kind, ProblemKind::CertificateExpired);
     }
 
     #[test]
     fn a_node_whose_event_loop_is_blocked_does_not_trust_what_it_last_knew() {
         let health = health_with(|facts| facts.since_tick = Duration::from_secs(3));
-        assert!(!health.healthy && !health.can_stop, "{health:?}");
+        assert!(!health.ready && !health.can_stop, "{health:?}");
     }
 }

@@ -120,6 +120,7 @@ impl Maintenance {
         let (summary, leases) = (member.applied.summary(), member.applied.take_lease_changes());
         // After those: every entry that they reflect was proposed before this time.
         self.advance_clock();
+        member.note_problems(&summary);
         let (status, compaction) = (summary.status, self.compaction(&summary));
         member.lease_deadlines.lock().advance(self.now, leases, &summary.clock);
         if summary.clock.last().index != self.ticked.0 {

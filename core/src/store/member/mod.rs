@@ -24,11 +24,13 @@ use self::machine::Applied;
 use self::maintenance::Maintenance;
 use super::command::{decode, encode, unexpected_answer};
 use super::request::{handler_name, Answer, Freshness, Identity, Request, WriteKind};
-use super::state::State;
+use super::state::{State, Summary};
 use super::waiting::{detach, unless, Deadline, Latch};
 use super::{invalid, without_effect, Command, LeaseId, LeaseInfo, Response};
 use crate::deliberate::{is_on, Bug};
 use crate::os::lock::Mutex;
+use crate::runtime::{Handler, HealthReport};
+use crate::types::problem::Observed;
 use crate::{
     Bytes, Code, Error, Group, GroupOptions, GroupStatus, Index, Machine, Node, Outcome, Pending,
     Registration, Result, Scheduler,
@@ -60,6 +62,8 @@ pub(super) struct Member {
     caught_up: Latch,
     /// The member knew no leader when its maintenance last looked.
     is_leaderless: AtomicBool,
+    /// What the store refuses, as of the same time.
+    problems: Arc<Mutex<Observed>>,
     /// Those of a shared node outlive its state machine, so that other processes learn why it has
     /// failed.
     handlers: Mutex<Vec<Registration>>,
@@ -97,6 +101,7 @@ impl Member {
             replayed: Latch::default(),
             caught_up: Latch::default(),
             is_leaderless: AtomicBool::new(false),
+            problems: Arc::default(),
             handlers: Mutex::default(),
         });
         match member.add_handlers() {
@@ -202,11 +207,7 @@ impl Member {
                 let (cluster, node_id) = (status.cluster, status.node_id);
                 Answer::Identify(Identity { cluster, node_id, is_shared })
             }
-            Request::Health => {
-                let health = self.node.health()?;
-                let (healthy, can_stop) = (health.healthy, health.can_stop);
-                Answer::Health { healthy, can_stop, problems: health.problems }
-            }
+            Request::Health => Answer::Health(self.node.health()?),
             Request::Metrics => Answer::Metrics(self.node.metrics()?),
         })
     }
@@ -219,7 +220,13 @@ impl Member {
             Pending::with_limits(move |limits| scheduler.spawn(limits.unless_ended(work)))
         };
         let (applied, group_id) = (self.applied.clone(), self.group.group_id());
+        let observed = self.problems.clone();
+        let health = move || {
+            let problems = observed.lock().problems().to_vec();
+            HealthReport { problems, ..HealthReport::default() }
+        };
         Ok(vec![
+            self.node.register(Handler::Health(Arc::new(health)))?,
             self.node.add_control_handler(&handler_name(group_id), serve)?,
             self.node.add_metrics_handler(move || metrics::of(group_id, applied.status()))?,
         ])
@@ -361,6 +368,11 @@ impl Member {
         }
     }
 
+    fn note_problems(&self, summary: &Summary) {
+        let problems = summary.problems().map(|problem| problem.of_group(self.group.group_id()));
+        self.problems.lock().update(problems.collect(), || self.scheduler.unix_time().as_secs());
+    }
+
     /// A linearizable read that may take milliseconds.
     async fn inspect<T>(&self, end: Deadline<'_>, read: impl FnOnce(&State) -> T) -> Result<T> {
         self.reach(Freshness::Linearizable, end).await?;
@@ -392,13 +404,11 @@ impl Member {
 
     fn timed_out(&self, outcome: Outcome, what: &str) -> Error {
         let mut problems = self.node.health().map(|health| health.problems).unwrap_or_default();
-        let own = format!("group {}:", self.group.group_id());
-        problems.retain(|problem| problem.starts_with(&own) || !problem.starts_with("group "));
-        let mut error = match problems.is_empty() {
-            true => Error::rejected(Code::Timeout, what),
-            false => Error::rejected(Code::Timeout, format!("{what}: {}", problems.join("; "))),
-        };
-        error.outcome = outcome;
-        error
+        problems.retain(|it| it.group_id.is_none_or(|id| id == self.group.group_id()));
+        let causes: Vec<&str> = problems.iter().map(|problem| &*problem.message).collect();
+        let colon = if causes.is_empty() { "" } else { ": " };
+        let error = Error::rejected(Code::Timeout, format!("{what}{colon}{}", causes.join("; ")));
+        let problem = problems.into_iter().next().map(Box::new);
+        Error { outcome, problem, ..error }
     }
 }

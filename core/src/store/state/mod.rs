@@ -25,7 +25,7 @@ use self::leases::{Leases, LEASE_BYTES};
 use super::command::encode;
 use super::{invalid, quoted, Command, LeaseId, Limits, Response, Revision, StoreStatus, Txn};
 use crate::deliberate::{is_on, Bug};
-use crate::{Bytes, Code, Error, Index, Result};
+use crate::{Bytes, Code, Error, Index, Problem, ProblemKind, Result};
 
 /// A clock that is absurdly wrong must not exhaust the revisions, which some languages hold in
 /// signed integers.
@@ -44,6 +44,15 @@ pub(super) struct State {
     /// While this lease exists, no lock is granted. It stands for the locks of earlier formations,
     /// whose holders may be cut off and still count them as valid.
     lock_barrier: LeaseId,
+    /// It decides no result, and is not part of a snapshot.
+    refused: Refused,
+}
+
+/// The bytes that were needed by the last commands that the limits have refused.
+#[derive(Clone, Copy, Default)]
+struct Refused {
+    write_bytes: u64,
+    receipt_bytes: u64,
 }
 
 /// What a member needs of the state without its lock.
@@ -56,6 +65,27 @@ pub(super) struct Summary {
     pub oldest_key_index: Option<Index>,
     /// The revision to compact to for the quota's sake, or 0.
     pub crowded_revision: Revision,
+    refused: Refused,
+    withholds_locks: bool,
+}
+
+impl Summary {
+    /// A limit is a problem while the last command that it has refused would still not fit. One
+    /// that could never fit is the caller's mistake.
+    pub fn problems(&self) -> impl Iterator<Item = Problem> {
+        let StoreStatus { used_bytes, idempotency_bytes, limits, .. } = self.status;
+        let full = |kind: ProblemKind, used: u64, refused: u64, max: u64| {
+            (used + refused > max).then(|| kind.with(format!("{used} of {max} bytes are in use")))
+        };
+        let Refused { write_bytes, receipt_bytes } = self.refused;
+        let keys_max = limits.idempotency_bytes_max;
+        let problems = [
+            full(ProblemKind::StoreFull, used_bytes, write_bytes, limits.quota_bytes),
+            full(ProblemKind::IdempotencyFull, idempotency_bytes, receipt_bytes, keys_max),
+            self.withholds_locks.then(|| ProblemKind::LocksWithheld.with("")),
+        ];
+        problems.into_iter().flatten()
+    }
 }
 
 impl State {
@@ -90,7 +120,17 @@ impl State {
         let crowded = is_over.then(|| self.keyspace.revision_leaving(budget_bytes / 2)).flatten();
         let (formation, oldest_key_index) = (self.formation, self.idempotency.oldest_index());
         let (clock, crowded_revision) = (self.clock.clone(), crowded.unwrap_or(0));
-        Summary { status, clock, formation, oldest_key_index, crowded_revision }
+        let (refused, withholds_locks) =
+            (self.refused, self.leases.get(self.lock_barrier).is_some());
+        Summary {
+            status,
+            clock,
+            formation,
+            oldest_key_index,
+            crowded_revision,
+            refused,
+            withholds_locks,
+        }
     }
 
     /// All but the watchers, which are not part of the state.
@@ -151,9 +191,11 @@ impl State {
     }
 
     fn transact(&mut self, txn: &Txn) -> Result<Bytes> {
-        let before = self.keyspace.revision();
+        let (before, used_bytes) = (self.keyspace.revision(), self.used_bytes());
         let result = transaction::execute(txn, &mut self.keyspace, &self.leases)?;
-        self.check_quota(0).or_else(|full| self.frees_space(before).then_some(()).ok_or(full))?;
+        if self.used_bytes() > self.limits.quota_bytes && !self.frees_space(before) {
+            return Err(self.refuse_for_quota(used_bytes, self.used_bytes()));
+        }
         Ok(Response::encode(Ok(Response::Txn(result))))
     }
 
@@ -196,6 +238,9 @@ impl State {
         let receipt = Receipt { index, key: key_digest, txn: txn_digest, result: result.clone() };
         let (used, max) = (self.idempotency.bytes(), self.limits.idempotency_bytes_max);
         if used + receipt.cost_bytes() > max {
+            if receipt.cost_bytes() <= max {
+                self.refused.receipt_bytes = receipt.cost_bytes();
+            }
             let message = format!(
                 "the table of idempotency keys is full, with {used} of {max} bytes: wait until \
                  keys expire, raise `idempotency_bytes_max`, or lower `idempotency_window_ms`"
@@ -224,7 +269,10 @@ impl State {
             );
             return Err(Error::rejected(Code::Busy, message));
         }
-        self.check_quota(LEASE_BYTES)?;
+        let used_bytes = self.used_bytes();
+        if used_bytes + LEASE_BYTES > self.limits.quota_bytes {
+            return Err(self.refuse_for_quota(used_bytes, used_bytes + LEASE_BYTES));
+        }
         Ok(self.leases.grant(Grant { ttl_ms, renewed_at: self.applied_index, is_lock }))
     }
 
@@ -262,17 +310,17 @@ impl State {
         keys + self.leases.count() * LEASE_BYTES
     }
 
-    fn check_quota(&self, more_bytes: u64) -> Result<()> {
-        let (needed, quota) = (self.used_bytes() + more_bytes, self.limits.quota_bytes);
-        if needed <= quota {
-            return Ok(());
+    fn refuse_for_quota(&mut self, used: u64, needed: u64) -> Error {
+        let (bytes, quota) = (needed.saturating_sub(used), self.limits.quota_bytes);
+        if bytes <= quota {
+            self.refused.write_bytes = bytes;
         }
         let message = format!(
             "the store would take {needed} bytes, {} of them for history, and its quota is \
              {quota}: delete keys, compact, or raise `quota_bytes`",
             self.keyspace.history_bytes()
         );
-        Err(Error::rejected(Code::QuotaExceeded, message))
+        Error::rejected(Code::QuotaExceeded, message)
     }
 }
 

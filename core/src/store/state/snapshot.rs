@@ -112,6 +112,7 @@ pub(in crate::store) fn restore(reader: impl Read) -> io::Result<State> {
     receipts.for_each(|receipt| idempotency.record(receipt));
     let keyspace = Keyspace::restore(header.revision, header.compacted, records);
     Ok(State {
+        refused: Default::default(),
         keyspace: keyspace.ok_or_else(malformed)?,
         leases: Leases::restore(header.last_lease, leases),
         idempotency,

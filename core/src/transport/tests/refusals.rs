@@ -93,7 +93,7 @@ fn a_second_node_with_the_id_of_a_connected_one_is_refused_with_a_reason() {
     });
     drive(&mut [&mut one, &mut two], "the sentence", |_| copy.is_finished());
     let why = copy.join().unwrap().message;
-    assert!(why.contains("4d4d4d4d") && why.contains("take it back by themselves"), "{why}");
+    assert!(why.contains("4d4d4d4d") && why.contains("#not_joined"), "{why}");
     assert!(why.contains("two processes use node id 1"), "{why}");
     assert!(one.transport.send(2, &small(1)), "the one that is known goes on");
     drive(&mut [&mut one, &mut two], "arrive", |nodes| !nodes[1].messages().is_empty());

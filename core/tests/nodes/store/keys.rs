@@ -111,6 +111,11 @@ fn a_full_store_refuses_puts_and_accepts_them_again_after_deletes() {
     let fill = |number: u64| store.put(format!("k/{number}"), [0; 9_000]).wait();
     let refused = (0..).find_map(|number| fill(number).err().map(|error| (number, error.code)));
     assert_eq!(refused, Some((10, Code::QuotaExceeded)));
+    eventually("the problem", || (problems(&store) == [ProblemKind::StoreFull]).then_some(()));
+    assert!(store.ready().wait().unwrap(), "it serves reads and deletions");
+    limit(&store, |limits| limits.quota_bytes = 200_000);
+    eventually("its end", || problems(&store).is_empty().then_some(()));
+    limit(&store, |limits| limits.quota_bytes = 100_000);
     assert_eq!(store.delete_range(KeyRange::prefix("k/")).wait().unwrap(), 10);
     eventually("a compaction", || fill(0).ok());
     assert!(store.metrics().wait().unwrap().contains("libraft_store_keys{group=\"1\"} 1\n"));
@@ -184,7 +189,11 @@ fn after_a_restore_leases_have_ended_watches_fail_and_tokens_are_higher() {
     let error = restored.try_lock("job", LockOptions::default()).wait().unwrap_err();
     assert!(error.retriable() && error.message.contains("60000 ms"), "{error}");
     let [barrier] = restored.leases().wait().unwrap()[..] else { panic!("one lease bars locks") };
+    eventually("the problem", || {
+        (problems(&restored) == [ProblemKind::LocksWithheld]).then_some(())
+    });
     restored.revoke_lease(barrier).wait().unwrap();
+    eventually("its end", || problems(&restored).is_empty().then_some(()));
     let new = restored.lock("job", LockOptions::default()).wait().unwrap();
     assert!(new.token() > old.token() && new.lease_id() > old.lease_id());
 }

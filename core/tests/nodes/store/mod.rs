@@ -10,7 +10,7 @@ mod watches;
 use std::time::Duration;
 
 use libraft::store::{Limits, Revision};
-use libraft::{GroupOptions, Role, Store};
+use libraft::{GroupOptions, ProblemKind, Role, Store};
 
 use crate::support::{eventually, node_options, Folder, TIMEOUT};
 
@@ -51,6 +51,10 @@ fn put(store: &Store, key: &str, value: &str) -> Revision {
 fn text(store: &Store, key: &str) -> Option<String> {
     let item = store.get(key).wait().unwrap();
     item.map(|item| String::from_utf8(item.value.to_vec()).unwrap())
+}
+
+fn problems(store: &Store) -> Vec<ProblemKind> {
+    store.health().wait().unwrap().problems.iter().map(|problem| problem.kind).collect()
 }
 
 fn limit(store: &Store, limits: impl FnOnce(&mut Limits)) {

@@ -13,13 +13,12 @@ use crate::world::World;
 const BATCH_ENTRIES: u64 = 10;
 
 impl World {
-    /// A healthy node can replace another one, so in every group it must be a member, and its
+    /// A ready node can replace another one, so in every group it must be a member, and its
     /// node's only one.
     pub fn require_honest_health(&self, node: usize) {
         let Some(running) = &self.nodes[node].running else { return };
-        if !running.node.health().is_ok_and(|health| health.healthy) {
-            return;
-        }
+        let Some(health) = running.node.health().ok().filter(|health| health.ready) else { return };
+        let is_healthy = health.healthy;
         self.hub.count("healthy nodes examined");
         let place = running.run.place;
         for group_id in running.groups.keys() {
@@ -29,9 +28,9 @@ impl World {
             let has_started = running.stepped.voters(*group_id).is_some();
             let mut own = members.iter().filter(|member| member.node_id == place.node_id);
             let is_member = own.next().is_some_and(|first| place_of(first) == place);
-            let has_problem = status.failure.is_some() || status.warning.is_some();
+            let has_problem = status.failure.is_some() || is_healthy && status.warning.is_some();
             if has_started && (!is_member || has_problem || status.leader.is_none()) {
-                let what = format!("{place} says that it is healthy: {status:?}, {members:?}");
+                let what = format!("{place} says that it is ready: {status:?}, {members:?}");
                 self.hub.break_rule(Violation { rule: "health", what });
             }
         }
@@ -86,7 +85,7 @@ impl World {
                     let is_emptied = member.incarnation < listed.incarnation;
                     let what = match other.failure {
                         None if has_founded && is_emptied => "goes on with a second formation",
-                        None if other.leader.is_some() && (other.healthy || status.healthy) => {
+                        None if other.leader.is_some() && (other.ready || status.ready) => {
                             "hides a split"
                         }
                         _ => return None,
@@ -154,8 +153,8 @@ impl World {
             |text| status.warning.as_ref().is_some_and(|warning| warning.message.contains(text));
         if has_no_machine && offered_at.is_some_and(|at| at > known) && !faults.kills_others {
             Some("is offered the leadership")
-        } else if cannot_serve && (status.healthy || health.healthy || health.problems.is_empty()) {
-            Some("says that it is healthy")
+        } else if cannot_serve && (status.ready || health.ready || health.problems.is_empty()) {
+            Some("says that it is ready")
         } else if fault == PersistentFault::FailedMachines && says("opening") {
             Some("says that its failed state machine is opening")
         } else if fault == PersistentFault::FailedMachines && self.keeps_useless_log(status, faults)

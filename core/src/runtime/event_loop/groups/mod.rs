@@ -397,30 +397,8 @@ impl Groups {
         }
     }
 
-    /// The transport can only list the conditions for an emptied node's return. Here it is known
-    /// which one applies.
     fn tell_of_dial_failures(&mut self, key: GroupKey) {
-        let Some(hosted) = self.get(key) else { return };
-        let by_hand = "so its member must be replaced by hand, which needs a leader. `raftctl \
-                       replace` does that for a voter, and names the commands for a learner";
-        let advice = || match () {
-            () if hosted.group.options.refuse_emptied_nodes => {
-                format!("The group has `refuse_emptied_nodes`, {by_hand}")
-            }
-            () if self.node.security.is_none() => {
-                format!("It proves nothing without `cluster_key` or `certificate`, {by_hand}")
-            }
-            () => "The group takes it back by itself, but only with a leader: `raftctl health` on \
-                   that node says what is missing"
-                .to_string(),
-        };
-        let mut failures = self.dial_failures.clone();
-        if failures.iter().any(|(_, why)| why.contains(Error::TAKEN_BACK)) {
-            let advised =
-                |(id, why): &(_, String)| (*id, why.replace(Error::TAKEN_BACK, &advice()));
-            failures = failures.iter().map(advised).collect();
-        }
-        self.step(key, Event::DialFailures { failures });
+        self.step(key, Event::DialFailures { failures: self.dial_failures.clone() });
     }
 }
 

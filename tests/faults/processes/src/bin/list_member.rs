@@ -186,7 +186,8 @@ fn serve(
                 println!("keys");
             }
             _ if line == "health" => {
-                let mut problems = node.health()?.problems;
+                let problems = node.health()?.problems.into_iter();
+                let mut problems = Vec::from_iter(problems.map(|problem| problem.message));
                 problems.extend(FIRST_ERROR.get().cloned());
                 println!("health {}", problems.join("; "));
             }

@@ -214,7 +214,8 @@ fn a_lost_deletion_whose_data_did_not_fit_is_left_to_the_operator() {
             (Catalog::start(&node, options, Counters).unwrap(), node)
         };
         let wait_for_problem = |node: &Node, text: &str| {
-            let find = || node.health().unwrap().problems.into_iter().find(|it| it.contains(text));
+            let find =
+                || node.health().unwrap().problems.into_iter().find(|it| it.message.contains(text));
             poll(TIMEOUT, Duration::from_millis(10), || find().ok_or(text)).unwrap();
         };
         let spec = GroupSpec::new(UNDELETABLE, [1]).with_data(vec![1; 129]);
@@ -229,7 +230,7 @@ fn a_lost_deletion_whose_data_did_not_fit_is_left_to_the_operator() {
 
         // A new catalog knows as little as one that is restored from an old backup.
         let (_, node) = start(2);
-        wait_for_problem(&node, "raftctl forget-group --force");
+        wait_for_problem(&node, "The catalog has lost that deletion");
         assert_eq!(node.forget_group(UNDELETABLE).wait().unwrap_err().code, Code::Busy);
         node.close().wait().unwrap();
         stopped::forget_group(&node_options(&directory), UNDELETABLE, true).unwrap();

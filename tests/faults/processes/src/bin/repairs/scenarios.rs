@@ -142,7 +142,7 @@ fn disk_full(nodes: &mut Deployment, operator: &mut Operator) {
         nodes.cluster.listen();
         let refused = nodes.cluster.history.failed_with("NoSpace");
         match operator.run(leader, "health", "") {
-            Err(said) if said.contains("is full") && refused > 0 => Ok(()),
+            Err(said) if said.contains("#log_full") && refused > 0 => Ok(()),
             Ok(said) | Err(said) => Err(format!("{refused} writes were refused; {said}")),
         }
     });
@@ -156,7 +156,7 @@ fn disk_full(nodes: &mut Deployment, operator: &mut Operator) {
 fn disk_hangs(nodes: &mut Deployment, operator: &mut Operator) {
     let (leader, others) = nodes.roles();
     nodes.set_disk(leader, DiskFault::Hung);
-    operator.sees_problem(leader, "the disk has not answered");
+    operator.sees_problem(leader, "#disk_hangs");
     operator.sees_alert(&[leader], "LibraftDiskHangs");
     // The operator acts only after the leadership transfer, because killing a leader would
     // cost an election.
