@@ -1,69 +1,59 @@
 //! Timers that belong to no node, since a call such as `close` outlasts those of its node. Their
 //! thread exists only while one is set.
 
-use std::collections::BTreeMap;
 use std::panic::{catch_unwind, AssertUnwindSafe};
+use std::sync::{Arc, Weak};
+use std::task::Wake;
 use std::time::Instant;
 
-use super::system::spawn::spawn;
-use crate::os::lock::{Condvar, Mutex};
-use crate::os::process::SignalMask;
+use super::timers::{TimerId, Timers};
+use crate::os::lock::Mutex;
 use crate::os::process_local::ProcessLocal;
 use crate::types::error::Result;
 
-static ALARMS: ProcessLocal<(Mutex<Alarms>, Condvar)> = ProcessLocal::new();
+static CLOCK: ProcessLocal<Mutex<Weak<Clock>>> = ProcessLocal::new();
 
-#[derive(Default)]
-struct Alarms {
-    actions: BTreeMap<(Instant, u64), Box<dyn FnOnce() + Send>>,
-    last_number: u64,
-    has_thread: bool,
-}
+/// The timers that the alarms share. The last alarm closes them.
+struct Clock(Arc<Timers>);
 
 /// Dropping it cancels its action.
-pub(crate) struct Alarm((Instant, u64));
+pub(crate) struct Alarm {
+    clock: Arc<Clock>,
+    id: TimerId,
+}
+
+struct Action(Mutex<Option<Box<dyn FnOnce() + Send>>>);
 
 impl Alarm {
     /// **Errors**: `ResourceExhausted`.
     pub(crate) fn set(at: Instant, action: Box<dyn FnOnce() + Send>) -> Result<Alarm> {
-        let (alarms, changed) = ALARMS.get();
-        let mut alarms = alarms.lock();
-        if !alarms.has_thread {
-            spawn("libraft-alarm", SignalMask::current(), run)?;
-            alarms.has_thread = true;
+        let mut shared = CLOCK.get().lock();
+        let clock = shared.upgrade().unwrap_or_else(|| Arc::new(Clock(Timers::without_node())));
+        *shared = Arc::downgrade(&clock);
+        drop(shared);
+        clock.0.start()?;
+        let id = clock.0.set(at, Arc::new(Action(Mutex::new(Some(action)))).into())?;
+        Ok(Alarm { clock, id })
+    }
+}
+
+impl Wake for Action {
+    fn wake(self: Arc<Action>) {
+        let action = self.0.lock().take();
+        if action.is_some_and(|action| catch_unwind(AssertUnwindSafe(action)).is_err()) {
+            tracing::error!("a completion callback panicked");
         }
-        alarms.last_number += 1;
-        let key = (at, alarms.last_number);
-        alarms.actions.insert(key, action);
-        changed.notify_one();
-        Ok(Alarm(key))
     }
 }
 
 impl Drop for Alarm {
     fn drop(&mut self) {
-        let (alarms, changed) = ALARMS.get();
-        let action = alarms.lock().actions.remove(&self.0);
-        changed.notify_one();
-        drop(action);
+        self.clock.0.cancel(self.id);
     }
 }
 
-fn run() {
-    let (lock, changed) = ALARMS.get();
-    let mut alarms = lock.lock();
-    while let Some(first) = alarms.actions.first_entry() {
-        let left = first.key().0.saturating_duration_since(Instant::now());
-        if !left.is_zero() {
-            alarms = changed.wait_timeout(alarms, left);
-            continue;
-        }
-        let action = first.remove();
-        drop(alarms);
-        if catch_unwind(AssertUnwindSafe(action)).is_err() {
-            tracing::error!("a completion callback panicked");
-        }
-        alarms = lock.lock();
+impl Drop for Clock {
+    fn drop(&mut self) {
+        self.0.close();
     }
-    alarms.has_thread = false;
 }

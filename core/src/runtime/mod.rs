@@ -13,10 +13,10 @@
 //! | `dial.rs` | gets a blocking connection for a job |
 //! | `connector_calls.rs` | calls the program's connector |
 //! | `watched_store.rs` | watches the program's checkpoint store for reads that keep failing |
+//! | `alarms.rs` | the timeouts of calls that do not watch the clock themselves |
 //! | `timers.rs`, `handlers.rs` | the program's timers, and its control and metrics handlers |
 //! | `calls/` | the handles of groups, the inbox of the event loop, completions and events |
 //! | `supervisor/` | runs all work that may block, and knows which of it hangs |
-//! | `alarms.rs` | the timeouts of calls that do not watch the clock themselves |
 //! | `system/` | time and threads: what a simulator replaces |
 //!
 //! A part imports only those below it in this table.

@@ -69,12 +69,17 @@ impl Timers {
         }
     }
 
-    /// Timers without a node. Their threads run until [`Timers::close`] and
-    /// [`Timers::complete_last`].
-    pub(crate) fn standalone() -> Result<Arc<Timers>> {
+    /// Their thread runs from [`Timers::start`] until [`Timers::close`].
+    pub(super) fn without_node() -> Arc<Timers> {
         let system = Arc::new(OperatingSystem::default());
         let timers = Timers::of_node(system.clone(), Arc::default(), Supervisor::new(system, 0));
-        let timers = Arc::new(Timers { is_standalone: true, ..timers });
+        Arc::new(Timers { is_standalone: true, ..timers })
+    }
+
+    /// Timers with a completion thread of their own. Their threads run until [`Timers::close`] and
+    /// [`Timers::complete_last`].
+    pub(crate) fn standalone() -> Result<Arc<Timers>> {
+        let timers = Timers::without_node();
         let completions = timers.completions.clone();
         timers.system.spawn("libraft-notify", Box::new(move || completions.run()))?;
         timers.start().inspect_err(|_| timers.completions.stop())?;

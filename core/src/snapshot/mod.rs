@@ -35,7 +35,6 @@ pub mod writer;
 pub use audit::Audit;
 pub use block::{Block, BlockSizes};
 pub use block_reader::BlockReader;
-pub(crate) use builder::SnapshotBuilder;
 pub use directory_storage::DirectoryStorage;
 pub use exchange::Begin;
 pub(crate) use framed_stream::broken;

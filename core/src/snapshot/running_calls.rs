@@ -5,14 +5,10 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
 
 use super::catalog::Catalog;
 use super::store::SnapshotStore;
 use crate::os::lock::{MutexGuard, Signal};
-
-/// After this time, a waiting thread checks again.
-const WAIT_MAX: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Call {
@@ -41,7 +37,7 @@ impl SnapshotStore {
             let catalog = self.catalog();
             let Some(end) = catalog.running_calls.0.get(call).cloned() else { return catalog };
             drop(catalog);
-            self.wait(&end, WAIT_MAX);
+            self.wait(&end);
         }
     }
 

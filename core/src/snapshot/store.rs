@@ -56,7 +56,7 @@ pub(super) struct Shared {
 }
 
 type Collector = Box<dyn Fn(SnapshotStore) + Send + Sync>;
-type Waiter = Box<dyn Fn(&Signal, Duration) + Send + Sync>;
+type Waiter = Box<dyn Fn(&Signal) + Send + Sync>;
 
 impl SnapshotStore {
     pub(super) fn new(
@@ -79,16 +79,16 @@ impl SnapshotStore {
         let _ = self.shared.collector.set(Box::new(collector));
     }
 
-    /// Sets the function with which threads wait for each other. `waiter` receives a signal and a
-    /// timeout, and may return early. Only the first call has an effect.
-    pub(crate) fn wait_with(&self, waiter: impl Fn(&Signal, Duration) + Send + Sync + 'static) {
+    /// Sets the function with which threads wait for each other. `waiter` may return before the
+    /// signal is given. Only the first call has an effect.
+    pub(crate) fn wait_with(&self, waiter: impl Fn(&Signal) + Send + Sync + 'static) {
         let _ = self.shared.waiter.set(Box::new(waiter));
     }
 
-    pub(super) fn wait(&self, signal: &Signal, most: Duration) {
+    pub(super) fn wait(&self, signal: &Signal) {
         match self.shared.waiter.get() {
-            Some(waiter) => waiter(signal, most),
-            None => signal.wait(most),
+            Some(waiter) => waiter(signal),
+            None => signal.wait(Duration::MAX),
         }
     }
 

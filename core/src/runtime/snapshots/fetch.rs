@@ -1,7 +1,6 @@
 //! Copies a backup to this node, for a new group that begins with it.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use bytes::Bytes;
 
@@ -11,16 +10,13 @@ use super::back_up::Backups;
 use crate::backup::{Archive, BackupManifest};
 use crate::machine::MachineKind;
 use crate::replica::{restored_snapshot_id, InitialState, Membership};
-use crate::snapshot::{SnapshotBuilder, SnapshotPoint};
+use crate::snapshot::SnapshotPoint;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::GroupId;
 use crate::types::shortage::retry_delay;
 use crate::types::status::Role;
 use crate::types::storage::Storage;
 
-/// The maximum wait until the copy can begin.
-const BEGIN_WAIT_MAX: Duration = Duration::from_secs(60);
-const BEGIN_AGAIN_AFTER: Duration = Duration::from_millis(200);
 /// The pauses add up to about five seconds. A wrong path or password must end with its error.
 const FAULTS_MAX: u32 = 7;
 
@@ -38,7 +34,7 @@ pub(in crate::runtime) fn fetch_backup(
     let fetched = loop {
         let mut copied_count = 0;
         let error = match try_fetch(backups, group, archive, kind, &mut copied_count) {
-            Err(error) if error.code == Code::ResourceExhausted || is_fault(&error) => error,
+            Err(error) if is_shortage(&error) || is_fault(&error) => error,
             fetched => break fetched,
         };
         if copied_count > furthest {
@@ -60,8 +56,14 @@ pub(in crate::runtime) fn fetch_backup(
     fetched
 }
 
+/// `Busy` also means that the snapshot storage has not responded yet, or that the group was just
+/// stopped and its copy is still running.
+fn is_shortage(error: &Error) -> bool {
+    matches!(error.code, Code::ResourceExhausted | Code::Busy)
+}
+
 fn is_fault(error: &Error) -> bool {
-    matches!(error.code, Code::Io | Code::PermissionDenied | Code::Timeout | Code::Busy)
+    matches!(error.code, Code::Io | Code::PermissionDenied | Code::Timeout)
 }
 
 /// `copied_count` is how many blocks of the backup the store has.
@@ -128,31 +130,6 @@ fn check_backup_needed(group: &GroupHandle) -> Result<()> {
     }
 }
 
-/// Returns `None` if this node has the backup already.
-fn begin(
-    backups: &Backups,
-    group: &GroupHandle,
-    point: &SnapshotPoint,
-) -> Result<Option<SnapshotBuilder>> {
-    let end = backups.system.now() + BEGIN_WAIT_MAX;
-    loop {
-        check_backup_needed(group)?;
-        if backups.store.holds(point.group_id, point.snapshot) {
-            return Ok(None);
-        }
-        let error = match backups.store.begin_received(point.clone()) {
-            Ok(builder) => return Ok(Some(builder)),
-            Err(error) => error,
-        };
-        // The snapshot storage may not have responded yet, or the group was just stopped and its
-        // copy is still running.
-        if error.code != Code::Busy || backups.system.now() >= end {
-            return Err(error);
-        }
-        backups.system.sleep(BEGIN_AGAIN_AFTER);
-    }
-}
-
 fn copy(
     backups: &Backups,
     group: &GroupHandle,
@@ -169,7 +146,11 @@ fn copy(
     // The old group's members are irrelevant to the new one. So are its skipped entries, since the
     // new log begins after them.
     let point = SnapshotPoint { snapshot, membership: Bytes::new(), ..manifest.snapshot.point };
-    let Some(mut builder) = begin(backups, group, &point)? else { return Ok(initial_state) };
+    check_backup_needed(group)?;
+    if backups.store.holds(point.group_id, point.snapshot) {
+        return Ok(initial_state);
+    }
+    let mut builder = backups.store.begin_received(point)?;
     let mut content = Vec::new();
     for block in manifest.snapshot.blocks.iter() {
         check_backup_needed(group)?;

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use super::calls::inbox::MachineAnswer;
 use super::machine::queue::{describe, MachineQueue};
-use super::supervisor::{Job, Lane, Supervisor};
+use super::supervisor::{Job, Lane, Supervisor, POLL_INTERVAL};
 use super::system::{Signal, System};
 use crate::machine::{MachineError, MachineResult, Reply, Request, SnapshotSaver};
 use crate::os::lock::Mutex;
@@ -70,7 +70,7 @@ impl MachineSnapshots {
         });
         let system = supervisor.system().clone();
         let for_store = system.clone();
-        store.wait_with(move |signal, most| for_store.wait(signal, most));
+        store.wait_with(move |signal| for_store.wait(signal, POLL_INTERVAL));
         let (opening, opened) = Default::default();
         MachineSnapshots { store, supervisor, system, is_storage_of_program, opening, opened }
     }

@@ -14,8 +14,6 @@ use crate::types::ids::GroupId;
 
 /// After a lack of space, transfers take turns for at least this long.
 const TURNS_MIN: Duration = Duration::from_secs(5);
-/// A group's failures are forgotten this long after its pause.
-const REMEMBERED_FOR: Duration = Duration::from_secs(60);
 /// The pause after a failure is this many times as long as the attempt, and keeps the wasted data
 /// below this rate. But it is no longer than the failures have lasted, nor than the limit.
 const PAUSE_PER_ATTEMPT: u32 = 4;
@@ -79,7 +77,8 @@ impl Scarcity {
     /// **Errors**: `NoSpace` during the group's pause.
     pub(super) fn admit(&self, group_id: GroupId, reading: Reading) -> Result<Admitted<'_>> {
         let (mut state, now) = (self.0.lock(), reading.now);
-        state.pauses.retain(|_, pause| now < pause.restriction.until + REMEMBERED_FOR);
+        // A group that has not tried again for so long no longer needs the snapshot.
+        state.pauses.retain(|_, pause| now < pause.restriction.until + PAUSE_MAX);
         if let Some(pause) = state.pauses.get(&group_id).filter(|it| it.restriction.lasts(reading))
         {
             let seconds = (pause.restriction.until - now).as_secs() + 1;

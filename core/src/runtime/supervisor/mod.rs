@@ -180,8 +180,7 @@ impl Supervisor {
     pub(super) fn stop(&self) {
         let mut state = self.state.lock();
         state.is_stopped = true;
-        let jobs = state.table.values().filter(|row| !row.is_watched).map(|row| &row.job);
-        jobs.filter(|job| !job.lane().outlasts_stop()).for_each(Job::cancel);
+        state.jobs_with_threads().filter(|job| !job.lane().outlasts_stop()).for_each(Job::cancel);
         let stopped = state.lanes.iter().filter(|(lane, _)| !lane.outlasts_stop());
         let dropped: Vec<Work> = stopped.flat_map(|(_, it)| it.receiver.try_iter()).collect();
         drop(state);
@@ -191,17 +190,17 @@ impl Supervisor {
     /// The oldest job that `close` must wait for.
     pub(super) fn awaited(&self) -> Option<Job> {
         let state = self.state.lock();
-        let mut jobs = state.table.values().filter(|row| !row.is_watched).map(|row| &row.job);
-        jobs.find(|job| !(job.lane().may_abandon() && job.hangs())).cloned()
+        let awaited = state.jobs_with_threads().find(|job| !is_abandoned(job));
+        awaited.cloned()
     }
 
-    /// Blocks until each job is over or may be abandoned, and logs the first that hangs. Meanwhile
+    /// Blocks until each job is over or may be abandoned, and logs one that takes long. Meanwhile
     /// it calls `check`, until that returns true.
     pub(super) fn wait(&self, mut check: impl FnMut() -> bool) {
         let (mut is_checked, mut is_logged) = (false, false);
         while let Some(job) = self.awaited() {
             is_checked = is_checked || check();
-            if !is_logged && job.hangs() {
+            if !is_logged && self.is_close_overdue() {
                 tracing::warn!(job = job.label(), "closing the node waits for a job");
                 is_logged = true;
             }
@@ -213,8 +212,8 @@ impl Supervisor {
     pub(super) fn join(&self) {
         self.wait(|| true);
         let state = self.state.lock();
-        let abandoned = state.table.values().filter(|row| !row.is_watched);
-        let abandoned: Vec<Job> = abandoned.map(|row| row.job.clone()).collect();
+        let abandoned = state.jobs_with_threads().filter(|job| is_abandoned(job));
+        let abandoned: Vec<Job> = abandoned.cloned().collect();
         drop(state);
         if abandoned.is_empty() {
             return self.system.join();
@@ -311,6 +310,11 @@ impl State {
         self.table.values().map(|row| &row.job).filter(move |job| job.lane() == lane)
     }
 
+    /// The jobs that have a thread of their lane, or wait for one.
+    fn jobs_with_threads(&self) -> impl Iterator<Item = &Job> {
+        self.table.values().filter(|row| !row.is_watched).map(|row| &row.job)
+    }
+
     /// Returns how many threads the lane has left.
     fn release_thread(&mut self, lane: Lane) -> usize {
         let queue = self.lanes.get_mut(&lane).expect("a lane with a thread is kept");
@@ -336,6 +340,10 @@ impl Queue {
         others.into_iter().for_each(|work| self.push(work));
         own.pop()
     }
+}
+
+fn is_abandoned(job: &Job) -> bool {
+    job.lane().may_abandon() && job.hangs()
 }
 
 /// Runs `work`, and turns a panic into an error, so that the caller always gets a result.

@@ -5,6 +5,7 @@
 use std::io::{Read, Write};
 use std::sync::mpsc::{self, Receiver, SyncSender};
 use std::thread;
+use std::time::Duration;
 
 use bytes::Bytes;
 
@@ -86,9 +87,9 @@ fn put(store: &SnapshotStore, index: Index, content: &[u8]) {
 fn a_snapshot_waits_for_the_deletion_of_a_block_that_it_needs() {
     let (store, begun, resume) = slow("blocks/");
     let (waits, waiting) = mpsc::channel();
-    store.wait_with(move |signal, most| {
+    store.wait_with(move |signal| {
         waits.send(()).unwrap();
-        signal.wait(most);
+        signal.wait(Duration::MAX);
     });
     put(&store, 10, b"first");
     let deleting = store.clone();
