@@ -222,7 +222,6 @@ impl Meta {
             has_long_pauses: self.has_long_pauses,
             distrusted: self.distrusted.ranges().to_vec(),
             allows_last_resort: self.distrusted.allows_last_resort(),
-            ..MetaRecord::default()
         };
         record.encode_to_vec().into()
     }
