@@ -270,8 +270,8 @@ pub struct GroupOptions {
     /// The default timeout of proposals, reads and the calls of a store. A membership change fails
     /// if it makes no progress for this long.
     pub proposal_timeout_ms: u64,
-    /// How long a snapshot transfer to another member may make no progress. After that, the
-    /// transfer is retried, and resumes where it stopped. A transfer that makes progress has no
+    /// How long the state machine or the storage may keep a snapshot transfer waiting. After that,
+    /// the transfer is retried, and resumes where it stopped. A transfer that makes progress has no
     /// time limit. A snapshot into the node's own storage counts as failed while its save or `sync`
     /// has made no progress for this long.
     pub snapshot_transfer_timeout_ms: u64,

@@ -37,8 +37,7 @@ pub enum GroupEvent {
     /// The warning in the group's status appeared, changed or disappeared. A warning is a problem
     /// that keeps this replica from working normally.
     Warning = 9,
-    /// A snapshot transfer to or from this node has made no progress for 10 seconds. It continues
-    /// if the other node responds within `snapshot_transfer_timeout_ms`.
+    /// A snapshot transfer to or from this node has made no progress for 10 seconds.
     SnapshotStalled { node_id: NodeId, index: Index, bytes: u64, total_bytes: u64 } = 10,
     /// A snapshot transfer to or from this node failed. The leader retries, and the transfer
     /// resumes from the data already received.
