@@ -120,7 +120,7 @@ pub use self::data::conf_change::ConfChange;
 pub use self::data::effect::{Effects, MachineWork, SendSnapshot};
 pub use self::data::entry::{Payload, ProposalId, BLOCK_BYTES};
 pub use self::data::event::{
-    DialFailures, Event, Position, SaveReport, StateHash, StreamWait, Wanted,
+    DialFailures, Event, Position, SaveReport, SilentNodes, StateHash, StreamWait, Wanted,
     SAVE_WAIT_ELECTIONS_MAX,
 };
 pub use self::data::membership::{ConfiguredRole, Member, Membership};

@@ -194,6 +194,8 @@ pub struct NodeHeartbeat {
     pub digest: [u32; DIGEST_BUCKETS],
     /// How many groups it leads; `None` if it wants no more.
     pub led_groups: Option<u64>,
+    /// It has had a heartbeat of the receiver within an election timeout.
+    pub hears_receiver: bool,
 }
 
 /// The result of a successful call.

@@ -28,7 +28,7 @@ pub enum Impairment {
     SnapshotsFail,
     /// The snapshot that it must restore is temporarily unreadable.
     RestoreDelayed,
-    /// A snapshot pauses its state machine: see `health/turns.rs`.
+    /// A snapshot pauses its state machine: see `health/pauses.rs`.
     Saving,
     /// Reads of its log keep failing, hang, or are so slow that they have stalled the group.
     LogUnreadable,
@@ -97,14 +97,24 @@ pub enum PauseLength {
     Long,
 }
 
-/// What a member reports about its next snapshot.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct SnapshotOutlook {
-    /// The snapshot is due, and has not begun.
-    pub wants_turn: bool,
-    pub pause: PauseLength,
-    /// How far the member is on the way from its last snapshot to the next, from 0 to 100.
-    pub due_percent: u8,
+/// How good a leader a member would be. Ranks compare field by field: see `health/rank.rs`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Rank {
+    pub fitness: Fitness,
+    /// The voters with whose nodes it exchanges heartbeats, itself included.
+    pub reached_voters: u32,
+    pub priority: i64,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Fitness {
+    /// It cannot serve, or is stopping.
+    #[default]
+    Unfit,
+    Drained,
+    /// It serves, but may fail a member that needs its help, or is about to pause for a snapshot.
+    Degraded,
+    Fit,
 }
 
 /// What a member reports about itself in each heartbeat response.
@@ -114,7 +124,7 @@ pub struct MemberReport {
     pub applied_index: Index,
     /// Its log currently accepts no entries: the disk is full, or far behind.
     pub refuses_entries: bool,
-    pub priority: i64,
+    pub rank: Rank,
     /// The feature level that it supports: see [`crate::types::ids::FEATURE_LEVEL`].
     pub feature_level: u32,
     /// The entry at which its state machine has failed; 0 if there is none, or if it is not known
@@ -133,7 +143,8 @@ pub struct MemberReport {
     /// The snapshot from which it would start again is lost or unavailable. Reported separately
     /// because another impairment may mask [`Impairment::SnapshotLost`].
     pub has_lost_snapshot: bool,
-    pub outlook: SnapshotOutlook,
+    /// What to expect of its next snapshot.
+    pub pause: PauseLength,
     /// It would sleep if its leader did: see `health/sleep.rs`.
     pub is_idle: bool,
 }
@@ -156,8 +167,6 @@ pub struct LeaderReport {
     /// A majority of the voters has the membership as of `commit_index` on disk: see
     /// `members/roster.rs`.
     pub is_confirmed: bool,
-    /// The member may take the snapshot for which it has asked: see `health/turns.rs`.
-    pub has_turn: bool,
     /// This is the leader's last heartbeat before it sleeps: see `health/sleep.rs`.
     pub is_asleep: bool,
     /// The voter that is to campaign when the leader has given up its vote, or [`RaftId::NONE`].

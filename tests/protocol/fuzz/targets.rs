@@ -148,6 +148,13 @@ fn message_seeds() -> Vec<Vec<u8>> {
             proposals: vec![vec![7; 100].into(), vec![8; 5000].into()],
         },
         PeerMessage::Read { boot: 1, sequence: 2 },
+        PeerMessage::Heartbeat {
+            term: 3,
+            commit: 9,
+            read_context: "r".into(),
+            report: Box::default(),
+        },
+        PeerMessage::Prompt { term: 3, report: Box::default() },
         PeerMessage::StateHash { index: 9, hash: [1; 32], answer_wanted: true },
         PeerMessage::Refused { code: libraft::Code::Removed, message: "gone".to_string() },
     ];

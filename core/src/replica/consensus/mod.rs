@@ -152,6 +152,11 @@ impl Consensus {
         self.node.raft.prs().is_singleton()
     }
 
+    /// Whether this replica votes, and is not the only one that does.
+    pub fn is_one_of_several_voters(&self) -> bool {
+        self.is_voter() && !self.has_single_voter()
+    }
+
     pub fn commit_index(&self) -> Index {
         self.node.raft.raft_log.committed
     }

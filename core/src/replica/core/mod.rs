@@ -248,7 +248,7 @@ impl<C> Replica<C> {
         self.calls.queued_bytes()
     }
 
-    /// Whether an automatic leadership transfer by this replica is in progress.
+    /// Whether a leadership transfer by this replica is in progress.
     pub(crate) fn is_handing_over(&self) -> bool {
         self.diagnosis().is_handing_over()
     }

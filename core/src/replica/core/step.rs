@@ -171,7 +171,9 @@ impl<C> Replica<C> {
             Event::ConnectionRefused { node_id } => {
                 self.health_handler().on_connection_refused(node_id)
             }
-            Event::DialFailures { failures } => self.members.peers_mut().on_dial_failures(failures),
+            Event::DialFailures { failures, silent } => {
+                self.members.peers_mut().on_dial_failures(failures, silent)
+            }
             Event::NotSent { envelope } => self.calls.on_not_sent(self.cx.now(), &envelope),
             Event::NodeReturned { peer, address } => {
                 self.with_changes(|changes| changes.on_node_returned(peer, address));

@@ -204,9 +204,10 @@ pub enum Event<C> {
     ConnectionRefused {
         node_id: NodeId,
     },
-    /// The set of unreachable nodes, or the reasons, changed.
+    /// The unreachable or the silent nodes, or the reasons, changed.
     DialFailures {
         failures: DialFailures,
+        silent: SilentNodes,
     },
     /// A message was dropped before any part of it was sent, because there was no connection or no
     /// room.
@@ -269,6 +270,9 @@ pub type StateHash = [u8; 32];
 
 /// For each unreachable node, why the last connection attempt failed.
 pub type DialFailures = Arc<[(NodeId, String)]>;
+/// The nodes with which this one has not exchanged heartbeats for an election timeout. A cut link
+/// shows here long before a dial fails.
+pub type SilentNodes = Arc<[PeerIdentity]>;
 
 /// A save may write nothing for this many election timeouts before that is a [`StreamWait`]. A
 /// healthy database may need seconds before its first byte.

@@ -13,7 +13,7 @@ use crate::replica::members::{Changes, Members, Phase, Reports, Roster};
 use crate::replica::snapshots::Snapshots;
 use crate::types::error::{Code, Error, Leader, Outcome, Result};
 use crate::types::ids::{Index, RaftId};
-use crate::types::report::{LeaderReport, MemberReport, SnapshotOutlook};
+use crate::types::report::{LeaderReport, MemberReport};
 
 /// An unhealthy replica campaigns only after this many election timeouts without a leader. No other
 /// member has won by then, and this one may have the only complete log.
@@ -94,12 +94,21 @@ impl<'a, C> Diagnosis<'a, C> {
         !self.machine.is_open() || self.machine.applied() < self.machine.applying()
     }
 
-    /// Since when the state machine has applied nothing although it has work. This and the next two
-    /// are `None` until the trouble has lasted for an election timeout.
-    pub fn machine_stuck_since(&self) -> Option<Tick> {
+    /// Since when the state machine has applied nothing although it has work.
+    pub(super) fn machine_waits_since(&self) -> Option<Tick> {
         let symptoms = &self.health.symptoms;
         let is_stuck = self.machine_has_work() && self.machine.applied() == symptoms.applied;
-        self.lasting(symptoms.machine_stuck_since.filter(|_| is_stuck))
+        symptoms.machine_stuck_since.filter(|_| is_stuck)
+    }
+
+    /// Since when records have waited for the disk.
+    pub(super) fn disk_waits_since(&self) -> Option<Tick> {
+        self.phase.consensus()?.waits_since(&self.cx.outbox)
+    }
+
+    /// This and the next two are `None` until the trouble has lasted for an election timeout.
+    pub fn machine_stuck_since(&self) -> Option<Tick> {
+        self.lasting(self.machine_waits_since())
     }
 
     pub(super) fn log_refuses_since(&self) -> Option<Tick> {
@@ -107,7 +116,7 @@ impl<'a, C> Diagnosis<'a, C> {
     }
 
     pub(super) fn disk_hangs_since(&self) -> Option<Tick> {
-        self.lasting(self.phase.consensus()?.waits_since(&self.cx.outbox))
+        self.lasting(self.disk_waits_since())
     }
 
     /// Whether a read of the log hangs, stalls the group, or has kept failing for an election
@@ -119,7 +128,7 @@ impl<'a, C> Diagnosis<'a, C> {
             || self.do_reads_keep_failing()
     }
 
-    pub(super) fn do_reads_keep_failing(&self) -> bool {
+    fn do_reads_keep_failing(&self) -> bool {
         let failing = self.phase.consensus().and_then(|raft| raft.read_failures().oldest());
         self.lasting(failing.map(|it| it.1)).is_some()
     }
@@ -179,19 +188,20 @@ impl<'a, C> Diagnosis<'a, C> {
         failed.filter(|_| self.phase.is_running())
     }
 
-    /// What this replica reports about itself, apart from its next snapshot and whether it is idle.
+    /// What this replica reports about itself, apart from whether it is idle.
     pub fn own_report(&self) -> MemberReport {
         let (options, outbox) = (&self.cx.options, &self.cx.outbox);
         let is_cut_off =
             |voter: &&Member| self.members.peers().dial_failure(voter.node_id).is_some();
         let unreachable = self.members.membership().voters().filter(is_cut_off);
+        let impairment = self.impairment();
         MemberReport {
             applied_index: self.machine.applied(),
             refuses_entries: outbox.space().refuses_entries(),
-            priority: self.priority(),
+            rank: self.rank(impairment),
             feature_level: options.feature_level,
             failed_index: self.failed_entry().unwrap_or(0),
-            impairment: self.impairment(),
+            impairment,
             is_unavailable: self.health.handover.is_stopping() || self.disk_hangs_since().is_some(),
             unreachable: unreachable.map(Member::raft_id).collect(),
             configured_index: if self.members.is_durable(outbox) {
@@ -202,13 +212,13 @@ impl<'a, C> Diagnosis<'a, C> {
             machine_version: options.group.machine_version,
             is_idle: false,
             has_lost_snapshot: self.lacks_snapshot(),
-            outlook: SnapshotOutlook::default(),
+            pause: self.snapshots.pause_length(self.cx),
         }
     }
 
     /// What this replica tells its leader in a heartbeat response.
     pub fn report_to_leader(&self) -> MemberReport {
-        MemberReport { outlook: self.outlook(), is_idle: self.is_idle(), ..self.own_report() }
+        MemberReport { is_idle: self.is_idle(), ..self.own_report() }
     }
 
     /// What this leader tells a member in its heartbeats.
@@ -226,12 +236,11 @@ impl<'a, C> Diagnosis<'a, C> {
             is_stalled: self.is_stalled(&reports),
             is_confirmed,
             is_asleep: self.health.rest.is_announced(),
-            has_turn: self.health.turns.has_turn(member),
             is_left_behind: released_log::is_left_behind(&self.cx.meta, &reports, member),
             successor: self
                 .health
                 .handover
-                .successor_of_leaving_leader(&reports, &self.health.turns)
+                .successor_of_leaving_leader(&reports)
                 .unwrap_or(RaftId::NONE),
             released_index: released_log::released_index(&self.cx.meta, &reports, member),
             unlinked: quorum.unlinked_from(member),

@@ -71,31 +71,6 @@ impl Quorum<'_> {
     }
 }
 
-/// Whether a voter could win an election, as far as the reports to this leader tell.
-pub fn reaches_majority(roster: &Roster<'_>, voter: RaftId) -> bool {
-    let (quorum, voters) = (of_followers(roster), || roster.membership().voters());
-    let linked = voters().filter(|other| quorum.are_linked(voter, other.raft_id()));
-    linked.count() > voters().count() / 2
-}
-
-/// Whether a voter has a link with each voter that works.
-pub fn reaches_all(roster: &Roster<'_>, voter: RaftId) -> bool {
-    let (quorum, peers) = (of_followers(roster), roster.peers());
-    // A new leader has not heard from every voter yet.
-    let is_new = peers.leads_since().is_none_or(|since| !roster.clock.has_lasted(since));
-    let may_work = |other: &&Member| {
-        quorum.stores_entries(other.raft_id())
-            || is_new && peers.dial_failure(other.node_id).is_none()
-    };
-    let mut others = roster.membership().voters().filter(may_work);
-    others.all(|other| quorum.are_linked(voter, other.raft_id()))
-}
-
-/// The leader's own log has no bearing on links.
-fn of_followers<'a>(roster: &Roster<'a>) -> Quorum<'a> {
-    Quorum { roster: *roster, is_own_log_usable: true }
-}
-
 /// Whether the leader has reported missing links of this replica since it started, or for an
 /// election timeout. Reconnecting to a voter that has just restarted takes a moment.
 pub fn are_missing(roster: &Roster<'_>) -> bool {

@@ -8,21 +8,22 @@ mod diagnosis;
 mod failover;
 mod handover;
 mod links;
+mod pauses;
 mod problems;
 mod quorum;
+mod rank;
 mod rivals;
 mod sleep;
 mod status;
-mod turns;
 
 pub use self::diagnosis::Diagnosis;
 use self::failover::Contest;
 use self::handover::Handover;
+use self::pauses::Pauses;
 pub use self::problems::{Condition, ConditionKey};
 pub use self::rivals::Rivalry;
 use self::rivals::Rivals;
 use self::sleep::Rest;
-use self::turns::Turns;
 use super::calls::{overload, Calls};
 use super::consensus::Leadership;
 use super::context::Context;
@@ -42,7 +43,7 @@ pub struct Health<C> {
     contest: Option<Box<Contest>>,
     /// The term in which this replica has volunteered, and when: see `failover.rs`.
     volunteering: Option<(Term, Tick)>,
-    turns: Turns,
+    pauses: Pauses,
     rivals: Rivals,
     rest: Rest,
 }
@@ -87,7 +88,7 @@ impl<C> Health<C> {
             handover: Handover::new(),
             contest: None,
             volunteering: None,
-            turns: Turns::default(),
+            pauses: Pauses::default(),
             rivals: Rivals::default(),
             rest: Rest::default(),
         }
@@ -151,7 +152,6 @@ impl<C> HealthHandler<'_, C> {
             self.cx.outbox.emit(GroupEvent::Warning);
         }
         self.hand_over_if_needed();
-        self.give_turns();
     }
 
     fn check_machine(&mut self) {

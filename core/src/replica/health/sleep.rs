@@ -18,7 +18,6 @@ use crate::replica::data::sleep::{Liveness, NodeState, Sleep};
 use crate::replica::members::{needs_introduction, Reports, Roster};
 use crate::types::ids::{Index, NodeId, RaftId, Term};
 use crate::types::message::PeerMessage;
-use crate::types::report::{MemberReport, SnapshotOutlook};
 
 /// A leader sleeps when its log has not grown for this many heartbeats. Sleeping and waking cost
 /// about one heartbeat each.
@@ -98,7 +97,7 @@ impl<C> Diagnosis<'_, C> {
             && self.snapshots.is_idle(self.cx.now())
             && !self.machine.comparisons().is_hashing()
             && health.handover.is_idle()
-            && health.turns.is_idle()
+            && health.pauses.is_idle()
             && health.symptoms.short_since.is_none()
             && !outbox.space().refuses_entries()
             && !self.cx.meta.is_contested
@@ -116,14 +115,10 @@ impl<C> Diagnosis<'_, C> {
         else {
             return false;
         };
-        let timeless = |report: &MemberReport| MemberReport {
-            outlook: SnapshotOutlook::default(),
-            ..report.clone()
-        };
         self.health.rest.is_announced()
             && *term == roster.consensus.term()
             && read_context.is_empty()
-            && roster.report_of_peer(from).map(timeless) == Some(timeless(report))
+            && roster.report_of_peer(from) == Some(report)
     }
 
     /// The nodes of the members that sleep with this leader, unless one of them keeps it awake.
@@ -186,7 +181,7 @@ fn may_sleep(reports: &Reports<'_>, member: &Member) -> bool {
         && reports.report_of_peer(id).is_some_and(|report| {
             report.is_idle
                 && report.applied_index == last_index
-                && !(is_voter && report.priority > reports.own.priority)
+                && !(is_voter && report.rank > reports.own.rank)
         })
 }
 

@@ -65,7 +65,7 @@ impl<C> Diagnosis<'_, C> {
         }
     }
 
-    /// Whether an automatic leadership transfer by this replica is in progress.
+    /// Whether a leadership transfer by this replica is in progress.
     pub fn is_handing_over(&self) -> bool {
         self.roster().is_some_and(|roster| self.health.handover.is_under_way(&roster))
     }

@@ -7,8 +7,9 @@ use raft::eraftpb::{Message, MessageType};
 
 use crate::replica::consensus::Consensus;
 use crate::replica::data::clock::{Clock, Tick};
-use crate::replica::data::event::DialFailures;
+use crate::replica::data::event::{DialFailures, SilentNodes};
 use crate::types::ids::{Index, NodeId, RaftId, Term};
+use crate::types::message::PeerIdentity;
 use crate::types::report::{LeaderReport, MemberReport};
 
 /// What is known of another member.
@@ -61,6 +62,7 @@ pub struct Peers {
     /// Since when this replica has led continuously; `None` until its first tick as the leader.
     leads_since: Option<Tick>,
     dial_failures: DialFailures,
+    silent_nodes: SilentNodes,
     /// How often the connection to a member has ended, and when it last did.
     connections_lost: u64,
     connection_lost_at: Option<Tick>,
@@ -160,8 +162,12 @@ impl Peers {
         }
     }
 
-    pub fn on_dial_failures(&mut self, failures: DialFailures) {
-        self.dial_failures = failures;
+    pub fn is_silent(&self, node: PeerIdentity) -> bool {
+        self.silent_nodes.contains(&node)
+    }
+
+    pub fn on_dial_failures(&mut self, failures: DialFailures, silent: SilentNodes) {
+        (self.dial_failures, self.silent_nodes) = (failures, silent);
     }
 
     /// Whether a heartbeat response can be ignored: it is not the first of this tick, and no read

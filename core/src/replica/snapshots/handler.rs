@@ -33,6 +33,7 @@ impl<C> SnapshotHandler<'_, C> {
         if let Some(index) = self.consensus.log_mut().take_snapshot_wanted() {
             self.want_for_member(index);
         }
+        let stagger_percent = self.stagger_percent();
         let Snapshots { schedule, log_size, .. } = &mut *self.snapshots;
         // raft-rs may have asked again while a suitable snapshot was being written.
         schedule.satisfy(self.consensus.log().snapshot_index());
@@ -40,19 +41,27 @@ impl<C> SnapshotHandler<'_, C> {
         if schedule.is_taking() || !is_ready {
             return None;
         }
-        let takes_turns = self.consensus.is_voter() && !self.consensus.has_single_voter();
-        if self.cx.meta.has_long_pauses && takes_turns {
-            schedule.end_rest_at_limit(self.cx, log_size, self.machine.submitted());
-        }
-        let automatic = schedule.need(self.cx, log_size, self.machine.submitted());
+        let automatic = schedule.need(self.cx, log_size, self.machine.submitted(), stagger_percent);
         automatic.max(schedule.is_requested().then_some(Need::Pressing))
+    }
+
+    /// See [`Schedule::need`](super::schedule::Schedule::need).
+    fn stagger_percent(&self) -> Option<u64> {
+        if !self.cx.meta.has_long_pauses || !self.consensus.is_one_of_several_voters() {
+            return None;
+        }
+        let voters = || self.members.membership().voters();
+        let place = voters().position(|voter| voter.raft_id() == self.cx.raft_id())?;
+        Some((50 * place / voters().count()) as u64)
     }
 
     /// Begins the snapshot that is needed, unless the state cannot be identified yet.
     pub fn begin(&mut self) {
         let Some(meta) = self.identify_state() else { return };
+        let stagger_percent = self.stagger_percent();
         let Snapshots { schedule, log_size, pause, .. } = &mut *self.snapshots;
-        let is_due = schedule.need(self.cx, log_size, self.machine.submitted()).is_some();
+        let is_due =
+            schedule.need(self.cx, log_size, self.machine.submitted(), stagger_percent).is_some();
         log_size.mark_end();
         pause.begin(self.cx.now());
         schedule.begin(self.cx, meta, is_due);

@@ -113,11 +113,6 @@ impl<C> Snapshots<C> {
         self.refused.as_ref().filter(|(index, _)| applied < *index).map(|(_, warning)| warning)
     }
 
-    /// Whether the warning is about a transfer that may still succeed.
-    pub fn waits_to_send(&self) -> bool {
-        self.schedule.failure().is_none() && self.transfers.last_failure() == Some(Failure::Wait)
-    }
-
     pub fn recipients(&self) -> impl Iterator<Item = RaftId> + '_ {
         self.transfers.recipients()
     }
@@ -203,16 +198,6 @@ impl<C> Snapshots<C> {
 
     pub fn pause_length(&self, cx: &Context<C>) -> PauseLength {
         self.pause.length(cx)
-    }
-
-    /// The length of the last pause; 0 if there was none since the start.
-    pub fn pause_ticks(&self) -> u64 {
-        self.pause.last_ticks()
-    }
-
-    /// How close a routine snapshot at `index` is to being due, from 0 to 100.
-    pub fn due_percent(&self, cx: &Context<C>, index: Index) -> u8 {
-        self.schedule.due_percent(cx, &self.log_size, index)
     }
 
     /// The snapshot with which this new member is about to begin.

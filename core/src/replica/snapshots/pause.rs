@@ -8,7 +8,7 @@ use crate::replica::context::Context;
 use crate::replica::data::clock::{Clock, Tick};
 use crate::types::report::PauseLength;
 
-/// Shorter pauses are not worth a turn or a leadership transfer.
+/// Shorter pauses are not worth a leadership transfer.
 const LONG_PAUSE_MS: u64 = 400;
 
 #[derive(Default)]
@@ -51,11 +51,6 @@ impl Pause {
 
     pub fn is_active(&self) -> bool {
         self.since.is_some()
-    }
-
-    /// The length of the last pause; 0 if there was none since the start.
-    pub fn last_ticks(&self) -> u64 {
-        self.last_ticks
     }
 
     /// What to expect of the current pause, or else of the next one.

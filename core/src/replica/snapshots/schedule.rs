@@ -58,7 +58,7 @@ pub struct Schedule<C> {
 /// How long a snapshot can be put off.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Need {
-    /// It may wait for other members.
+    /// It may wait for a successor.
     Routine,
     /// It was requested, or the log is full or twice as long as the options allow. It waits only
     /// for a leadership transfer.
@@ -247,17 +247,16 @@ impl<C> Schedule<C> {
         )
     }
 
-    /// For a member that takes turns. Those that rested until the need is pressing would all save
-    /// at once, and again each time.
-    pub fn end_rest_at_limit(&mut self, cx: &Context<C>, size: &LogSize, index: Index) {
-        let limit = cx.snapshot_log_bytes();
-        if limit > 0 && size.bytes_between(self.last_index, index) >= limit {
-            self.rest.end = self.rest.end.min(cx.now());
-        }
-    }
-
-    /// The need for a snapshot at `index`, apart from requests.
-    pub fn need(&mut self, cx: &Context<C>, size: &LogSize, index: Index) -> Option<Need> {
+    /// The need for a snapshot at `index`, apart from requests. A voter with long pauses has a
+    /// `stagger_percent` of its own, by which its log counts as longer, so that the voters do not
+    /// all save at the same entry.
+    pub fn need(
+        &mut self,
+        cx: &Context<C>,
+        size: &LogSize,
+        index: Index,
+        stagger_percent: Option<u64>,
+    ) -> Option<Need> {
         if self.is_backing_off(cx.now()) {
             return None;
         }
@@ -288,6 +287,12 @@ impl<C> Schedule<C> {
         {
             return Some(Need::Pressing);
         }
+        let staggered = |value: u64| value + value * stagger_percent.unwrap_or(0) / 100;
+        let has_many_bytes = reaches(cx.snapshot_log_bytes(), staggered(bytes));
+        // Voters that rested until the need is pressing would all save at once.
+        if has_many_bytes && stagger_percent.is_some() {
+            self.rest.end = self.rest.end.min(cx.now());
+        }
         if self.rest.contains(&cx.now()) && repeat.is_none() {
             self.rested_entries = entries;
             return None;
@@ -295,8 +300,8 @@ impl<C> Schedule<C> {
         if reaches(group.snapshot_entries, entries / 2) && entries / 2 >= self.rested_entries {
             return Some(Need::Pressing);
         }
-        let is_due = reaches(cx.snapshot_log_bytes(), bytes)
-            || reaches(group.snapshot_entries, entries)
+        let is_due = has_many_bytes
+            || reaches(group.snapshot_entries, staggered(entries))
             || group.snapshot_interval_ms > 0 && cx.now() >= self.expires_at;
         is_due.then_some(Need::Routine).or(repeat)
     }
@@ -314,21 +319,6 @@ impl<C> Schedule<C> {
         let expires_at = (cx.options.group.snapshot_interval_ms > 0).then_some(self.expires_at);
         let rest_end = self.rest.contains(&cx.now()).then_some(self.rest.end);
         rest_end.or(expires_at).filter(|_| index > self.last_index)
-    }
-
-    /// How close a routine snapshot at `index` is to being due, from 0 to 100.
-    pub fn due_percent(&self, cx: &Context<C>, size: &LogSize, index: Index) -> u8 {
-        let (group, now) = (&cx.options.group, cx.now());
-        let percent = |value: u64, limit: u64| value.saturating_mul(100).checked_div(limit);
-        let interval_ticks = cx.clock.ticks(group.snapshot_interval_ms);
-        let of_limits = [
-            percent(index.saturating_sub(self.last_index), group.snapshot_entries),
-            percent(size.bytes_between(self.last_index, index), cx.snapshot_log_bytes()),
-            percent((now + interval_ticks).saturating_sub(self.expires_at), interval_ticks),
-        ];
-        let of_rest = percent(now - self.rest.start, self.rest.end - self.rest.start);
-        let nearest = of_limits.into_iter().flatten().max().unwrap_or(0);
-        nearest.min(of_rest.unwrap_or(100)).min(100) as u8
     }
 
     pub fn begin(&mut self, cx: &mut Context<C>, meta: SnapshotMeta, was_due: bool) {

@@ -121,10 +121,6 @@ impl Transfers {
         exceeds
     }
 
-    pub fn last_failure(&self) -> Option<Failure> {
-        self.stream_failures.as_ref().map(|failures| failures.last)
-    }
-
     /// Whether the last transfer to a member has failed. True once for each failure.
     pub fn take_failure(&mut self, member: RaftId) -> bool {
         let failed = self.pauses.get_mut(&member).filter(|pause| pause.backoff_ticks > 0);

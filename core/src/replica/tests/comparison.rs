@@ -151,7 +151,7 @@ fn the_member_that_differs_stays_the_only_one_when_another_is_removed() {
 }
 
 #[test]
-fn an_outvoted_leader_hands_over_although_the_others_differ_too() {
+fn an_outvoted_member_is_not_made_the_leader_although_the_others_differ_too() {
     let mut world = comparing();
     for node_id in [3, 2] {
         world.node_mut(node_id).machine.entries[0].1 = format!("wrong {node_id}").into();
@@ -164,6 +164,6 @@ fn an_outvoted_leader_hands_over_although_the_others_differ_too() {
         crate::replica::Event::TransferLeadership { to: 3, completion, timeout_ticks: 50 },
     );
     world.run(&[&[1, 2, 3]], 5 * INTERVAL_TICKS);
-    assert!(world.status(1).term > term);
-    assert_ne!(world.status(1).leader.unwrap().node_id, 3);
+    assert_eq!(world.status(1).term, term);
+    assert_eq!(world.code(completion), (crate::Code::Timeout, crate::Outcome::Rejected));
 }

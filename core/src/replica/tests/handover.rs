@@ -1,12 +1,12 @@
 //! What a leader knows about the health of the members, and its automatic leadership transfers.
 
-use super::problems::cannot_dial;
 use super::world::{learner, options, options_with, space, Packet, World};
 use crate::log::Admission;
 use crate::replica::{Event, MachineWork, PeerMessage};
 use crate::types::change::Change;
 use crate::types::error::{Code, Error, Outcome};
-use crate::types::ids::NodeId;
+use crate::types::ids::{NodeId, Uuid};
+use crate::types::message::PeerIdentity;
 use crate::types::status::Role;
 
 /// Runs the cluster for `ticks`, except for the disks in `hung_disks` and the state machines in
@@ -318,6 +318,54 @@ fn a_leader_whose_machine_has_failed_lets_another_one_lead() {
     assert_eq!(world.applied(2), ["goes on"]);
 }
 
+/// Tells a node with which others it exchanges no heartbeats.
+fn is_cut_off(world: &mut World, node_id: NodeId, from: &[NodeId]) {
+    let identity =
+        |&node_id: &NodeId| PeerIdentity { node_id, incarnation: Uuid([node_id as u8; 16]) };
+    let silent = from.iter().map(identity).collect();
+    world.step(node_id, Event::DialFailures { failures: [].into(), silent });
+}
+
+#[test]
+fn the_member_that_reaches_both_ends_of_a_cut_link_leads_whatever_its_priority() {
+    let mut world = led_by_preferred_third();
+    let mut is_lost = |packet: &Packet| packet.from + packet.to == 4;
+    live_losing(&mut world, 10, &[], &[], &mut is_lost);
+    is_cut_off(&mut world, 1, &[3]);
+    is_cut_off(&mut world, 3, &[1]);
+    live_losing(&mut world, 30, &[], &[], &mut is_lost);
+    let (term, call) = (world.status(2).term, world.propose(1, "served"));
+    live_losing(&mut world, 200, &[], &[], &mut is_lost);
+    assert!(world.has_succeeded(call));
+    assert_eq!((leader(&world), world.status(2).term), (Some(2), term));
+    [1, 3].into_iter().for_each(|node_id| is_cut_off(&mut world, node_id, &[]));
+    live(&mut world, 10, &[], &[]);
+    assert_eq!(leader(&world), Some(3));
+}
+
+#[test]
+fn a_node_that_fails_or_returns_for_one_member_before_the_other_moves_no_leader() {
+    let mut world = World::formed(3);
+    world.crash(3);
+    for (node_id, silent) in [(1, &[3][..]), (2, &[3]), (2, &[]), (1, &[])] {
+        is_cut_off(&mut world, node_id, silent);
+        live(&mut world, 15, &[], &[]);
+    }
+    assert_eq!((leader(&world), world.status(1).term), (Some(1), 2));
+}
+
+#[test]
+fn an_entry_that_blocks_all_state_machines_moves_no_leader() {
+    let mut world = World::formed(3);
+    world.propose(1, "a");
+    world.tick(1);
+    live(&mut world, 1, &[], &[1, 2, 3]);
+    // The leader is the first to notice.
+    (0..3).for_each(|_| world.tick(1));
+    live(&mut world, 60, &[], &[1, 2, 3]);
+    assert_eq!((leader(&world), world.status(1).term), (Some(1), 2));
+}
+
 fn is_offer(packet: &Packet) -> bool {
     matches!(packet.envelope.body, PeerMessage::Offer { .. })
 }
@@ -353,7 +401,7 @@ fn a_member_that_does_not_take_over_is_followed_by_another() {
 #[test]
 fn a_voter_without_links_to_a_majority_is_not_offered_the_leadership() {
     let mut world = World::formed(5);
-    cannot_dial(&mut world, 5, &[2, 3, 4]);
+    is_cut_off(&mut world, 5, &[2, 3, 4]);
     (2..=4).for_each(|node_id| world.step(node_id, Event::Drain { is_drained: true }));
     live(&mut world, 4, &[], &[]);
     world.step(1, Event::Drain { is_drained: true });
@@ -367,7 +415,7 @@ fn a_voter_without_links_to_a_majority_is_not_offered_the_leadership() {
 #[test]
 fn a_voter_that_lacks_one_link_is_a_better_successor_than_a_drained_one() {
     let mut world = World::formed(5);
-    cannot_dial(&mut world, 3, &[4, 5]);
+    is_cut_off(&mut world, 3, &[4, 5]);
     world.step(2, Event::Drain { is_drained: true });
     live(&mut world, 4, &[], &[]);
     world.step(1, Event::HandOver);
@@ -380,22 +428,10 @@ fn a_voter_that_lacks_one_link_is_a_better_successor_than_a_drained_one() {
 }
 
 #[test]
-fn a_new_leader_counts_the_link_to_a_voter_that_has_not_answered_it_yet() {
-    let mut world = World::formed(5);
-    cannot_dial(&mut world, 3, &[5]);
-    world.step(1, Event::Balance { to: 2 });
-    for _ in 0..8 {
-        live_losing(&mut world, 1, &[], &[], &mut |packet| packet.to == 5);
-        world.step(2, Event::Balance { to: 3 });
-    }
-    assert_eq!(leader(&world), Some(2));
-}
-
-#[test]
 fn leaders_are_not_spread_to_a_voter_that_cannot_reach_another() {
     let mut world = World::formed(3);
     for (unreachable, expected) in [(&[3][..], 1), (&[], 2)] {
-        cannot_dial(&mut world, 2, unreachable);
+        is_cut_off(&mut world, 2, unreachable);
         live(&mut world, 4, &[], &[]);
         world.step(1, Event::Balance { to: 2 });
         live(&mut world, 4, &[], &[]);

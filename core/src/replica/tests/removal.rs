@@ -331,10 +331,16 @@ fn a_leader_may_not_stop_while_its_followers_cannot_reach_each_other() {
     let mut world = World::formed(3);
     let can_stop =
         |world: &World, id| world.node(id).replica.as_ref().unwrap().condition().can_stop;
-    world.step(2, Event::DialFailures { failures: vec![(3, "another key".to_string())].into() });
+    world.step(
+        2,
+        Event::DialFailures {
+            failures: vec![(3, "another key".to_string())].into(),
+            silent: [].into(),
+        },
+    );
     world.run(&[&[1, 2, 3]], 5);
     assert_eq!([1, 2, 3].map(|node_id| can_stop(&world, node_id)), [false, true, true]);
-    world.step(2, Event::DialFailures { failures: Vec::new().into() });
+    world.step(2, Event::DialFailures { failures: Vec::new().into(), silent: [].into() });
     world.run(&[&[1, 2, 3]], 2);
     assert!(can_stop(&world, 1));
 }

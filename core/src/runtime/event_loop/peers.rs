@@ -28,6 +28,8 @@ pub struct Peers {
     strangers: BTreeSet<NodeId>,
     /// Nodes that respond at the address of a silent member, but with a different data directory.
     emptied: Vec<EmptiedNode>,
+    /// For each member, the ticks since a heartbeat of its node showed that it hears this one.
+    silent_ticks: BTreeMap<PeerIdentity, u64>,
     missed_groups: MissedGroups,
     /// Of the groups that have some to send at the end of the turn.
     commit_updates: BTreeMap<GroupKey, CommitUpdates>,
@@ -61,6 +63,7 @@ impl Peers {
             lost: BTreeSet::new(),
             strangers: BTreeSet::new(),
             emptied: Vec::new(),
+            silent_ticks: BTreeMap::new(),
             missed_groups: MissedGroups::default(),
             commit_updates: BTreeMap::new(),
         }
@@ -151,6 +154,9 @@ impl Peers {
         let known: HashSet<NodeId> = known.map(|(peer, _)| peer.node_id).collect();
         peers.retain(|(peer, _)| !peer.incarnation.is_nil() || !known.contains(&peer.node_id));
         self.missed_groups.set_members(peers.iter().map(|(peer, _)| *peer));
+        let members = peers.iter().map(|(peer, _)| *peer).filter(|it| !it.incarnation.is_nil());
+        let with_silence = |peer| (peer, self.silent_ticks.get(&peer).copied().unwrap_or(0));
+        self.silent_ticks = members.map(with_silence).collect();
         peers.extend(self.emptied.iter().map(|node| (node.identity(), node.address.clone())));
         for peer in peers.iter().map(|(peer, _)| peer.node_id) {
             if self.strangers.remove(&peer) {
@@ -221,6 +227,11 @@ impl Peers {
         groups.on_connection_lost(peer);
     }
 
+    /// A heartbeat of a node has shown that the link with it works in both directions.
+    pub fn on_linked(&mut self, peer: PeerIdentity) {
+        self.silent_ticks.entry(peer).and_modify(|ticks| *ticks = 0);
+    }
+
     /// A message has arrived for a group that does not run here.
     pub fn note_missed(&mut self, peer: PeerIdentity, envelope: &Envelope, ticks: u64) {
         self.missed_groups.heard(peer, envelope, ticks);
@@ -241,7 +252,9 @@ impl Peers {
                 histograms.entry(node_id).or_default().observe(length);
             }
         }
-        groups.set_dial_failures(self.dial_failures());
+        self.silent_ticks.values_mut().for_each(|ticks| *ticks += 1);
+        let silent = self.silent_ticks.iter().filter(|(_, ticks)| **ticks > election_ticks);
+        groups.set_dial_failures(self.dial_failures(), silent.map(|(peer, _)| *peer).collect());
         *self.node.missed_groups.lock() = self.missed_groups.current(ticks, election_ticks);
     }
 

@@ -133,6 +133,8 @@ struct WireNodeHeartbeat {
     led_groups: Option<u64>,
     #[prost(bool, tag = "5")]
     is_full: bool,
+    #[prost(bool, tag = "6")]
+    hears_receiver: bool,
 }
 
 /// The byte that identifies the type of a small message.
@@ -168,13 +170,13 @@ pub fn bytes_max(body: &PeerMessage) -> usize {
             (12 + report.unlinked.len()) * FIELD + read_context.len()
         }
         PeerMessage::HeartbeatResponse { read_context, report, .. } => {
-            (12 + report.unreachable.len()) * FIELD + read_context.len()
+            (14 + report.unreachable.len()) * FIELD + read_context.len()
         }
-        PeerMessage::Prompt { report, .. } => (12 + report.unreachable.len()) * FIELD,
+        PeerMessage::Prompt { report, .. } => (14 + report.unreachable.len()) * FIELD,
         PeerMessage::Formation { stored, .. } => 6 * FIELD + 32 + stored.len() * (3 * FIELD + 16),
         PeerMessage::Refused { .. } => 2 * FIELD + REFUSED_BYTES_MAX,
         PeerMessage::Introduction { text, .. } => 2 * FIELD + text.len(),
-        PeerMessage::NodeHeartbeat(_) => 4 * FIELD + 4 * DIGEST_BUCKETS,
+        PeerMessage::NodeHeartbeat(_) => 6 * FIELD + 4 * DIGEST_BUCKETS,
         _ => 5 * FIELD,
     }
 }
@@ -206,7 +208,14 @@ pub fn encode(body: &PeerMessage, out: &mut Vec<u8>) -> Result<(), WireError> {
         }
         PeerMessage::NoState => {}
         PeerMessage::NodeHeartbeat(heartbeat) => {
-            let NodeHeartbeat { boot_counter, is_sick, is_full, digest, led_groups } = **heartbeat;
+            let NodeHeartbeat {
+                boot_counter,
+                is_sick,
+                is_full,
+                digest,
+                led_groups,
+                hears_receiver,
+            } = **heartbeat;
             put(
                 &WireNodeHeartbeat {
                     boot_counter,
@@ -214,6 +223,7 @@ pub fn encode(body: &PeerMessage, out: &mut Vec<u8>) -> Result<(), WireError> {
                     is_full,
                     digest: digest.to_vec(),
                     led_groups,
+                    hears_receiver,
                 },
                 out,
             );
@@ -336,8 +346,14 @@ pub fn decode(kind: u8, bytes: Bytes) -> Result<PeerMessage, WireError> {
             Ok(PeerMessage::StateHash { index, hash, answer_wanted })
         }
         BODY_NODE_HEARTBEAT => {
-            let WireNodeHeartbeat { boot_counter, is_sick, is_full, digest, led_groups } =
-                parse(bytes)?;
+            let WireNodeHeartbeat {
+                boot_counter,
+                is_sick,
+                is_full,
+                digest,
+                led_groups,
+                hears_receiver,
+            } = parse(bytes)?;
             let digest =
                 digest.try_into().map_err(|_| WireError::new("a digest of the wrong length"))?;
             Ok(PeerMessage::NodeHeartbeat(Box::new(NodeHeartbeat {
@@ -346,6 +362,7 @@ pub fn decode(kind: u8, bytes: Bytes) -> Result<PeerMessage, WireError> {
                 is_full,
                 digest,
                 led_groups,
+                hears_receiver,
             })))
         }
         BODY_FORMATION => decode_formation(parse(bytes)?),

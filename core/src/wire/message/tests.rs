@@ -1,7 +1,7 @@
 use super::*;
 use crate::types::error::Code;
 use crate::types::message::NodeHeartbeat;
-use crate::types::report::{LeaderReport, MemberReport};
+use crate::types::report::{LeaderReport, MemberReport, Rank};
 use crate::wire::frame::{self, FrameKind, FrameReader};
 
 /// A small random number generator, so that a seed is enough to repeat a failing case.
@@ -89,7 +89,7 @@ fn random_members(random: &mut Random) -> Vec<RaftId> {
 fn random_report(random: &mut Random) -> Box<MemberReport> {
     Box::new(MemberReport {
         applied_index: random.number(),
-        priority: random.next() as i64,
+        rank: Rank { priority: random.next() as i64, ..Rank::default() },
         feature_level: random.next() as u32,
         failed_index: random.number(),
         unreachable: random_members(random),
@@ -143,6 +143,7 @@ fn random_envelope(random: &mut Random) -> Envelope {
         13 => PeerMessage::NodeHeartbeat(Box::new(NodeHeartbeat {
             boot_counter: boot,
             is_sick: random.below(2) == 0,
+            hears_receiver: random.below(2) == 0,
             is_full: random.below(2) == 0,
             led_groups: random.below(9).checked_sub(1),
             digest: std::array::from_fn(|_| random.next() as u32),

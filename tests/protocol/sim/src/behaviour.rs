@@ -58,7 +58,7 @@ impl Behaviour {
         }
     }
 
-    /// Where callbacks are slow, every save may be too, so that members take turns.
+    /// Where callbacks are slow, every save may be too, so that leaders hand over.
     pub fn maybe_save_slowly(&self, run: &NodeRun) {
         let once_in = if self.slow_once_in % 2 == 0 { self.slow_once_in.min(1) } else { 0 };
         if !run.is_over() && Behaviour::draw(run, once_in, "slow saves") {

@@ -6,6 +6,7 @@ use libraft::Role;
 
 use crate::event::{Event, Time, MS, SECOND};
 use crate::heal::SETTLED_AFTER;
+use crate::network::Link;
 use crate::node::Running;
 use crate::observation::{Judge, Violation};
 use crate::world::World;
@@ -32,11 +33,12 @@ impl World {
         self.wait_for(&|world| world.not_asleep().or(world.needless_connection()), judge);
         let group = self.random.below(self.groups.len() as u64) as usize;
         let Some(sleeper) = self.sleeper(group).filter(|_| !self.is_broken()) else { return };
-        match self.random.below(5) {
+        match self.random.below(6) {
             0 => self.kill_sleeping_leader(&sleeper, judge),
             1 => self.pause_sleeping_leader(&sleeper, judge),
             2 => self.stop_sleeping_leader(&sleeper, judge),
             3 => self.disconnect_sleeping_leader(&sleeper, judge),
+            4 => self.cut_link_of_sleeping_leader(&sleeper, judge),
             _ => self.wake_follower(&sleeper, judge),
         }
         self.wait_until_equal(judge);
@@ -153,6 +155,29 @@ impl World {
                 self.hub.break_rule(Violation { rule: "sleep", what });
             }
         }
+    }
+
+    /// The link to one follower silently drops everything. A voter that reaches both must lead.
+    fn cut_link_of_sleeping_leader(&mut self, sleeper: &Sleeper, judge: &mut dyn Judge) {
+        self.hub.count("leaders cut off from a follower in their sleep");
+        let (within, victim) = (5 * self.election_timeout(), sleeper.followers[0]);
+        let until = self.now() + within;
+        for (from, to) in [(sleeper.leader, victim), (victim, sleeper.leader)] {
+            *self.hub.core().net.link(from, to) = Link { blocked: true, until, ..Link::default() };
+        }
+        let lacks_leader = |world: &World| {
+            let known = world.leaders_known(sleeper).next().flatten();
+            let is_served = known.is_some_and(|leader| leader != sleeper.leader as NodeId + 1);
+            (!is_served).then(|| format!("node {} follows no leader that it reaches", victim + 1))
+        };
+        self.require_within(within, &lacks_leader, judge);
+        let mut core = self.hub.core();
+        for connection in core.connections_between(sleeper.leader, victim) {
+            core.close(connection, MS);
+        }
+        core.net.heal(until);
+        drop(core);
+        self.run_for(SETTLED_AFTER, judge);
     }
 
     /// A follower that wakes by itself must not lose its leader.

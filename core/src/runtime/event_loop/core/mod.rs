@@ -273,6 +273,9 @@ impl EventLoop {
             // Any other node could make this one remember it, and search its groups.
             if self.peers.network().lists(peer) {
                 self.groups.on_node_heartbeat(peer, heartbeat);
+                if heartbeat.hears_receiver {
+                    self.peers.on_linked(peer);
+                }
             }
             return;
         }

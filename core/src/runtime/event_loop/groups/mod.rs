@@ -26,7 +26,7 @@ use self::starts::Starts;
 pub use self::ticks::Ticks;
 use self::waiting_calls::{carries_call, not_running};
 use crate::log::RecoveredGroup;
-use crate::replica::{DialFailures, Effects, Event, NodeState, Replica};
+use crate::replica::{DialFailures, Effects, Event, NodeState, Replica, SilentNodes};
 use crate::runtime::calls::completions::{Call, Delivered};
 use crate::runtime::calls::group_handle::GroupHandle;
 use crate::runtime::calls::inbox::{MachineAnswer, NewMachine};
@@ -38,6 +38,7 @@ use crate::types::error::{Error, Result};
 use crate::types::event::GroupEvent;
 use crate::types::ids::{GroupId, NodeId};
 use crate::types::message::Completion;
+use crate::types::message::PeerIdentity;
 use crate::types::status::NodeStatus;
 
 pub struct Groups {
@@ -52,7 +53,7 @@ pub struct Groups {
     shares: Shares,
     identifications: Identifications,
     /// As the replicas were last told.
-    dial_failures: DialFailures,
+    dial_failures: (DialFailures, SilentNodes),
     deliveries: Deliveries,
     random: Random,
 }
@@ -68,7 +69,7 @@ impl Groups {
             starts: Starts::default(),
             shares: Shares::default(),
             identifications: Identifications::new(node.clone()),
-            dial_failures: DialFailures::default(),
+            dial_failures: Default::default(),
             deliveries: Deliveries::new(node.completions.clone()),
             random,
             node,
@@ -383,22 +384,31 @@ impl Groups {
 
     /// Tells the replicas why nodes cannot be reached, so that their health and their errors name
     /// the cause.
-    pub fn set_dial_failures(&mut self, failures: Vec<(NodeId, String)>) {
-        if failures[..] == self.dial_failures[..] {
+    pub fn set_dial_failures(
+        &mut self,
+        failures: Vec<(NodeId, String)>,
+        silent: Vec<PeerIdentity>,
+    ) {
+        let (old_failures, old_silent) = &self.dial_failures;
+        if failures[..] == old_failures[..] && silent[..] == old_silent[..] {
             return;
         }
-        let nodes = |all: &[(NodeId, String)]| BTreeSet::from_iter(all.iter().map(|(id, _)| *id));
-        for node_id in &nodes(&failures) ^ &nodes(&self.dial_failures) {
+        let failed = |all: &[(NodeId, String)]| BTreeSet::from_iter(all.iter().map(|(id, _)| *id));
+        let nodes = |all: &[PeerIdentity]| BTreeSet::from_iter(all.iter().map(|it| it.node_id));
+        let (of_failures, of_silence) =
+            (&failed(&failures) ^ &failed(old_failures), &nodes(&silent) ^ &nodes(old_silent));
+        for node_id in &of_failures | &of_silence {
             self.wake_for_dial_failure(node_id);
         }
-        self.dial_failures = failures.into();
+        self.dial_failures = (failures.into(), silent.into());
         for key in self.keys_where(|hosted| hosted.replica().is_some()) {
             self.tell_of_dial_failures(key);
         }
     }
 
     fn tell_of_dial_failures(&mut self, key: GroupKey) {
-        self.step(key, Event::DialFailures { failures: self.dial_failures.clone() });
+        let (failures, silent) = self.dial_failures.clone();
+        self.step(key, Event::DialFailures { failures, silent });
     }
 }
 

@@ -214,7 +214,7 @@ impl Groups {
         }
     }
 
-    /// Dials of a node have begun to fail, or no longer do.
+    /// A node has become unreachable or silent, or no longer is.
     pub(super) fn wake_for_dial_failure(&mut self, node_id: NodeId) {
         if !self.sleepers.losses.contains_key(&node_id) {
             self.wake_groups_with(node_id);
@@ -304,7 +304,9 @@ impl Groups {
         let heartbeat = self.sleepers.nodes.heartbeat_for(to, self.node.identity.boot_counter);
         // Transfers would only delay the groups that are yet to start.
         let led_groups = if self.starts.has_queue() { None } else { self.shares.offered() };
-        NodeHeartbeat { led_groups, is_full, ..heartbeat }
+        let hears_receiver =
+            self.sleepers.nodes.liveness(to).silent_ticks < self.node.options.election_ticks;
+        NodeHeartbeat { led_groups, is_full, hears_receiver, ..heartbeat }
     }
 
     /// Whether the log of a node has space, if its heartbeats arrive.

@@ -465,8 +465,8 @@ pub const TABLE: &[Row] = &[
     row(Bug::IgnoreTheVersionOfASnapshot, &[core("replica::tests::returning", "an_old_program_is_refused_when_it_joins_by_a_snapshot")]),
     row(Bug::OfferLeadershipBlindly, &[core("replica::tests::handover", "an_unhealthy_leader_passes_over_a_member_whose_machine_has_failed"), worlds(200)]),
     row(Bug::ForgetTheSizeOfTheLog, &[core("replica::tests::log_limits", "the_log_stays_within_its_limits_however_often_the_replica_restarts")]),
-    row(Bug::SaveOutOfTurn, &[core("replica::tests::turns", "long_snapshots_are_staggered_and_never_stop_the_writes")]),
-    row(Bug::LeadWhileSaving, &[core("replica::tests::turns", "a_member_that_has_just_begun_to_save_does_not_take_over")]),
+    row(Bug::SaveOutOfTurn, &[core("replica::tests::pauses", "long_snapshots_are_staggered_and_never_stop_the_writes")]),
+    row(Bug::LeadWhileSaving, &[core("replica::tests::pauses", "a_member_that_has_just_begun_to_save_does_not_take_over")]),
     row(Bug::KeepTheLogOfAFailedMachine, &[core("replica::tests::released_log", "a_member_whose_machine_has_failed_compacts_its_log_and_gets_the_state_at_its_next_start"), worlds(200)]),
     row(
         Bug::KeepASickLeader,

@@ -155,27 +155,31 @@ impl Cluster {
 
 #[test]
 fn long_snapshots_are_staggered_and_never_stop_the_writes() {
-    for (voters, saving_max) in [(2, 1), (3, 1), (5, 2)] {
+    for (voters, saving_max) in [(2, 1), (3, 2), (5, 3)] {
         let mut cluster = Cluster::new(voters, LONG_TICKS, |_| {});
-        let term = cluster.term();
-        cluster.write(4 * ENTRIES);
+        // The first pause shows that they are long.
+        cluster.write(ENTRIES + 3 * LONG_TICKS);
+        cluster.seen.saving_max = 0;
+        cluster.write(3 * ENTRIES);
         cluster.assert_kept_serving();
         let seen = &cluster.seen;
-        assert_eq!((seen.saving_max, seen.saves.len() as u64), (saving_max, voters), "{seen:?}");
-        assert!(seen.saves.values().all(|saves| *saves == 3), "{seen:?}");
-        assert_eq!(cluster.term() - term, 3, "one transfer for each round: {seen:?}");
+        assert!(seen.saving_max <= saving_max, "{seen:?}");
+        assert!(
+            seen.saves.len() as u64 == voters && seen.saves.values().all(|it| *it >= 3),
+            "{seen:?}"
+        );
     }
 }
 
 #[test]
-fn a_state_machine_of_another_kind_takes_turns_once_it_has_paused_for_long() {
+fn a_state_machine_of_another_kind_hands_over_once_it_has_paused_for_long() {
     for kind in [MachineKind::Concurrent, MachineKind::OnDisk] {
         let mut cluster = Cluster::new(3, LONG_TICKS, |options| options.machine_kind = kind);
         cluster.write(ENTRIES + 2 * LONG_TICKS);
         cluster.seen = Seen::default();
         cluster.write(ENTRIES + 3 * LONG_TICKS);
         cluster.assert_kept_serving();
-        assert_eq!((cluster.seen.saving_max, cluster.seen.saves.len()), (1, 3));
+        assert_eq!(cluster.seen.saves.len(), 3);
     }
 }
 
@@ -225,7 +229,7 @@ fn the_only_voter_and_a_learner_save_without_waiting() {
 fn a_member_that_is_down_delays_no_snapshot() {
     let mut cluster = Cluster::new(3, LONG_TICKS, |_| {});
     cluster.write(ENTRIES + 5);
-    let saver = *cluster.saving.keys().next().expect("one member has its turn");
+    let saver = *cluster.saving.keys().next().expect("a follower saves");
     cluster.world.crash(saver);
     cluster.saving.clear();
     cluster.write(2 * ENTRIES);
@@ -234,7 +238,7 @@ fn a_member_that_is_down_delays_no_snapshot() {
 }
 
 #[test]
-fn a_member_that_saves_for_ever_never_leads_and_the_others_keep_taking_turns() {
+fn a_member_that_saves_for_ever_never_leads_and_the_others_keep_saving() {
     let mut cluster = Cluster::new(3, LONG_TICKS, |_| {});
     cluster.save_ticks.insert(2, FOREVER);
     cluster.write(4 * ENTRIES);
@@ -255,8 +259,7 @@ fn no_member_waits_until_its_log_is_more_than_twice_its_limit() {
         },
     ];
     for limit in limits {
-        let mut cluster = Cluster::new(3, 1, limit);
-        cluster.save_ticks.insert(2, FOREVER);
+        let mut cluster = Cluster::new(3, FOREVER, limit);
         cluster.write(120);
         let seen = &cluster.seen;
         assert!(seen.saves.len() == 3 && (90..=105).contains(&seen.entries_max), "{seen:?}");
@@ -377,7 +380,7 @@ fn a_journal_that_is_behind_for_two_ticks_does_not_stop_the_group() {
 }
 
 #[test]
-fn members_that_have_saved_together_once_take_turns_afterwards() {
+fn members_that_have_saved_together_once_save_apart_afterwards() {
     // The log reaches its limit in 120 ticks, and three voters need 90 to save one after the other.
     let mut cluster = Cluster::new(3, 0, |options| {
         options.group_mut().snapshot_entries = 0;

@@ -1,0 +1,151 @@
+//! A leader lets another voter lead before a snapshot pauses its state machine for long.
+//!
+//! It counts as degraded while that snapshot is due, and saves anyway if no successor appears.
+//! Followers do not wait for each other: their limits are staggered (`snapshots/schedule.rs`).
+
+use super::diagnosis::Diagnosis;
+use super::handover::COOLDOWN_ELECTIONS_MAX;
+use super::{rank, HealthHandler};
+use crate::deliberate::{is_on, Bug};
+use crate::replica::data::clock::Tick;
+use crate::replica::members::Roster;
+use crate::replica::snapshots::Need;
+use crate::types::report::{Fitness, Impairment, MemberReport, PauseLength};
+
+#[derive(Default)]
+pub struct Pauses {
+    waiting: Option<Waiting>,
+}
+
+/// The snapshot that is due, and has not begun.
+#[derive(Clone, Copy)]
+struct Waiting {
+    need: Need,
+    leads: bool,
+    /// Since when the replica has had this need in this role.
+    since: Tick,
+    plan: Plan,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Plan {
+    Save,
+    Wait,
+    /// Wait, and count as degraded meanwhile.
+    GiveWay,
+}
+
+impl Pauses {
+    pub fn is_idle(&self) -> bool {
+        self.waiting.is_none()
+    }
+
+    pub fn is_long_one_due(&self) -> bool {
+        self.waiting.is_some_and(|waiting| waiting.plan == Plan::GiveWay)
+    }
+}
+
+impl<C> HealthHandler<'_, C> {
+    /// Whether the snapshot that is needed, if any, may begin now. Called in every drain.
+    pub fn admit_snapshot(&mut self, need: Option<Need>) -> bool {
+        let before = self.health.pauses.waiting.take();
+        let Some(need) = need else { return false };
+        let leads = self.phase.leads();
+        let since = match before {
+            Some(before) if (before.need, before.leads) == (need, leads) => before.since,
+            _ => self.cx.now(),
+        };
+        if before.is_some_and(|before| before.leads && before.plan == Plan::GiveWay) && !leads {
+            // That transfer was routine, and must not delay the one before the next snapshot.
+            self.health.handover.end_cooldown();
+        }
+        let plan = self.diagnosis().plan(need, since);
+        if plan == Plan::Save || is_on(Bug::SaveOutOfTurn) {
+            return true;
+        }
+        self.health.pauses.waiting = Some(Waiting { need, leads, since, plan });
+        false
+    }
+}
+
+impl<C> Diagnosis<'_, C> {
+    /// Whether a snapshot keeps the state machine from applying entries, however briefly.
+    pub(super) fn is_paused(&self) -> bool {
+        self.snapshots.is_pausing() && !self.machine.has_failed()
+    }
+
+    /// Whether it is in a pause that is not known to be short.
+    pub(super) fn is_saving(&self) -> bool {
+        self.is_paused()
+            && self.snapshots.pause_length(self.cx) != PauseLength::Short
+            // The snapshot may be queued behind an `apply` that hangs.
+            && (self.snapshots.has_reached(self.machine.applied())
+                || self.machine_stuck_since().is_none())
+    }
+
+    fn plan(&self, need: Need, since: Tick) -> Plan {
+        let Some(roster) = self.roster() else { return Plan::Save };
+        let (consensus, pause) = (roster.consensus, self.snapshots.pause_length(self.cx));
+        // It may have been offered the leadership because it was not saving.
+        if consensus.is_candidate() {
+            return Plan::Wait;
+        }
+        if pause == PauseLength::Short
+            || need == Need::Immediate
+            || !consensus.is_one_of_several_voters()
+        {
+            return Plan::Save;
+        }
+        if roster.leads() {
+            return self.plan_of_leader(&roster, need, since, pause);
+        }
+        // Until an entry of the new term is applied, no further proposal could be forwarded.
+        let is_settled =
+            roster.hears_leader() && !self.calls.has_proposals_before(consensus.term());
+        match is_settled || roster.clock.has_lasted(since) {
+            true => Plan::Save,
+            false => Plan::GiveWay,
+        }
+    }
+
+    fn plan_of_leader(
+        &self,
+        roster: &Roster<'_>,
+        need: Need,
+        since: Tick,
+        own: PauseLength,
+    ) -> Plan {
+        let clock = roster.clock;
+        let reports =
+            || roster.membership().voters().filter_map(|it| roster.report_of_peer(it.raft_id()));
+        // All members have the same state, so one that has saved it knows what to expect.
+        let pause = reports().map(|report| report.pause).fold(own, PauseLength::max);
+        if pause == PauseLength::Short {
+            return Plan::Save;
+        }
+        // A transfer of leadership would interrupt that of the state.
+        if need == Need::Routine && self.snapshots.is_sending() {
+            return Plan::Wait;
+        }
+        let is_long = pause == PauseLength::Long;
+        let has_successor =
+            is_long && rank::successors(roster).any(|(_, it)| it.fitness == Fitness::Fit);
+        let is_busy = |report: &MemberReport| {
+            use Impairment::{Lags, MachineStuck, Saving};
+            matches!(report.impairment, Some(Saving | MachineStuck | Lags))
+        };
+        // The reports take a moment to show that the others have begun to save.
+        let is_early = !clock.has_lasted(since);
+        let may_get_successor = match need {
+            Need::Routine if clock.since(since) < clock.elections(COOLDOWN_ELECTIONS_MAX) => {
+                is_early || has_successor || reports().any(is_busy)
+            }
+            _ => is_early && has_successor,
+        };
+        match may_get_successor || roster.consensus.transferee().is_some() {
+            true if is_long => Plan::GiveWay,
+            true => Plan::Wait,
+            false => Plan::Save,
+        }
+    }
+}
