@@ -18,7 +18,8 @@
 //   libraft_group_read_index          makes a read of the program's state linearizable
 //   libraft_group_change_membership   adds and removes members
 //   libraft_group_backup              backs up the state
-//   libraft_node_health               says whether the node is in service, and why not
+//   libraft_node_ready                says whether the node can serve
+//   libraft_node_health               lists its problems
 //   libraft_node_close                stops the groups, and releases the data directory
 //
 // The rules below hold for all functions. After them come the constants, the types, and the
@@ -390,6 +391,124 @@
 // Still votes. The membership change in progress demotes or removes it.
 #define LIBRAFT_MEMBER_OUTGOING 2
 
+// A newer version of libraft has reported a kind that this one does not know.
+#define LIBRAFT_PROBLEM_UNKNOWN 100
+// The node is out of service.
+#define LIBRAFT_PROBLEM_NODE_FAILED 101
+// The node was closed.
+#define LIBRAFT_PROBLEM_NODE_CLOSED 102
+// The event loop of the node does not run.
+#define LIBRAFT_PROBLEM_EVENT_LOOP_STUCK 103
+// Another node has seen more of this data directory than it holds.
+#define LIBRAFT_PROBLEM_ROLLED_BACK 104
+// No group runs on this node.
+#define LIBRAFT_PROBLEM_NO_GROUPS 105
+// Work has failed, and is being retried.
+#define LIBRAFT_PROBLEM_WORK_FAILS 106
+// Blocking work makes no progress.
+#define LIBRAFT_PROBLEM_JOB_HANGS 107
+// The certificate of this node has expired.
+#define LIBRAFT_PROBLEM_CERTIFICATE_EXPIRED 108
+// The log has no space left, and refuses new entries.
+#define LIBRAFT_PROBLEM_LOG_FULL 201
+// The disk of this node does not answer.
+#define LIBRAFT_PROBLEM_DISK_HANGS 202
+// The journal is full, and entries wait for the checkpoint store.
+#define LIBRAFT_PROBLEM_LOG_BEHIND 203
+// Older entries of the log cannot be read in time.
+#define LIBRAFT_PROBLEM_LOG_UNREADABLE 204
+// The stored snapshots are not accessible.
+#define LIBRAFT_PROBLEM_SNAPSHOTS_UNAVAILABLE 205
+// The stored snapshot is damaged or gone, so the state may exist only in memory.
+#define LIBRAFT_PROBLEM_SNAPSHOT_LOST 206
+// This node cannot save or send snapshots.
+#define LIBRAFT_PROBLEM_SNAPSHOTS_FAIL 207
+// A snapshot from another member was not stored.
+#define LIBRAFT_PROBLEM_SNAPSHOT_NOT_STORED 208
+// Scheduled backups fail.
+#define LIBRAFT_PROBLEM_BACKUPS_FAIL 209
+// The replica is out of service.
+#define LIBRAFT_PROBLEM_GROUP_FAILED 301
+// This replica was removed from the group.
+#define LIBRAFT_PROBLEM_REMOVED 302
+// This node is listed as a member, but the group does not run here.
+#define LIBRAFT_PROBLEM_GROUP_NOT_RUNNING 303
+// The group is still starting on this node.
+#define LIBRAFT_PROBLEM_STARTING 304
+// The group is stopping on this node.
+#define LIBRAFT_PROBLEM_STOPPING 305
+// The group is still forming.
+#define LIBRAFT_PROBLEM_FORMING 306
+// An initial member refuses to form the group.
+#define LIBRAFT_PROBLEM_FORMATION_REFUSED 307
+// The group already exists, without this data directory.
+#define LIBRAFT_PROBLEM_NOT_JOINED 308
+// This node is copying the backup that `restore_from` names.
+#define LIBRAFT_PROBLEM_FETCHING 309
+// The backup that `restore_from` names cannot be used.
+#define LIBRAFT_PROBLEM_BACKUP_UNAVAILABLE 310
+// This node waits to be added to the group by its leader.
+#define LIBRAFT_PROBLEM_NOT_ADDED 311
+// This node has not taken the place of its other member yet.
+#define LIBRAFT_PROBLEM_RETURNING 312
+// The group has two histories.
+#define LIBRAFT_PROBLEM_SECOND_GROUP 313
+// Another formation of the group has replaced this replica, which keeps its data.
+#define LIBRAFT_PROBLEM_SUPERSEDED 314
+// The group has no leader that this node knows.
+#define LIBRAFT_PROBLEM_NO_LEADER 401
+// The leader commits nothing.
+#define LIBRAFT_PROBLEM_STALLED 402
+// The messages of this node do not reach the leader.
+#define LIBRAFT_PROBLEM_UNHEARD 403
+// Proposals have waited for three election timeouts.
+#define LIBRAFT_PROBLEM_PROPOSALS_WAIT 404
+// This node has no link to another voter, so an election may fail.
+#define LIBRAFT_PROBLEM_UNLINKED 405
+// The node of a voter runs with another data directory.
+#define LIBRAFT_PROBLEM_MEMBER_EMPTIED 406
+// The state machine of this node is still opening.
+#define LIBRAFT_PROBLEM_OPENING 501
+// The state machine of this node is being restored from a snapshot.
+#define LIBRAFT_PROBLEM_RESTORING 502
+// This node receives a snapshot.
+#define LIBRAFT_PROBLEM_RECEIVING 503
+// A snapshot cannot be restored yet.
+#define LIBRAFT_PROBLEM_RESTORE_DELAYED 504
+// This node lacks the state of the group.
+#define LIBRAFT_PROBLEM_LOST_STATE 505
+// The state machine of this node makes no progress.
+#define LIBRAFT_PROBLEM_MACHINE_STUCK 506
+// This node is behind.
+#define LIBRAFT_PROBLEM_LAGS 507
+// A comparison has found that the members' states differ.
+#define LIBRAFT_PROBLEM_STATE_DIFFERS 508
+// A callback of the previous state machine still runs, or has abandoned work.
+#define LIBRAFT_PROBLEM_MACHINE_LINGERS 509
+// The catalog has not started the groups of this node yet.
+#define LIBRAFT_PROBLEM_CATALOG_STARTING 601
+// The replica was recovered, and does not serve until the catalog has adopted it.
+#define LIBRAFT_PROBLEM_UNADOPTED 602
+// The catalog has given this node the group, but the program has started that id itself.
+#define LIBRAFT_PROBLEM_ID_IN_USE 603
+// This node holds a replica that the catalog has not given it, and has stopped it.
+#define LIBRAFT_PROBLEM_NOT_GIVEN 604
+// A replica that the catalog has evicted is not deleted yet.
+#define LIBRAFT_PROBLEM_NOT_DELETED 605
+// The catalog refuses to create or move groups, for lack of space.
+#define LIBRAFT_PROBLEM_CATALOG_FULL 606
+// The store refuses writes that need more space.
+#define LIBRAFT_PROBLEM_STORE_FULL 701
+// The store refuses new idempotency keys.
+#define LIBRAFT_PROBLEM_IDEMPOTENCY_FULL 702
+// The store grants no locks yet, since it was restored or recovered.
+#define LIBRAFT_PROBLEM_LOCKS_WITHHELD 703
+
+// The node serves, and stays ready.
+#define LIBRAFT_SEVERITY_WARNING 1
+// The node is not ready: it cannot serve, or cannot take the place of another node.
+#define LIBRAFT_SEVERITY_UNREADY 2
+
 // This replica's role changed. Fields: `role`, `term`.
 #define LIBRAFT_EVENT_ROLE 1
 // The group has a new leader, or none that this replica knows of. Fields: `node_id`, `term`.
@@ -414,9 +533,8 @@
 // The warning in the group's status appeared, changed or disappeared. A warning is a problem
 // that keeps this replica from working normally.
 #define LIBRAFT_EVENT_WARNING 9
-// A snapshot transfer to or from this node has made no progress for 10 seconds. It continues
-// if the other node responds within `snapshot_transfer_timeout_ms`. Fields: `node_id`,
-// `index`, `bytes`, `total_bytes`.
+// A snapshot transfer to or from this node has made no progress for 10 seconds. Fields:
+// `node_id`, `index`, `bytes`, `total_bytes`.
 #define LIBRAFT_EVENT_SNAPSHOT_STALLED 10
 // A snapshot transfer to or from this node failed. The leader retries, and the transfer
 // resumes from the data already received. Fields: `node_id`, `index`, `bytes`, `total_bytes`,
@@ -673,8 +791,10 @@ typedef struct libraft_group_status {
   const struct libraft_leader *leader;
   // The role of this replica in the group. One of LIBRAFT_ROLE_...
   int32_t role;
-  // Whether this replica is in service: it is a member, has a working leader, has caught up, and
-  // has no warning. If not, the node's health gives the reason.
+  // Whether this replica can serve: it is a member, has a working leader, and has caught up. If
+  // not, the node's health gives the reason.
+  int32_t ready;
+  // Whether this replica has no problem at all.
   int32_t healthy;
   // Whether the group remains available if this replica stops now. False for a voter that knows
   // no leader.
@@ -682,6 +802,7 @@ typedef struct libraft_group_status {
   // Whether this formation began with a restore or a recovery. An earlier formation may then
   // have acknowledged entries that this one lacks. False until the replica knows its members.
   int32_t has_predecessor;
+  int32_t reserved0;
   // The index of the first entry in the log.
   uint64_t first_index;
   // The index of the last entry in the log.
@@ -811,11 +932,11 @@ typedef struct libraft_initial_member {
 // - `retained_entries`: How many entries stay in the log after a snapshot covers them, so that a
 //   slightly lagging follower needs no snapshot. Their size is limited to `snapshot_log_bytes`. By
 //   default 10,000.
-// - `snapshot_transfer_timeout_ms`: How long a snapshot transfer to another member may make no
-//   progress. After that, the transfer is retried, and resumes where it stopped. A transfer that
-//   makes progress has no time limit. A snapshot into the node's own storage counts as failed
-//   while its save or `sync` has made no progress for this long. By default 10 min; from 1 ms to
-//   365 days.
+// - `snapshot_transfer_timeout_ms`: How long the state machine or the storage may keep a snapshot
+//   transfer waiting. After that, the transfer is retried, and resumes where it stopped. A
+//   transfer that makes progress has no time limit. A snapshot into the node's own storage counts
+//   as failed while its save or `sync` has made no progress for this long. By default 10 min; from
+//   1 ms to 365 days.
 // - `snapshot_restore_timeout_ms`: How long `restore_snapshot` may run without reading from the
 //   snapshot. After that, the group stops on this node with LIBRAFT_ERR_RESTORE_FAILED. A restore
 //   that keeps reading has no time limit. By default 10 min; from 1 ms to 365 days.
@@ -1032,16 +1153,41 @@ typedef struct libraft_node_status {
   int32_t drained;
 } libraft_node_status;
 
-// Whether a node is healthy, and if not, why. `raftctl health` reports the same.
+// Something that a node has observed, and that needs attention if it lasts.
+typedef struct libraft_problem {
+  size_t size;
+  // What was observed. Programs can match it. One of LIBRAFT_PROBLEM_...
+  int32_t kind;
+  // Whether it keeps the node from being ready. It follows from the kind. One of
+  // LIBRAFT_SEVERITY_...
+  int32_t severity;
+  // The group that it concerns, unless it concerns the whole node. 0 means none.
+  uint64_t group_id;
+  // The other node that it concerns, if there is one. 0 means none.
+  uint64_t node_id;
+  // When the node first observed it, in seconds since the Unix epoch. 0 in the error of a call.
+  uint64_t since_seconds;
+  // The particulars, which may be empty. They may change between versions: do not parse them.
+  const char *detail;
+  // The section of the manual that explains the causes, and what to do.
+  const char *link;
+  // One line for people, with the group, the sentence of the kind, the detail and the link.
+  const char *message;
+} libraft_problem;
+
+// Whether a node can serve, and whether it needs attention. `raftctl health` reports the same.
 typedef struct libraft_health {
   size_t size;
-  // Whether the node and all of its groups are in service. If so, a rolling restart can proceed
-  // to the next node.
+  // Whether the node can serve in all of its groups: its problems are at most warnings. If so,
+  // it can take traffic, and a rolling restart can proceed to the next node.
+  int32_t ready;
+  // Whether the node has no problem at all.
   int32_t healthy;
   // Whether every group of the node remains available if the node stops now.
   int32_t can_stop;
-  // Why the node is not healthy: one human-readable sentence for each cause.
-  const char *const *problems;
+  int32_t reserved0;
+  // What the node has observed, beginning with the problems that keep it from being ready.
+  const struct libraft_problem *const *problems;
   size_t problems_count;
 } libraft_health;
 
@@ -1334,6 +1480,10 @@ const char *libraft_error_message(const struct libraft_error *error);
 // Whether the failed call had an effect: LIBRAFT_OUTCOME_REJECTED or LIBRAFT_OUTCOME_UNKNOWN.
 int32_t libraft_error_outcome(const struct libraft_error *error);
 
+// The kind of the problem that has made the call fail, one of LIBRAFT_PROBLEM_... 0 if the node
+// has observed none.
+int32_t libraft_error_problem_kind(const struct libraft_error *error);
+
 // 1 if the same call may succeed if it is retried, without the risk of applying anything twice;
 // otherwise 0.
 int32_t libraft_error_retriable(const struct libraft_error *error);
@@ -1541,8 +1691,8 @@ int32_t libraft_node_group(struct libraft_node *node, uint64_t group_id,
 int32_t libraft_node_groups(struct libraft_node *node, const uint64_t **ids, size_t *ids_count,
                             struct libraft_error **error);
 
-// Whether the node is healthy, why not, and whether its groups remain available without it.
-// Free `*health` with libraft_free.
+// The problems that the node has observed, whether it is ready in spite of them, and whether
+// its groups remain available without it. Free `*health` with libraft_free.
 int32_t libraft_node_health(struct libraft_node *node, const struct libraft_health **health,
                             struct libraft_error **error);
 
@@ -1563,6 +1713,10 @@ int32_t libraft_node_metrics(struct libraft_node *node, const char **text,
 // LIBRAFT_ERR_ADDRESS_INVALID, LIBRAFT_ERR_INSECURE_ADDRESS, or an error of the disk.
 int32_t libraft_node_open(const struct libraft_node_options *options, struct libraft_node **node,
                           struct libraft_error **error);
+
+// Whether the node can serve in all of its groups. Use it as the probe for traffic, and wait
+// for it in a rolling restart. libraft_node_health says why it is false.
+int32_t libraft_node_ready(struct libraft_node *node, int32_t *flag, struct libraft_error **error);
 
 // Replaces the cluster keys or the certificate while the node runs, without an election. Nodes
 // that are no longer accepted are disconnected. The node must have been opened with credentials.

@@ -651,6 +651,11 @@ int32_t libraft_store_range(struct libraft_store *store,
                             const libraft_call_options *how, libraft_call **call,
                             libraft_error **error);
 
+// Whether the store's node can serve, from whichever process runs it. Use it as the probe for
+// traffic. libraft_store_health says why it is false. Result: libraft_call_get_flag.
+int32_t libraft_store_ready(struct libraft_store *store, const libraft_call_options *how,
+                            libraft_call **call, libraft_error **error);
+
 // Renews a lease for a holder elsewhere, such as a client of this program. Returns its TTL.
 // Fails with LIBRAFT_ERR_LEASE_LOST if it has ended. Result: libraft_call_get_number, in
 // milliseconds.

@@ -178,7 +178,7 @@ static void wait_for_problem(host *h, const char *text) {
     int is_there = 0;
     OK(libraft_node_health(h->node, &health, &failure));
     for (size_t i = 0; i < health->problems_count; i++) {
-      is_there |= strstr(health->problems[i], text) != NULL;
+      is_there |= strstr(health->problems[i]->message, text) != NULL;
     }
     libraft_free(health);
     if (is_there) {

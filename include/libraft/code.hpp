@@ -153,6 +153,122 @@ enum class Outcome : std::int32_t {
   unknown = LIBRAFT_OUTCOME_UNKNOWN,
 };
 
+/// What a node has observed. Each kind has a section in `docs/problems.md`.
+enum class ProblemKind : std::int32_t {
+  /// A newer version of libraft has reported a kind that this one does not know.
+  unknown = LIBRAFT_PROBLEM_UNKNOWN,
+  /// The node is out of service.
+  node_failed = LIBRAFT_PROBLEM_NODE_FAILED,
+  /// The node was closed.
+  node_closed = LIBRAFT_PROBLEM_NODE_CLOSED,
+  /// The event loop of the node does not run.
+  event_loop_stuck = LIBRAFT_PROBLEM_EVENT_LOOP_STUCK,
+  /// Another node has seen more of this data directory than it holds.
+  rolled_back = LIBRAFT_PROBLEM_ROLLED_BACK,
+  /// No group runs on this node.
+  no_groups = LIBRAFT_PROBLEM_NO_GROUPS,
+  /// Work has failed, and is being retried.
+  work_fails = LIBRAFT_PROBLEM_WORK_FAILS,
+  /// Blocking work makes no progress.
+  job_hangs = LIBRAFT_PROBLEM_JOB_HANGS,
+  /// The certificate of this node has expired.
+  certificate_expired = LIBRAFT_PROBLEM_CERTIFICATE_EXPIRED,
+  /// The log has no space left, and refuses new entries.
+  log_full = LIBRAFT_PROBLEM_LOG_FULL,
+  /// The disk of this node does not answer.
+  disk_hangs = LIBRAFT_PROBLEM_DISK_HANGS,
+  /// The journal is full, and entries wait for the checkpoint store.
+  log_behind = LIBRAFT_PROBLEM_LOG_BEHIND,
+  /// Older entries of the log cannot be read in time.
+  log_unreadable = LIBRAFT_PROBLEM_LOG_UNREADABLE,
+  /// The stored snapshots are not accessible.
+  snapshots_unavailable = LIBRAFT_PROBLEM_SNAPSHOTS_UNAVAILABLE,
+  /// The stored snapshot is damaged or gone, so the state may exist only in memory.
+  snapshot_lost = LIBRAFT_PROBLEM_SNAPSHOT_LOST,
+  /// This node cannot save or send snapshots.
+  snapshots_fail = LIBRAFT_PROBLEM_SNAPSHOTS_FAIL,
+  /// A snapshot from another member was not stored.
+  snapshot_not_stored = LIBRAFT_PROBLEM_SNAPSHOT_NOT_STORED,
+  /// Scheduled backups fail.
+  backups_fail = LIBRAFT_PROBLEM_BACKUPS_FAIL,
+  /// The replica is out of service.
+  group_failed = LIBRAFT_PROBLEM_GROUP_FAILED,
+  /// This replica was removed from the group.
+  removed = LIBRAFT_PROBLEM_REMOVED,
+  /// This node is listed as a member, but the group does not run here.
+  group_not_running = LIBRAFT_PROBLEM_GROUP_NOT_RUNNING,
+  /// The group is still starting on this node.
+  starting = LIBRAFT_PROBLEM_STARTING,
+  /// The group is stopping on this node.
+  stopping = LIBRAFT_PROBLEM_STOPPING,
+  /// The group is still forming.
+  forming = LIBRAFT_PROBLEM_FORMING,
+  /// An initial member refuses to form the group.
+  formation_refused = LIBRAFT_PROBLEM_FORMATION_REFUSED,
+  /// The group already exists, without this data directory.
+  not_joined = LIBRAFT_PROBLEM_NOT_JOINED,
+  /// This node is copying the backup that `restore_from` names.
+  fetching = LIBRAFT_PROBLEM_FETCHING,
+  /// The backup that `restore_from` names cannot be used.
+  backup_unavailable = LIBRAFT_PROBLEM_BACKUP_UNAVAILABLE,
+  /// This node waits to be added to the group by its leader.
+  not_added = LIBRAFT_PROBLEM_NOT_ADDED,
+  /// This node has not taken the place of its other member yet.
+  returning = LIBRAFT_PROBLEM_RETURNING,
+  /// The group has two histories.
+  second_group = LIBRAFT_PROBLEM_SECOND_GROUP,
+  /// Another formation of the group has replaced this replica, which keeps its data.
+  superseded = LIBRAFT_PROBLEM_SUPERSEDED,
+  /// The group has no leader that this node knows.
+  no_leader = LIBRAFT_PROBLEM_NO_LEADER,
+  /// The leader commits nothing.
+  stalled = LIBRAFT_PROBLEM_STALLED,
+  /// The messages of this node do not reach the leader.
+  unheard = LIBRAFT_PROBLEM_UNHEARD,
+  /// Proposals have waited for three election timeouts.
+  proposals_wait = LIBRAFT_PROBLEM_PROPOSALS_WAIT,
+  /// This node has no link to another voter, so an election may fail.
+  unlinked = LIBRAFT_PROBLEM_UNLINKED,
+  /// The node of a voter runs with another data directory.
+  member_emptied = LIBRAFT_PROBLEM_MEMBER_EMPTIED,
+  /// The state machine of this node is still opening.
+  opening = LIBRAFT_PROBLEM_OPENING,
+  /// The state machine of this node is being restored from a snapshot.
+  restoring = LIBRAFT_PROBLEM_RESTORING,
+  /// This node receives a snapshot.
+  receiving = LIBRAFT_PROBLEM_RECEIVING,
+  /// A snapshot cannot be restored yet.
+  restore_delayed = LIBRAFT_PROBLEM_RESTORE_DELAYED,
+  /// This node lacks the state of the group.
+  lost_state = LIBRAFT_PROBLEM_LOST_STATE,
+  /// The state machine of this node makes no progress.
+  machine_stuck = LIBRAFT_PROBLEM_MACHINE_STUCK,
+  /// This node is behind.
+  lags = LIBRAFT_PROBLEM_LAGS,
+  /// A comparison has found that the members' states differ.
+  state_differs = LIBRAFT_PROBLEM_STATE_DIFFERS,
+  /// A callback of the previous state machine still runs, or has abandoned work.
+  machine_lingers = LIBRAFT_PROBLEM_MACHINE_LINGERS,
+  /// The catalog has not started the groups of this node yet.
+  catalog_starting = LIBRAFT_PROBLEM_CATALOG_STARTING,
+  /// The replica was recovered, and does not serve until the catalog has adopted it.
+  unadopted = LIBRAFT_PROBLEM_UNADOPTED,
+  /// The catalog has given this node the group, but the program has started that id itself.
+  id_in_use = LIBRAFT_PROBLEM_ID_IN_USE,
+  /// This node holds a replica that the catalog has not given it, and has stopped it.
+  not_given = LIBRAFT_PROBLEM_NOT_GIVEN,
+  /// A replica that the catalog has evicted is not deleted yet.
+  not_deleted = LIBRAFT_PROBLEM_NOT_DELETED,
+  /// The catalog refuses to create or move groups, for lack of space.
+  catalog_full = LIBRAFT_PROBLEM_CATALOG_FULL,
+  /// The store refuses writes that need more space.
+  store_full = LIBRAFT_PROBLEM_STORE_FULL,
+  /// The store refuses new idempotency keys.
+  idempotency_full = LIBRAFT_PROBLEM_IDEMPOTENCY_FULL,
+  /// The store grants no locks yet, since it was restored or recovered.
+  locks_withheld = LIBRAFT_PROBLEM_LOCKS_WITHHELD,
+};
+
 LIBRAFT_NAMESPACE_END
 
 #endif

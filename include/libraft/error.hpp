@@ -28,7 +28,7 @@ class Error : public std::exception {
   /// An error created by the program, for example in a state machine.
   Error(Code code, std::string message, Outcome outcome = Outcome::rejected)
       : content_(std::make_shared<Content>(
-            Content{code, outcome, std::move(message), false, std::nullopt})) {}
+            Content{code, outcome, std::move(message), false, std::nullopt, {}})) {}
 
   Code code() const noexcept { return content_->code; }
   /// The code's name, such as "NOT_LEADER".
@@ -42,16 +42,21 @@ class Error : public std::exception {
   /// Whether retrying the call can succeed, and cannot apply anything twice.
   bool retriable() const noexcept { return content_->retriable; }
   const std::optional<Leader> &leader() const noexcept { return content_->leader; }
+  /// The kind of the problem that has made the call fail, if the node has observed one.
+  std::optional<ProblemKind> problem_kind() const noexcept { return content_->problem_kind; }
 
   /// Copies an error object of the C API, which may be NULL if only the code is known.
   static Error copy(const libraft_error *error, std::int32_t code) {
-    Content content{static_cast<Code>(code), Outcome::unknown, {}, false, std::nullopt};
+    Content content{static_cast<Code>(code), Outcome::unknown, {}, false, std::nullopt, {}};
     if (error == nullptr) {
       content.message = std::string("libraft answered ") + libraft_code_name(code);
     } else {
       content.outcome = static_cast<Outcome>(libraft_error_outcome(error));
       content.message = libraft_error_message(error);
       content.retriable = libraft_error_retriable(error) == 1;
+      if (const std::int32_t kind = libraft_error_problem_kind(error); kind != 0) {
+        content.problem_kind = static_cast<ProblemKind>(kind);
+      }
       std::uint64_t node_id = 0;
       const char *address = nullptr;
       if (libraft_error_leader(error, &node_id, &address) == LIBRAFT_OK) {
@@ -68,6 +73,7 @@ class Error : public std::exception {
     std::string message;
     bool retriable;
     std::optional<Leader> leader;
+    std::optional<ProblemKind> problem_kind;
   };
 
   explicit Error(Content content) : content_(std::make_shared<Content>(std::move(content))) {}

@@ -104,7 +104,10 @@ class Node : public detail::Handle<libraft_node, detail::close_node> {
     return detail::fetched<NodeStatus>(libraft_node_get_status, handle());
   }
 
-  /// Whether the node is healthy, why not, and whether its groups remain available without it.
+  /// Whether the node can serve in all of its groups. Use it as the probe for traffic.
+  Result<bool> ready() const { return detail::fetched<bool>(libraft_node_ready, handle()); }
+
+  /// The problems of the node, and whether its groups remain available without it.
   Result<Health> health() const { return detail::fetched<Health>(libraft_node_health, handle()); }
 
   /// The node's metrics in the Prometheus text format. Serve them with the content type

@@ -35,6 +35,14 @@ enum class MemberRole : std::int32_t {
   outgoing = LIBRAFT_MEMBER_OUTGOING,
 };
 
+/// How a problem affects its node. A node with any problem is not healthy.
+enum class Severity : std::int32_t {
+  /// The node serves, and stays ready.
+  warning = LIBRAFT_SEVERITY_WARNING,
+  /// The node is not ready: it cannot serve, or cannot take the place of another node.
+  unready = LIBRAFT_SEVERITY_UNREADY,
+};
+
 /// Something that happened to a group on this node.
 enum class EventKind : std::int32_t {
   /// This replica's role changed.
@@ -65,8 +73,7 @@ enum class EventKind : std::int32_t {
   /// The warning in the group's status appeared, changed or disappeared. A warning is a problem
   /// that keeps this replica from working normally.
   warning = LIBRAFT_EVENT_WARNING,
-  /// A snapshot transfer to or from this node has made no progress for 10 seconds. It continues if
-  /// the other node responds within `snapshot_transfer_timeout_ms`.
+  /// A snapshot transfer to or from this node has made no progress for 10 seconds.
   /// Fields: `node_id`, `index`, `bytes`, `total_bytes`.
   snapshot_stalled = LIBRAFT_EVENT_SNAPSHOT_STALLED,
   /// A snapshot transfer to or from this node failed. The leader retries, and the transfer resumes
@@ -80,18 +87,54 @@ enum class EventKind : std::int32_t {
   state_differs = LIBRAFT_EVENT_STATE_DIFFERS,
 };
 
-/// Whether a node is healthy, and if not, why. `raftctl health` reports the same.
+/// Something that a node has observed, and that needs attention if it lasts.
+struct Problem {
+  /// What was observed. Programs can match it.
+  ProblemKind kind{};
+  /// Whether it keeps the node from being ready. It follows from the kind.
+  Severity severity{};
+  /// The group that it concerns, unless it concerns the whole node.
+  std::uint64_t group_id{};
+  /// The other node that it concerns, if there is one.
+  std::uint64_t node_id{};
+  /// When the node first observed it, in seconds since the Unix epoch. 0 in the error of a call.
+  std::uint64_t since_seconds{};
+  /// The particulars, which may be empty. They may change between versions: do not parse them.
+  std::string detail{};
+  /// The section of the manual that explains the causes, and what to do.
+  std::string link{};
+  /// One line for people, with the group, the sentence of the kind, the detail and the link.
+  std::string message{};
+
+  static Problem from_c(const libraft_problem &raw) {
+    Problem record;
+    detail::copy(record.kind, raw.kind);
+    detail::copy(record.severity, raw.severity);
+    detail::copy(record.group_id, raw.group_id);
+    detail::copy(record.node_id, raw.node_id);
+    detail::copy(record.since_seconds, raw.since_seconds);
+    detail::copy(record.detail, raw.detail);
+    detail::copy(record.link, raw.link);
+    detail::copy(record.message, raw.message);
+    return record;
+  }
+};
+
+/// Whether a node can serve, and whether it needs attention. `raftctl health` reports the same.
 struct Health {
-  /// Whether the node and all of its groups are in service. If so, a rolling restart can proceed to
-  /// the next node.
+  /// Whether the node can serve in all of its groups: its problems are at most warnings. If so, it
+  /// can take traffic, and a rolling restart can proceed to the next node.
+  bool ready{};
+  /// Whether the node has no problem at all.
   bool healthy{};
   /// Whether every group of the node remains available if the node stops now.
   bool can_stop{};
-  /// Why the node is not healthy: one human-readable sentence for each cause.
-  std::vector<std::string> problems{};
+  /// What the node has observed, beginning with the problems that keep it from being ready.
+  std::vector<Problem> problems{};
 
   static Health from_c(const libraft_health &raw) {
     Health record;
+    detail::copy(record.ready, raw.ready);
     detail::copy(record.healthy, raw.healthy);
     detail::copy(record.can_stop, raw.can_stop);
     detail::copy(record.problems, raw.problems, raw.problems_count);
@@ -181,8 +224,10 @@ struct GroupStatus {
   /// How many more voters may fail before the group becomes unavailable, as last reported by the
   /// leader. 0 if there is no leader.
   std::uint64_t failures_tolerated{};
-  /// Whether this replica is in service: it is a member, has a working leader, has caught up, and
-  /// has no warning. If not, the node's health gives the reason.
+  /// Whether this replica can serve: it is a member, has a working leader, and has caught up. If
+  /// not, the node's health gives the reason.
+  bool ready{};
+  /// Whether this replica has no problem at all.
   bool healthy{};
   /// Whether the group remains available if this replica stops now. False for a voter that knows no
   /// leader.
@@ -218,6 +263,7 @@ struct GroupStatus {
     detail::copy(record.warning, raw.warning);
     detail::copy(record.machine_version, raw.machine_version);
     detail::copy(record.failures_tolerated, raw.failures_tolerated);
+    detail::copy(record.ready, raw.ready);
     detail::copy(record.healthy, raw.healthy);
     detail::copy(record.can_stop, raw.can_stop);
     detail::copy(record.backup_index, raw.backup_index);

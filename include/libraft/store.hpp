@@ -238,6 +238,11 @@ class Store : public detail::Handle<libraft_store, detail::close_store> {
     return call(how, libraft_store_set_limits, detail::to_text(limits).c_str());
   }
 
+  /// Node::ready, from whichever process runs the node.
+  Call<bool> ready(How<bool> how = {}) const {
+    return call<libraft_call_get_flag>(how, libraft_store_ready);
+  }
+
   /// Node::health, from whichever process runs the node.
   Call<Health> health(How<Health> how = {}) const {
     return call<libraft_call_get_health>(how, libraft_store_health);

@@ -45,6 +45,19 @@ TEST_CASE("keys and values of a store may hold any bytes") {
   CHECK(!done(store.delete_key(key)));
 }
 
+TEST_CASE("a full store is ready, and reports its problem") {
+  libraft::Store store = open_store();
+  done(store.set_limits({{"quota_bytes", 4096}}));
+  done(store.put("a", std::string(3000, 'a')));
+  CHECK(code_of(store.put("b", std::string(3000, 'b'))) == libraft::Code::quota_exceeded);
+  libraft::Health health;
+  while (health.problems.empty()) {
+    health = done(store.health());
+  }
+  CHECK(health.problems[0].kind == libraft::ProblemKind::store_full);
+  CHECK((done(store.ready()) && !health.healthy));
+}
+
 TEST_CASE("an empty expected value or idempotency key is not a missing one") {
   libraft::Store store = open_store();
   CHECK(!done(store.compare_and_set("a", libraft::bytes_view(), "x")));

@@ -34,6 +34,7 @@ const SOURCES: &[(&str, &str, Part)] = &[
     ("core/src/options/mod.rs", "libraft", Part::Core),
     ("core/src/types/error.rs", "libraft", Part::Core),
     ("core/src/types/event.rs", "libraft", Part::Core),
+    ("core/src/types/problem.rs", "libraft", Part::Core),
     ("core/src/types/status.rs", "libraft", Part::Core),
     ("core/src/backup/mod.rs", "libraft::backup", Part::Core),
     ("core/src/backup/upkeep.rs", "libraft::backup", Part::Core),
@@ -265,8 +266,15 @@ impl Source {
         let path = root.join(name);
         let text =
             fs::read_to_string(&path).map_err(|error| format!("{}: {error}", path.display()))?;
-        let file =
+        let mut file =
             syn::parse_file(&text).map_err(|error| format!("{}: {error}", path.display()))?;
+        // The table of the problems is an enum inside a macro.
+        for item in &mut file.items {
+            let Item::Macro(found) = item else { continue };
+            if let Ok(table) = found.mac.parse_body() {
+                *item = Item::Enum(table);
+            }
+        }
         let mut source = Source { name, module, part, file, constants: HashMap::new() };
         // A constant may use others that are declared after it, so repeat until no more are found.
         for _ in 0..source.file.items.len() {

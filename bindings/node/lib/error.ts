@@ -2,7 +2,7 @@
 
 import { inspect } from 'node:util';
 import { isNativeError } from 'node:util/types';
-import type { Leader, Outcome } from './generated';
+import type { Leader, Outcome, Problem } from './generated';
 import { NUMBERS, type Code } from './generated/codes';
 import { jsonOf, withJson } from './json';
 
@@ -23,6 +23,8 @@ export class LibraftError extends Error {
   readonly retriable: boolean;
   /** The leader, if the error is about leadership and the leader is known. */
   readonly leader: Leader | undefined;
+  /** The problem that has made the call fail, if the node has observed one. */
+  readonly problem: Problem | undefined;
 
   /** @internal */
   constructor(code: Code, message: string, details: Partial<LibraftError> = {}) {
@@ -33,6 +35,7 @@ export class LibraftError extends Error {
     this.outcome = details.outcome ?? 'rejected';
     this.retriable = details.retriable ?? false;
     this.leader = details.leader && withJson(details.leader);
+    this.problem = details.problem && withJson(details.problem);
   }
 
   /** What `JSON.stringify` writes. */

@@ -141,6 +141,7 @@ fn describe(error: Error) -> Value {
         ("outcome", error.outcome.into()),
         ("retriable", Value::Flag(error.retriable())),
         ("leader", error.leader.map_or(Value::Nothing, Value::from)),
+        ("problem", error.problem.map_or(Value::Nothing, |problem| Value::from(*problem))),
     ])
 }
 

@@ -40,7 +40,7 @@ async function aloneWith(t, factory) {
 }
 
 const problemOn = (node, text) =>
-  eventually(text, () => node.health().problems.some((problem) => problem.includes(text)));
+  eventually(text, () => node.health().problems.some((it) => it.message.includes(text)));
 
 /** A promise with its `resolve` as `open`. */
 function gate() {

@@ -81,3 +81,10 @@ test('counters have all 64 bits, also in JSON', async (t) => {
   assert.deepEqual(results[0], { kind: 'increment', value: '-9223372036854775808' });
   assert.deepEqual([results[1].page.items[0].modRevision, revision], [3, 4]);
 });
+
+test('a node without groups is not ready, and says why', async (t) => {
+  const node = await openNode(folder(t));
+  assert.equal(node.ready(), false);
+  const [{ kind, severity, groupId }] = node.health().problems;
+  assert.deepEqual([kind, severity, groupId], ['no-groups', 'unready', undefined]);
+});

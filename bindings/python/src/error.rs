@@ -45,11 +45,13 @@ pub fn raised(exception: PyResult<Bound<'_, PyAny>>) -> PyErr {
 
 fn of_class<'py>(py: Python<'py>, class: &str, error: &Error) -> PyResult<Bound<'py, PyAny>> {
     let leader = error.leader.clone().map_or(Value::Nothing, Value::from);
+    let problem = error.problem.clone().map_or(Value::Nothing, |problem| Value::from(*problem));
     let details = PyDict::new(py);
     details.set_item("code", to_python(py, &error.code.into())?)?;
     details.set_item("outcome", to_python(py, &error.outcome.into())?)?;
     details.set_item("retriable", error.retriable())?;
     details.set_item("leader", to_python(py, &leader)?)?;
+    details.set_item("problem", to_python(py, &problem)?)?;
     imported!(py, "libraft", "exceptions")?.call_method(class, (&error.message,), Some(&details))
 }
 

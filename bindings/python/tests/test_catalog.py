@@ -43,7 +43,7 @@ def room_on(node: libraft.Node) -> libraft.Group:
 
 
 def problems(node: libraft.Node) -> str:
-    return "\n".join(node.health().problems)
+    return "\n".join(problem.message for problem in node.health().problems)
 
 
 @pytest.mark.parametrize(

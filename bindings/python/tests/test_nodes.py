@@ -105,3 +105,26 @@ def test_calling_the_class_says_how_a_node_is_opened() -> None:
     node_class: Any = libraft.Node
     with pytest.raises(TypeError, match=r"Node\.open\("):
         node_class("cluster", node_id=1)
+
+
+def test_a_node_that_waits_to_be_added_is_not_ready_and_its_errors_name_the_problem(
+    open_node: OpenNode,
+) -> None:
+    node = open_node()
+    group = node.start_group(7, Counter())
+    kind = libraft.ProblemKind.NOT_ADDED
+    wait_for(lambda: [problem.kind for problem in node.health().problems] == [kind])
+    (problem,) = node.health().problems
+    assert (problem.severity, problem.group_id) == (libraft.Severity.UNREADY, 7)
+    assert problem.since_seconds > 0
+    assert not node.ready()
+    with pytest.raises(libraft.Error) as caught:
+        group.read_index(timeout=0.1).result()
+    assert caught.value.problem is not None
+    assert caught.value.problem.kind == kind
+
+
+def test_a_node_whose_groups_serve_is_ready(open_node: OpenNode) -> None:
+    node = open_node()
+    node.start_group(1, Counter(), initial_members=ALONE)
+    wait_for(node.ready)

@@ -70,6 +70,15 @@ pub unsafe extern "C" fn libraft_error_retriable(error: *const libraft_error) ->
     boundary::value(0, || handle::get(error).map_or(0, |error| i32::from(error.error.retriable())))
 }
 
+/// The kind of the problem that has made the call fail, one of LIBRAFT_PROBLEM_... 0 if the node
+/// has observed none.
+#[no_mangle]
+pub unsafe extern "C" fn libraft_error_problem_kind(error: *const libraft_error) -> i32 {
+    boundary::value(0, || {
+        handle::get(error).map_or(0, |it| it.error.problem.as_ref().map_or(0, |it| it.kind as i32))
+    })
+}
+
 /// Gets the leader that the error names: its node id, and the address that it advertises to other
 /// nodes. Either output may be NULL. The address belongs to the error. Returns
 /// LIBRAFT_ERR_NO_LEADER if the error names none.

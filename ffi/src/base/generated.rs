@@ -63,11 +63,11 @@ pub type libraft_node_tuning = *const c_char;
 /// - `retained_entries`: How many entries stay in the log after a snapshot covers them, so that a
 ///   slightly lagging follower needs no snapshot. Their size is limited to `snapshot_log_bytes`. By
 ///   default 10,000.
-/// - `snapshot_transfer_timeout_ms`: How long a snapshot transfer to another member may make no
-///   progress. After that, the transfer is retried, and resumes where it stopped. A transfer that
-///   makes progress has no time limit. A snapshot into the node's own storage counts as failed
-///   while its save or `sync` has made no progress for this long. By default 10 min; from 1 ms to
-///   365 days.
+/// - `snapshot_transfer_timeout_ms`: How long the state machine or the storage may keep a snapshot
+///   transfer waiting. After that, the transfer is retried, and resumes where it stopped. A
+///   transfer that makes progress has no time limit. A snapshot into the node's own storage counts
+///   as failed while its save or `sync` has made no progress for this long. By default 10 min; from
+///   1 ms to 365 days.
 /// - `snapshot_restore_timeout_ms`: How long `restore_snapshot` may run without reading from the
 ///   snapshot. After that, the group stops on this node with LIBRAFT_ERR_RESTORE_FAILED. A restore
 ///   that keeps reading has no time limit. By default 10 min; from 1 ms to 365 days.
@@ -391,6 +391,180 @@ pub const LIBRAFT_MEMBER_LEARNER: i32 = 1;
 /// Still votes. The membership change in progress demotes or removes it.
 pub const LIBRAFT_MEMBER_OUTGOING: i32 = 2;
 
+/// A newer version of libraft has reported a kind that this one does not know.
+pub const LIBRAFT_PROBLEM_UNKNOWN: i32 = 100;
+
+/// The node is out of service.
+pub const LIBRAFT_PROBLEM_NODE_FAILED: i32 = 101;
+
+/// The node was closed.
+pub const LIBRAFT_PROBLEM_NODE_CLOSED: i32 = 102;
+
+/// The event loop of the node does not run.
+pub const LIBRAFT_PROBLEM_EVENT_LOOP_STUCK: i32 = 103;
+
+/// Another node has seen more of this data directory than it holds.
+pub const LIBRAFT_PROBLEM_ROLLED_BACK: i32 = 104;
+
+/// No group runs on this node.
+pub const LIBRAFT_PROBLEM_NO_GROUPS: i32 = 105;
+
+/// Work has failed, and is being retried.
+pub const LIBRAFT_PROBLEM_WORK_FAILS: i32 = 106;
+
+/// Blocking work makes no progress.
+pub const LIBRAFT_PROBLEM_JOB_HANGS: i32 = 107;
+
+/// The certificate of this node has expired.
+pub const LIBRAFT_PROBLEM_CERTIFICATE_EXPIRED: i32 = 108;
+
+/// The log has no space left, and refuses new entries.
+pub const LIBRAFT_PROBLEM_LOG_FULL: i32 = 201;
+
+/// The disk of this node does not answer.
+pub const LIBRAFT_PROBLEM_DISK_HANGS: i32 = 202;
+
+/// The journal is full, and entries wait for the checkpoint store.
+pub const LIBRAFT_PROBLEM_LOG_BEHIND: i32 = 203;
+
+/// Older entries of the log cannot be read in time.
+pub const LIBRAFT_PROBLEM_LOG_UNREADABLE: i32 = 204;
+
+/// The stored snapshots are not accessible.
+pub const LIBRAFT_PROBLEM_SNAPSHOTS_UNAVAILABLE: i32 = 205;
+
+/// The stored snapshot is damaged or gone, so the state may exist only in memory.
+pub const LIBRAFT_PROBLEM_SNAPSHOT_LOST: i32 = 206;
+
+/// This node cannot save or send snapshots.
+pub const LIBRAFT_PROBLEM_SNAPSHOTS_FAIL: i32 = 207;
+
+/// A snapshot from another member was not stored.
+pub const LIBRAFT_PROBLEM_SNAPSHOT_NOT_STORED: i32 = 208;
+
+/// Scheduled backups fail.
+pub const LIBRAFT_PROBLEM_BACKUPS_FAIL: i32 = 209;
+
+/// The replica is out of service.
+pub const LIBRAFT_PROBLEM_GROUP_FAILED: i32 = 301;
+
+/// This replica was removed from the group.
+pub const LIBRAFT_PROBLEM_REMOVED: i32 = 302;
+
+/// This node is listed as a member, but the group does not run here.
+pub const LIBRAFT_PROBLEM_GROUP_NOT_RUNNING: i32 = 303;
+
+/// The group is still starting on this node.
+pub const LIBRAFT_PROBLEM_STARTING: i32 = 304;
+
+/// The group is stopping on this node.
+pub const LIBRAFT_PROBLEM_STOPPING: i32 = 305;
+
+/// The group is still forming.
+pub const LIBRAFT_PROBLEM_FORMING: i32 = 306;
+
+/// An initial member refuses to form the group.
+pub const LIBRAFT_PROBLEM_FORMATION_REFUSED: i32 = 307;
+
+/// The group already exists, without this data directory.
+pub const LIBRAFT_PROBLEM_NOT_JOINED: i32 = 308;
+
+/// This node is copying the backup that `restore_from` names.
+pub const LIBRAFT_PROBLEM_FETCHING: i32 = 309;
+
+/// The backup that `restore_from` names cannot be used.
+pub const LIBRAFT_PROBLEM_BACKUP_UNAVAILABLE: i32 = 310;
+
+/// This node waits to be added to the group by its leader.
+pub const LIBRAFT_PROBLEM_NOT_ADDED: i32 = 311;
+
+/// This node has not taken the place of its other member yet.
+pub const LIBRAFT_PROBLEM_RETURNING: i32 = 312;
+
+/// The group has two histories.
+pub const LIBRAFT_PROBLEM_SECOND_GROUP: i32 = 313;
+
+/// Another formation of the group has replaced this replica, which keeps its data.
+pub const LIBRAFT_PROBLEM_SUPERSEDED: i32 = 314;
+
+/// The group has no leader that this node knows.
+pub const LIBRAFT_PROBLEM_NO_LEADER: i32 = 401;
+
+/// The leader commits nothing.
+pub const LIBRAFT_PROBLEM_STALLED: i32 = 402;
+
+/// The messages of this node do not reach the leader.
+pub const LIBRAFT_PROBLEM_UNHEARD: i32 = 403;
+
+/// Proposals have waited for three election timeouts.
+pub const LIBRAFT_PROBLEM_PROPOSALS_WAIT: i32 = 404;
+
+/// This node has no link to another voter, so an election may fail.
+pub const LIBRAFT_PROBLEM_UNLINKED: i32 = 405;
+
+/// The node of a voter runs with another data directory.
+pub const LIBRAFT_PROBLEM_MEMBER_EMPTIED: i32 = 406;
+
+/// The state machine of this node is still opening.
+pub const LIBRAFT_PROBLEM_OPENING: i32 = 501;
+
+/// The state machine of this node is being restored from a snapshot.
+pub const LIBRAFT_PROBLEM_RESTORING: i32 = 502;
+
+/// This node receives a snapshot.
+pub const LIBRAFT_PROBLEM_RECEIVING: i32 = 503;
+
+/// A snapshot cannot be restored yet.
+pub const LIBRAFT_PROBLEM_RESTORE_DELAYED: i32 = 504;
+
+/// This node lacks the state of the group.
+pub const LIBRAFT_PROBLEM_LOST_STATE: i32 = 505;
+
+/// The state machine of this node makes no progress.
+pub const LIBRAFT_PROBLEM_MACHINE_STUCK: i32 = 506;
+
+/// This node is behind.
+pub const LIBRAFT_PROBLEM_LAGS: i32 = 507;
+
+/// A comparison has found that the members' states differ.
+pub const LIBRAFT_PROBLEM_STATE_DIFFERS: i32 = 508;
+
+/// A callback of the previous state machine still runs, or has abandoned work.
+pub const LIBRAFT_PROBLEM_MACHINE_LINGERS: i32 = 509;
+
+/// The catalog has not started the groups of this node yet.
+pub const LIBRAFT_PROBLEM_CATALOG_STARTING: i32 = 601;
+
+/// The replica was recovered, and does not serve until the catalog has adopted it.
+pub const LIBRAFT_PROBLEM_UNADOPTED: i32 = 602;
+
+/// The catalog has given this node the group, but the program has started that id itself.
+pub const LIBRAFT_PROBLEM_ID_IN_USE: i32 = 603;
+
+/// This node holds a replica that the catalog has not given it, and has stopped it.
+pub const LIBRAFT_PROBLEM_NOT_GIVEN: i32 = 604;
+
+/// A replica that the catalog has evicted is not deleted yet.
+pub const LIBRAFT_PROBLEM_NOT_DELETED: i32 = 605;
+
+/// The catalog refuses to create or move groups, for lack of space.
+pub const LIBRAFT_PROBLEM_CATALOG_FULL: i32 = 606;
+
+/// The store refuses writes that need more space.
+pub const LIBRAFT_PROBLEM_STORE_FULL: i32 = 701;
+
+/// The store refuses new idempotency keys.
+pub const LIBRAFT_PROBLEM_IDEMPOTENCY_FULL: i32 = 702;
+
+/// The store grants no locks yet, since it was restored or recovered.
+pub const LIBRAFT_PROBLEM_LOCKS_WITHHELD: i32 = 703;
+
+/// The node serves, and stays ready.
+pub const LIBRAFT_SEVERITY_WARNING: i32 = 1;
+
+/// The node is not ready: it cannot serve, or cannot take the place of another node.
+pub const LIBRAFT_SEVERITY_UNREADY: i32 = 2;
+
 /// This replica's role changed. Fields: `role`, `term`.
 pub const LIBRAFT_EVENT_ROLE: i32 = 1;
 
@@ -424,9 +598,8 @@ pub const LIBRAFT_EVENT_SNAPSHOT_RECEIVING: i32 = 8;
 /// that keeps this replica from working normally.
 pub const LIBRAFT_EVENT_WARNING: i32 = 9;
 
-/// A snapshot transfer to or from this node has made no progress for 10 seconds. It continues
-/// if the other node responds within `snapshot_transfer_timeout_ms`. Fields: `node_id`,
-/// `index`, `bytes`, `total_bytes`.
+/// A snapshot transfer to or from this node has made no progress for 10 seconds. Fields:
+/// `node_id`, `index`, `bytes`, `total_bytes`.
 pub const LIBRAFT_EVENT_SNAPSHOT_STALLED: i32 = 10;
 
 /// A snapshot transfer to or from this node failed. The leader retries, and the transfer
@@ -439,18 +612,61 @@ pub const LIBRAFT_EVENT_SNAPSHOT_INTERRUPTED: i32 = 11;
 /// `state_comparison_interval_ms`. Fields: `node_id`, `index`.
 pub const LIBRAFT_EVENT_STATE_DIFFERS: i32 = 12;
 
-/// Whether a node is healthy, and if not, why. `raftctl health` reports the same.
+/// Something that a node has observed, and that needs attention if it lasts.
+#[repr(C)]
+#[derive(Clone, Copy)]
+pub struct libraft_problem {
+    pub size: usize,
+    /// What was observed. Programs can match it. One of LIBRAFT_PROBLEM_...
+    pub kind: i32,
+    /// Whether it keeps the node from being ready. It follows from the kind. One of
+    /// LIBRAFT_SEVERITY_...
+    pub severity: i32,
+    /// The group that it concerns, unless it concerns the whole node. 0 means none.
+    pub group_id: u64,
+    /// The other node that it concerns, if there is one. 0 means none.
+    pub node_id: u64,
+    /// When the node first observed it, in seconds since the Unix epoch. 0 in the error of a call.
+    pub since_seconds: u64,
+    /// The particulars, which may be empty. They may change between versions: do not parse them.
+    pub detail: *const c_char,
+    /// The section of the manual that explains the causes, and what to do.
+    pub link: *const c_char,
+    /// One line for people, with the group, the sentence of the kind, the detail and the link.
+    pub message: *const c_char,
+}
+
+// SAFETY: the struct has its size first, and only numbers and pointers.
+unsafe impl Record for libraft::Problem {
+    type Raw = libraft_problem;
+
+    fn describe(&self, raw: &mut Self::Raw, arena: &mut Arena) {
+        raw.kind = self.kind as i32;
+        raw.severity = self.severity as i32;
+        raw.group_id = self.group_id.unwrap_or(0);
+        raw.node_id = self.node_id.unwrap_or(0);
+        raw.since_seconds = self.since_seconds;
+        raw.detail = arena.text(&self.detail);
+        raw.link = arena.text(&self.link);
+        raw.message = arena.text(&self.message);
+    }
+}
+
+/// Whether a node can serve, and whether it needs attention. `raftctl health` reports the same.
 #[repr(C)]
 #[derive(Clone, Copy)]
 pub struct libraft_health {
     pub size: usize,
-    /// Whether the node and all of its groups are in service. If so, a rolling restart can proceed
-    /// to the next node.
+    /// Whether the node can serve in all of its groups: its problems are at most warnings. If so,
+    /// it can take traffic, and a rolling restart can proceed to the next node.
+    pub ready: i32,
+    /// Whether the node has no problem at all.
     pub healthy: i32,
     /// Whether every group of the node remains available if the node stops now.
     pub can_stop: i32,
-    /// Why the node is not healthy: one human-readable sentence for each cause.
-    pub problems: *const *const c_char,
+    pub reserved0: i32,
+    /// What the node has observed, beginning with the problems that keep it from being ready.
+    pub problems: *const *const libraft_problem,
     pub problems_count: usize,
 }
 
@@ -459,9 +675,10 @@ unsafe impl Record for libraft::Health {
     type Raw = libraft_health;
 
     fn describe(&self, raw: &mut Self::Raw, arena: &mut Arena) {
+        raw.ready = i32::from(self.ready);
         raw.healthy = i32::from(self.healthy);
         raw.can_stop = i32::from(self.can_stop);
-        raw.problems = arena.texts(&self.problems);
+        raw.problems = arena.records(&self.problems);
         raw.problems_count = self.problems.len();
     }
 }
@@ -557,8 +774,10 @@ pub struct libraft_group_status {
     pub leader: *const libraft_leader,
     /// The role of this replica in the group. One of LIBRAFT_ROLE_...
     pub role: i32,
-    /// Whether this replica is in service: it is a member, has a working leader, has caught up, and
-    /// has no warning. If not, the node's health gives the reason.
+    /// Whether this replica can serve: it is a member, has a working leader, and has caught up. If
+    /// not, the node's health gives the reason.
+    pub ready: i32,
+    /// Whether this replica has no problem at all.
     pub healthy: i32,
     /// Whether the group remains available if this replica stops now. False for a voter that knows
     /// no leader.
@@ -566,6 +785,7 @@ pub struct libraft_group_status {
     /// Whether this formation began with a restore or a recovery. An earlier formation may then
     /// have acknowledged entries that this one lacks. False until the replica knows its members.
     pub has_predecessor: i32,
+    pub reserved0: i32,
     /// The index of the first entry in the log.
     pub first_index: u64,
     /// The index of the last entry in the log.
@@ -610,6 +830,7 @@ unsafe impl Record for libraft::GroupStatus {
         raw.term = self.term;
         raw.leader = self.leader.as_ref().map_or(std::ptr::null(), |it| arena.record(it));
         raw.role = self.role as i32;
+        raw.ready = i32::from(self.ready);
         raw.healthy = i32::from(self.healthy);
         raw.can_stop = i32::from(self.can_stop);
         raw.has_predecessor = i32::from(self.has_predecessor);
@@ -1153,8 +1374,28 @@ pub unsafe extern "C" fn libraft_node_metrics(
     }
 }
 
-/// Whether the node is healthy, why not, and whether its groups remain available without it.
-/// Free `*health` with libraft_free.
+/// Whether the node can serve in all of its groups. Use it as the probe for traffic, and wait
+/// for it in a rolling restart. libraft_node_health says why it is false.
+#[no_mangle]
+pub unsafe extern "C" fn libraft_node_ready(
+    node: *mut libraft_node,
+    flag: *mut i32,
+    error: *mut *mut libraft_error,
+) -> i32 {
+    // SAFETY: the pointers are as the crate's contract says.
+    unsafe {
+        boundary::run(error, || {
+            let node = crate::handle::get(node)?;
+            let flag = Out::required(flag, "flag")?;
+            let result = node.ready()?;
+            flag.set(i32::from(result));
+            Ok(())
+        })
+    }
+}
+
+/// The problems that the node has observed, whether it is ready in spite of them, and whether
+/// its groups remain available without it. Free `*health` with libraft_free.
 #[no_mangle]
 pub unsafe extern "C" fn libraft_node_health(
     node: *mut libraft_node,

@@ -1114,6 +1114,24 @@ pub unsafe extern "C" fn libraft_call_get_store_status(
     }
 }
 
+/// Whether the store's node can serve, from whichever process runs it. Use it as the probe for
+/// traffic. libraft_store_health says why it is false. Result: libraft_call_get_flag.
+#[no_mangle]
+pub unsafe extern "C" fn libraft_store_ready(
+    store: *mut libraft_store,
+    how: *const libraft_call_options,
+    call: *mut *mut libraft_call,
+    error: *mut *mut libraft_error,
+) -> i32 {
+    // SAFETY: the pointers are as the crate's contract says.
+    unsafe {
+        boundary::call(error, || {
+            let store = registry::get(store)?;
+            submit::call(store.ready(), how, call)
+        })
+    }
+}
+
 /// The health of the store's node, from whichever process runs it. Result:
 /// libraft_call_get_health.
 #[no_mangle]

@@ -13,7 +13,7 @@ use libraft_generate::text::{constant_case, exception_text, snake_case, wrap, Sp
 use libraft_generate::{Result, Written};
 
 /// The enums that `Error` needs, which records contain in turn.
-const OF_ERRORS: [&str; 2] = ["Code", "Outcome"];
+const OF_ERRORS: [&str; 3] = ["Code", "Outcome", "ProblemKind"];
 const BY_HAND: [&str; 2] = ["Leader", "Txn"];
 
 fn main() -> ExitCode {

@@ -183,6 +183,7 @@ impl Writer {
             Value::Flag(error.retriable()),
             Value::Text(Language::Java.message(&error)),
             error.leader.map_or(Value::Nothing, Value::from),
+            error.problem.map_or(Value::Nothing, |problem| Value::from(*problem)),
         ];
         self.0.extend(Writer::of(fields).expect("an error needs no handle"));
     }

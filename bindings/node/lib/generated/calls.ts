@@ -158,7 +158,18 @@ export abstract class NodeCalls extends Handle {
     return call('Node.metrics', [this]);
   }
 
-  /** Whether the node is healthy, why not, and whether its groups remain available without it. */
+  /**
+   * Whether the node can serve in all of its groups. Use it as the probe for traffic, and wait for
+   * it in a rolling restart. `health` says why it is false.
+   */
+  ready(): boolean {
+    return call('Node.ready', [this]);
+  }
+
+  /**
+   * The problems that the node has observed, whether it is ready in spite of them, and whether its
+   * groups remain available without it.
+   */
   health(): Health {
     return call('Node.health', [this]);
   }
@@ -511,6 +522,14 @@ export abstract class StoreCalls extends Handle {
    */
   setLimits(changes: LimitChanges, options?: CallOptions): Promise<void> {
     return submit('Store.set_limits', [this, changes], options);
+  }
+
+  /**
+   * Whether the store's node can serve, from whichever process runs it. Use it as the probe for
+   * traffic. `health` says why it is false.
+   */
+  ready(options?: CallOptions): Promise<boolean> {
+    return submit('Store.ready', [this], options);
   }
 
   /** The health of the store's node, from whichever process runs it. */

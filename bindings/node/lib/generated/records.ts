@@ -2,17 +2,39 @@
 
 import type { Code, LibraftError } from '../index';
 
-/** Whether a node is healthy, and if not, why. `raftctl health` reports the same. */
+/** Something that a node has observed, and that needs attention if it lasts. */
+export interface Problem {
+  /** What was observed. Programs can match it. */
+  kind: ProblemKind;
+  /** Whether it keeps the node from being ready. It follows from the kind. */
+  severity: Severity;
+  /** The group that it concerns, unless it concerns the whole node. */
+  groupId?: bigint;
+  /** The other node that it concerns, if there is one. */
+  nodeId?: bigint;
+  /** When the node first observed it, in seconds since the Unix epoch. 0 in the error of a call. */
+  sinceSeconds: number;
+  /** The particulars, which may be empty. They may change between versions: do not parse them. */
+  detail: string;
+  /** The section of the manual that explains the causes, and what to do. */
+  link: string;
+  /** One line for people, with the group, the sentence of the kind, the detail and the link. */
+  message: string;
+}
+
+/** Whether a node can serve, and whether it needs attention. `raftctl health` reports the same. */
 export interface Health {
   /**
-   * Whether the node and all of its groups are in service. If so, a rolling restart can proceed to
-   * the next node.
+   * Whether the node can serve in all of its groups: its problems are at most warnings. If so, it
+   * can take traffic, and a rolling restart can proceed to the next node.
    */
+  ready: boolean;
+  /** Whether the node has no problem at all. */
   healthy: boolean;
   /** Whether every group of the node remains available if the node stops now. */
   canStop: boolean;
-  /** Why the node is not healthy: one human-readable sentence for each cause. */
-  problems: string[];
+  /** What the node has observed, beginning with the problems that keep it from being ready. */
+  problems: Problem[];
 }
 
 /** The status of a node. */
@@ -168,7 +190,7 @@ export interface GroupStatus {
   machineVersion: number;
   /**
    * The feature level of the group: which extensions of the log and message formats it uses. It
-   * rises when the group first needs a newer one, and every member's libraft supports it.
+   * rises once every member's libraft supports a higher one.
    */
   featureLevel: number;
   /**
@@ -177,9 +199,11 @@ export interface GroupStatus {
    */
   failuresTolerated: number;
   /**
-   * Whether this replica is in service: it is a member, has a working leader, has caught up, and
-   * has no warning. If not, the node's health gives the reason.
+   * Whether this replica can serve: it is a member, has a working leader, and has caught up. If
+   * not, the node's health gives the reason.
    */
+  ready: boolean;
+  /** Whether this replica has no problem at all. */
   healthy: boolean;
   /**
    * Whether the group remains available if this replica stops now. False for a voter that knows no
@@ -457,6 +481,135 @@ export interface CatalogGroup {
 }
 
 /**
+ * What a node has observed. Each kind has a section in `docs/problems.md`.
+ *
+ * - `'unknown'`: A newer version of libraft has reported a kind that this one does not know.
+ * - `'node-failed'`: The node is out of service.
+ * - `'node-closed'`: The node was closed.
+ * - `'event-loop-stuck'`: The event loop of the node does not run.
+ * - `'rolled-back'`: Another node has seen more of this data directory than it holds.
+ * - `'no-groups'`: No group runs on this node.
+ * - `'work-fails'`: Work has failed, and is being retried.
+ * - `'job-hangs'`: Blocking work makes no progress.
+ * - `'certificate-expired'`: The certificate of this node has expired.
+ * - `'log-full'`: The log has no space left, and refuses new entries.
+ * - `'disk-hangs'`: The disk of this node does not answer.
+ * - `'log-behind'`: The journal is full, and entries wait for the checkpoint store.
+ * - `'log-unreadable'`: Older entries of the log cannot be read in time.
+ * - `'snapshots-unavailable'`: The stored snapshots are not accessible.
+ * - `'snapshot-lost'`: The stored snapshot is damaged or gone, so the state may exist only in
+ *   memory.
+ * - `'snapshots-fail'`: This node cannot save or send snapshots.
+ * - `'snapshot-not-stored'`: A snapshot from another member was not stored.
+ * - `'backups-fail'`: Scheduled backups fail.
+ * - `'group-failed'`: The replica is out of service.
+ * - `'removed'`: This replica was removed from the group.
+ * - `'group-not-running'`: This node is listed as a member, but the group does not run here.
+ * - `'starting'`: The group is still starting on this node.
+ * - `'stopping'`: The group is stopping on this node.
+ * - `'forming'`: The group is still forming.
+ * - `'formation-refused'`: An initial member refuses to form the group.
+ * - `'not-joined'`: The group already exists, without this data directory.
+ * - `'fetching'`: This node is copying the backup that `restoreFrom` names.
+ * - `'backup-unavailable'`: The backup that `restoreFrom` names cannot be used.
+ * - `'not-added'`: This node waits to be added to the group by its leader.
+ * - `'returning'`: This node has not taken the place of its other member yet.
+ * - `'second-group'`: The group has two histories.
+ * - `'superseded'`: Another formation of the group has replaced this replica, which keeps its data.
+ * - `'no-leader'`: The group has no leader that this node knows.
+ * - `'stalled'`: The leader commits nothing.
+ * - `'unheard'`: The messages of this node do not reach the leader.
+ * - `'proposals-wait'`: Proposals have waited for three election timeouts.
+ * - `'unlinked'`: This node has no link to another voter, so an election may fail.
+ * - `'member-emptied'`: The node of a voter runs with another data directory.
+ * - `'opening'`: The state machine of this node is still opening.
+ * - `'restoring'`: The state machine of this node is being restored from a snapshot.
+ * - `'receiving'`: This node receives a snapshot.
+ * - `'restore-delayed'`: A snapshot cannot be restored yet.
+ * - `'lost-state'`: This node lacks the state of the group.
+ * - `'machine-stuck'`: The state machine of this node makes no progress.
+ * - `'lags'`: This node is behind.
+ * - `'state-differs'`: A comparison has found that the members' states differ.
+ * - `'machine-lingers'`: A callback of the previous state machine still runs, or has abandoned
+ *   work.
+ * - `'catalog-starting'`: The catalog has not started the groups of this node yet.
+ * - `'unadopted'`: The replica was recovered, and does not serve until the catalog has adopted it.
+ * - `'id-in-use'`: The catalog has given this node the group, but the program has started that id
+ *   itself.
+ * - `'not-given'`: This node holds a replica that the catalog has not given it, and has stopped it.
+ * - `'not-deleted'`: A replica that the catalog has evicted is not deleted yet.
+ * - `'catalog-full'`: The catalog refuses to create or move groups, for lack of space.
+ * - `'store-full'`: The store refuses writes that need more space.
+ * - `'idempotency-full'`: The store refuses new idempotency keys.
+ * - `'locks-withheld'`: The store grants no locks yet, since it was restored or recovered.
+ */
+export type ProblemKind =
+  | 'unknown'
+  | 'node-failed'
+  | 'node-closed'
+  | 'event-loop-stuck'
+  | 'rolled-back'
+  | 'no-groups'
+  | 'work-fails'
+  | 'job-hangs'
+  | 'certificate-expired'
+  | 'log-full'
+  | 'disk-hangs'
+  | 'log-behind'
+  | 'log-unreadable'
+  | 'snapshots-unavailable'
+  | 'snapshot-lost'
+  | 'snapshots-fail'
+  | 'snapshot-not-stored'
+  | 'backups-fail'
+  | 'group-failed'
+  | 'removed'
+  | 'group-not-running'
+  | 'starting'
+  | 'stopping'
+  | 'forming'
+  | 'formation-refused'
+  | 'not-joined'
+  | 'fetching'
+  | 'backup-unavailable'
+  | 'not-added'
+  | 'returning'
+  | 'second-group'
+  | 'superseded'
+  | 'no-leader'
+  | 'stalled'
+  | 'unheard'
+  | 'proposals-wait'
+  | 'unlinked'
+  | 'member-emptied'
+  | 'opening'
+  | 'restoring'
+  | 'receiving'
+  | 'restore-delayed'
+  | 'lost-state'
+  | 'machine-stuck'
+  | 'lags'
+  | 'state-differs'
+  | 'machine-lingers'
+  | 'catalog-starting'
+  | 'unadopted'
+  | 'id-in-use'
+  | 'not-given'
+  | 'not-deleted'
+  | 'catalog-full'
+  | 'store-full'
+  | 'idempotency-full'
+  | 'locks-withheld';
+
+/**
+ * How a problem affects its node. A node with any problem is not healthy.
+ *
+ * - `'warning'`: The node serves, and stays ready.
+ * - `'unready'`: The node is not ready: it cannot serve, or cannot take the place of another node.
+ */
+export type Severity = 'warning' | 'unready';
+
+/**
  * The role of a replica in its group.
  *
  * - `'forming'`: The group is forming or starting, or this node waits to be added.
@@ -607,10 +760,7 @@ export interface WarningEvent {
   kind: 'warning';
 }
 
-/**
- * A snapshot transfer to or from this node has made no progress for 10 seconds. It continues if the
- * other node responds within `snapshotTransferTimeoutMs`.
- */
+/** A snapshot transfer to or from this node has made no progress for 10 seconds. */
 export interface SnapshotStalledEvent {
   kind: 'snapshot-stalled';
   /** The leader; the node that sends or receives the snapshot; or the one whose state differs. */

@@ -58,7 +58,10 @@ from libraft.records import (
     MemberRole,
     NodeStatus,
     Outcome,
+    Problem,
+    ProblemKind,
     Role,
+    Severity,
 )
 from libraft.snapshot import SnapshotInfo, SnapshotReader, SnapshotWriter
 from libraft.storage import DirectoryStorage, Storage
@@ -100,7 +103,10 @@ __all__ = [
     "OperationalError",
     "Outcome",
     "OutcomeUnknownError",
+    "Problem",
+    "ProblemKind",
     "Role",
+    "Severity",
     "SnapshotInfo",
     "SnapshotReader",
     "SnapshotWriter",

@@ -249,11 +249,11 @@ class Node(idioms.NodeIdioms):
             proposal_timeout_ms: The default timeout of proposals, reads and the calls of a store. A
                 membership change fails if it makes no progress for this long. By default 10 s; from
                 1 ms to 1 day.
-            snapshot_transfer_timeout_ms: How long a snapshot transfer to another member may make no
-                progress. After that, the transfer is retried, and resumes where it stopped. A
-                transfer that makes progress has no time limit. A snapshot into the node's own
-                storage counts as failed while its save or `sync` has made no progress for this
-                long. By default 10 min; from 1 ms to 365 days.
+            snapshot_transfer_timeout_ms: How long the state machine or the storage may keep a
+                snapshot transfer waiting. After that, the transfer is retried, and resumes where it
+                stopped. A transfer that makes progress has no time limit. A snapshot into the
+                node's own storage counts as failed while its save or `sync` has made no progress
+                for this long. By default 10 min; from 1 ms to 365 days.
             snapshot_restore_timeout_ms: How long `restore_snapshot` may run without reading from
                 the snapshot. After that, the group stops on this node with Code.RESTORE_FAILED. A
                 restore that keeps reading has no time limit. By default 10 min; from 1 ms to 365
@@ -417,11 +417,11 @@ class Node(idioms.NodeIdioms):
             proposal_timeout_ms: The default timeout of proposals, reads and the calls of a store. A
                 membership change fails if it makes no progress for this long. By default 10 s; from
                 1 ms to 1 day.
-            snapshot_transfer_timeout_ms: How long a snapshot transfer to another member may make no
-                progress. After that, the transfer is retried, and resumes where it stopped. A
-                transfer that makes progress has no time limit. A snapshot into the node's own
-                storage counts as failed while its save or `sync` has made no progress for this
-                long. By default 10 min; from 1 ms to 365 days.
+            snapshot_transfer_timeout_ms: How long the state machine or the storage may keep a
+                snapshot transfer waiting. After that, the transfer is retried, and resumes where it
+                stopped. A transfer that makes progress has no time limit. A snapshot into the
+                node's own storage counts as failed while its save or `sync` has made no progress
+                for this long. By default 10 min; from 1 ms to 365 days.
             snapshot_restore_timeout_ms: How long `restore_snapshot` may run without reading from
                 the snapshot. After that, the group stops on this node with Code.RESTORE_FAILED. A
                 restore that keeps reading has no time limit. By default 10 min; from 1 ms to 365
@@ -581,11 +581,11 @@ class Node(idioms.NodeIdioms):
             proposal_timeout_ms: The default timeout of proposals, reads and the calls of a store. A
                 membership change fails if it makes no progress for this long. By default 10 s; from
                 1 ms to 1 day.
-            snapshot_transfer_timeout_ms: How long a snapshot transfer to another member may make no
-                progress. After that, the transfer is retried, and resumes where it stopped. A
-                transfer that makes progress has no time limit. A snapshot into the node's own
-                storage counts as failed while its save or `sync` has made no progress for this
-                long. By default 10 min; from 1 ms to 365 days.
+            snapshot_transfer_timeout_ms: How long the state machine or the storage may keep a
+                snapshot transfer waiting. After that, the transfer is retried, and resumes where it
+                stopped. A transfer that makes progress has no time limit. A snapshot into the
+                node's own storage counts as failed while its save or `sync` has made no progress
+                for this long. By default 10 min; from 1 ms to 365 days.
             snapshot_restore_timeout_ms: How long `restore_snapshot` may run without reading from
                 the snapshot. After that, the group stops on this node with Code.RESTORE_FAILED. A
                 restore that keeps reading has no time limit. By default 10 min; from 1 ms to 365
@@ -749,9 +749,15 @@ class Node(idioms.NodeIdioms):
         """
         return call("Node.metrics", self)
 
+    def ready(self) -> bool:
+        """Whether the node can serve in all of its groups. Use it as the probe for traffic, and
+        wait for it in a rolling restart. `health` says why it is false.
+        """
+        return call("Node.ready", self)
+
     def health(self) -> records.Health:
-        """Whether the node is healthy, why not, and whether its groups remain available without
-        it.
+        """The problems that the node has observed, whether it is ready in spite of them, and
+        whether its groups remain available without it.
         """
         return call("Node.health", self)
 
@@ -1356,6 +1362,12 @@ class Store(idioms.StoreIdioms):
         }
         return block("Store.set_limits", timeout, self, changes)
 
+    def ready(self, timeout: float | None = DEFAULT) -> bool:
+        """Whether the store's node can serve, from whichever process runs it. Use it as the
+        probe for traffic. `health` says why it is false.
+        """
+        return block("Store.ready", timeout, self)
+
     def health(self, timeout: float | None = DEFAULT) -> records.Health:
         """The health of the store's node, from whichever process runs it."""
         return block("Store.health", timeout, self)
@@ -1753,6 +1765,12 @@ class AsyncStore(idioms.AsyncStoreIdioms):
             "lock_ttl_ms_max": lock_ttl_ms_max,
         }
         return submit("Store.set_limits", timeout, self, changes)
+
+    def ready(self, timeout: float | None = DEFAULT) -> Future[bool]:
+        """Whether the store's node can serve, from whichever process runs it. Use it as the
+        probe for traffic. `health` says why it is false.
+        """
+        return submit("Store.ready", timeout, self)
 
     def health(self, timeout: float | None = DEFAULT) -> Future[records.Health]:
         """The health of the store's node, from whichever process runs it."""

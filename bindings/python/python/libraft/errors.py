@@ -4,7 +4,7 @@ import functools
 import traceback
 from typing import Any
 
-from libraft.records import Code, Leader, Outcome
+from libraft.records import Code, Leader, Outcome, Problem
 
 
 class Error(Exception):
@@ -21,6 +21,7 @@ class Error(Exception):
         outcome: Outcome = Outcome.REJECTED,
         retriable: bool = False,
         leader: Leader | None = None,
+        problem: Problem | None = None,
     ) -> None:
         super().__init__(message)
         self.code = code
@@ -35,6 +36,8 @@ class Error(Exception):
         """Whether the same call can succeed later and cannot apply anything twice."""
         self.leader = leader
         """The leader, when the error is about leadership and the leader is known."""
+        self.problem = problem
+        """The problem that has made the call fail, if the node has observed one."""
 
     def __reduce__(self) -> tuple[Any, ...]:
         # By default, pickle and copy would call the class without its keyword arguments.

@@ -14,6 +14,136 @@ if TYPE_CHECKING:
     from libraft.errors import Error
 
 
+class ProblemKind(str, enum.Enum):
+    """What a node has observed. Each kind has a section in `docs/problems.md`."""
+
+    UNKNOWN = "unknown"
+    """A newer version of libraft has reported a kind that this one does not know."""
+    NODE_FAILED = "node_failed"
+    """The node is out of service."""
+    NODE_CLOSED = "node_closed"
+    """The node was closed."""
+    EVENT_LOOP_STUCK = "event_loop_stuck"
+    """The event loop of the node does not run."""
+    ROLLED_BACK = "rolled_back"
+    """Another node has seen more of this data directory than it holds."""
+    NO_GROUPS = "no_groups"
+    """No group runs on this node."""
+    WORK_FAILS = "work_fails"
+    """Work has failed, and is being retried."""
+    JOB_HANGS = "job_hangs"
+    """Blocking work makes no progress."""
+    CERTIFICATE_EXPIRED = "certificate_expired"
+    """The certificate of this node has expired."""
+    LOG_FULL = "log_full"
+    """The log has no space left, and refuses new entries."""
+    DISK_HANGS = "disk_hangs"
+    """The disk of this node does not answer."""
+    LOG_BEHIND = "log_behind"
+    """The journal is full, and entries wait for the checkpoint store."""
+    LOG_UNREADABLE = "log_unreadable"
+    """Older entries of the log cannot be read in time."""
+    SNAPSHOTS_UNAVAILABLE = "snapshots_unavailable"
+    """The stored snapshots are not accessible."""
+    SNAPSHOT_LOST = "snapshot_lost"
+    """The stored snapshot is damaged or gone, so the state may exist only in memory."""
+    SNAPSHOTS_FAIL = "snapshots_fail"
+    """This node cannot save or send snapshots."""
+    SNAPSHOT_NOT_STORED = "snapshot_not_stored"
+    """A snapshot from another member was not stored."""
+    BACKUPS_FAIL = "backups_fail"
+    """Scheduled backups fail."""
+    GROUP_FAILED = "group_failed"
+    """The replica is out of service."""
+    REMOVED = "removed"
+    """This replica was removed from the group."""
+    GROUP_NOT_RUNNING = "group_not_running"
+    """This node is listed as a member, but the group does not run here."""
+    STARTING = "starting"
+    """The group is still starting on this node."""
+    STOPPING = "stopping"
+    """The group is stopping on this node."""
+    FORMING = "forming"
+    """The group is still forming."""
+    FORMATION_REFUSED = "formation_refused"
+    """An initial member refuses to form the group."""
+    NOT_JOINED = "not_joined"
+    """The group already exists, without this data directory."""
+    FETCHING = "fetching"
+    """This node is copying the backup that `restore_from` names."""
+    BACKUP_UNAVAILABLE = "backup_unavailable"
+    """The backup that `restore_from` names cannot be used."""
+    NOT_ADDED = "not_added"
+    """This node waits to be added to the group by its leader."""
+    RETURNING = "returning"
+    """This node has not taken the place of its other member yet."""
+    SECOND_GROUP = "second_group"
+    """The group has two histories."""
+    SUPERSEDED = "superseded"
+    """Another formation of the group has replaced this replica, which keeps its data."""
+    NO_LEADER = "no_leader"
+    """The group has no leader that this node knows."""
+    STALLED = "stalled"
+    """The leader commits nothing."""
+    UNHEARD = "unheard"
+    """The messages of this node do not reach the leader."""
+    PROPOSALS_WAIT = "proposals_wait"
+    """Proposals have waited for three election timeouts."""
+    UNLINKED = "unlinked"
+    """This node has no link to another voter, so an election may fail."""
+    MEMBER_EMPTIED = "member_emptied"
+    """The node of a voter runs with another data directory."""
+    OPENING = "opening"
+    """The state machine of this node is still opening."""
+    RESTORING = "restoring"
+    """The state machine of this node is being restored from a snapshot."""
+    RECEIVING = "receiving"
+    """This node receives a snapshot."""
+    RESTORE_DELAYED = "restore_delayed"
+    """A snapshot cannot be restored yet."""
+    LOST_STATE = "lost_state"
+    """This node lacks the state of the group."""
+    MACHINE_STUCK = "machine_stuck"
+    """The state machine of this node makes no progress."""
+    LAGS = "lags"
+    """This node is behind."""
+    STATE_DIFFERS = "state_differs"
+    """A comparison has found that the members' states differ."""
+    MACHINE_LINGERS = "machine_lingers"
+    """A callback of the previous state machine still runs, or has abandoned work."""
+    CATALOG_STARTING = "catalog_starting"
+    """The catalog has not started the groups of this node yet."""
+    UNADOPTED = "unadopted"
+    """The replica was recovered, and does not serve until the catalog has adopted it."""
+    ID_IN_USE = "id_in_use"
+    """The catalog has given this node the group, but the program has started that id itself."""
+    NOT_GIVEN = "not_given"
+    """This node holds a replica that the catalog has not given it, and has stopped it."""
+    NOT_DELETED = "not_deleted"
+    """A replica that the catalog has evicted is not deleted yet."""
+    CATALOG_FULL = "catalog_full"
+    """The catalog refuses to create or move groups, for lack of space."""
+    STORE_FULL = "store_full"
+    """The store refuses writes that need more space."""
+    IDEMPOTENCY_FULL = "idempotency_full"
+    """The store refuses new idempotency keys."""
+    LOCKS_WITHHELD = "locks_withheld"
+    """The store grants no locks yet, since it was restored or recovered."""
+
+    __str__ = str.__str__
+
+
+class Severity(str, enum.Enum):
+    """How a problem affects its node. A node with any problem is not healthy."""
+
+    WARNING = "warning"
+    """The node serves, and stays ready."""
+    UNREADY = "unready"
+    """The node is not ready: it cannot serve, or cannot take the place of another node."""
+
+    __str__ = str.__str__
+
+
 class Role(str, enum.Enum):
     """The role of a replica in its group."""
 
@@ -243,9 +373,8 @@ class GroupEventKind(str, enum.Enum):
     that keeps this replica from working normally.
     """
     SNAPSHOT_STALLED = "snapshot_stalled"
-    """A snapshot transfer to or from this node has made no progress for 10 seconds. It continues
-    if the other node responds within `snapshot_transfer_timeout_ms`. Fields: `node_id`, `index`,
-    `bytes`, `total_bytes`.
+    """A snapshot transfer to or from this node has made no progress for 10 seconds. Fields:
+    `node_id`, `index`, `bytes`, `total_bytes`.
     """
     SNAPSHOT_INTERRUPTED = "snapshot_interrupted"
     """A snapshot transfer to or from this node failed. The leader retries, and the transfer
@@ -314,17 +443,45 @@ class Outcome(str, enum.Enum):
 
 
 @dataclass(frozen=True)
-class Health(idioms.HealthIdioms):
-    """Whether a node is healthy, and if not, why. `raftctl health` reports the same."""
+class Problem:
+    """Something that a node has observed, and that needs attention if it lasts."""
 
-    healthy: bool
-    """Whether the node and all of its groups are in service. If so, a rolling restart can
-    proceed to the next node.
+    kind: ProblemKind
+    """What was observed. Programs can match it."""
+    severity: Severity
+    """Whether it keeps the node from being ready. It follows from the kind."""
+    group_id: int | None
+    """The group that it concerns, unless it concerns the whole node."""
+    node_id: int | None
+    """The other node that it concerns, if there is one."""
+    since_seconds: int
+    """When the node first observed it, in seconds since the Unix epoch. 0 in the error of a
+    call.
     """
+    detail: str
+    """The particulars, which may be empty. They may change between versions: do not parse them."""
+    link: str
+    """The section of the manual that explains the causes, and what to do."""
+    message: str
+    """One line for people, with the group, the sentence of the kind, the detail and the link."""
+
+
+@dataclass(frozen=True)
+class Health(idioms.HealthIdioms):
+    """Whether a node can serve, and whether it needs attention. `raftctl health` reports the
+    same.
+    """
+
+    ready: bool
+    """Whether the node can serve in all of its groups: its problems are at most warnings. If so,
+    it can take traffic, and a rolling restart can proceed to the next node.
+    """
+    healthy: bool
+    """Whether the node has no problem at all."""
     can_stop: bool
     """Whether every group of the node remains available if the node stops now."""
-    problems: list[str] = field(hash=False)
-    """Why the node is not healthy: one human-readable sentence for each cause."""
+    problems: list[Problem] = field(hash=False)
+    """What the node has observed, beginning with the problems that keep it from being ready."""
 
 
 @dataclass(frozen=True)
@@ -477,16 +634,18 @@ class GroupStatus:
     """The active version of the state machine: see `machine_version`."""
     feature_level: int
     """The feature level of the group: which extensions of the log and message formats it uses.
-    It rises when the group first needs a newer one, and every member's libraft supports it.
+    It rises once every member's libraft supports a higher one.
     """
     failures_tolerated: int
     """How many more voters may fail before the group becomes unavailable, as last reported by
     the leader. 0 if there is no leader.
     """
-    healthy: bool
-    """Whether this replica is in service: it is a member, has a working leader, has caught up,
-    and has no warning. If not, the node's health gives the reason.
+    ready: bool
+    """Whether this replica can serve: it is a member, has a working leader, and has caught up.
+    If not, the node's health gives the reason.
     """
+    healthy: bool
+    """Whether this replica has no problem at all."""
     can_stop: bool
     """Whether the group remains available if this replica stops now. False for a voter that
     knows no leader.

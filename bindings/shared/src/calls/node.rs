@@ -116,7 +116,14 @@ impl Node {
         self.inner.metrics()
     }
 
-    /// Whether the node is healthy, why not, and whether its groups remain available without it.
+    /// Whether the node can serve in all of its groups. Use it as the probe for traffic, and wait
+    /// for it in a rolling restart. `health` says why it is false.
+    pub fn ready(&self) -> Result<bool> {
+        self.inner.ready()
+    }
+
+    /// The problems that the node has observed, whether it is ready in spite of them, and whether
+    /// its groups remain available without it.
     pub fn health(&self) -> Result<Health> {
         self.inner.health()
     }

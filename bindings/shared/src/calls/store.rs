@@ -253,6 +253,12 @@ impl Store {
         self.inner.set_limits(changes)
     }
 
+    /// Whether the store's node can serve, from whichever process runs it. Use it as the probe for
+    /// traffic. `health` says why it is false.
+    pub fn ready(&self) -> Pending<'_, bool> {
+        self.inner.ready()
+    }
+
     /// The health of the store's node, from whichever process runs it.
     pub fn health(&self) -> Pending<'_, Health> {
         self.inner.health()

@@ -47,6 +47,10 @@ pub fn call(name: &str, mut given: Arguments) -> Result<Value, Refusal> {
             let this: Node = given.next("this")?;
             Ok(Value::Text(this.metrics()?))
         }
+        "Node.ready" => {
+            let this: Node = given.next("this")?;
+            Ok(Value::Flag(this.ready()?))
+        }
         "Node.health" => {
             let this: Node = given.next("this")?;
             Ok(Value::from(this.health()?))
@@ -540,6 +544,10 @@ pub fn submit(name: &str, mut given: Arguments, call: Submission) -> Result<Canc
             let this: Store = given.next("this")?;
             let changes = given.next("changes")?;
             call.start(this.set_limits(changes), |()| Value::Nothing)
+        }
+        "Store.ready" => {
+            let this: Store = given.next("this")?;
+            call.start(this.ready(), Value::Flag)
         }
         "Store.health" => {
             let this: Store = given.next("this")?;

@@ -125,6 +125,7 @@ pub const NAMES: &[[&str; 3]] = &[
     ["set_credentials", "setCredentials", "setCredentials"],
     ["set_limits", "setLimits", "setLimits"],
     ["set_members", "setMembers", "setMembers"],
+    ["since_seconds", "sinceSeconds", "sinceSeconds"],
     ["sleeping_groups", "sleepingGroups", "sleepingGroups"],
     ["snapshot_bytes", "snapshotBytes", "snapshotBytes"],
     ["snapshot_directory", "snapshotDirectory", "snapshotDirectory"],

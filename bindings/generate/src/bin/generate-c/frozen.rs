@@ -4,7 +4,8 @@
 /// Each struct in Rust and in C, and the fields of its layout in order. C does not get a field of
 /// the core until it is listed here.
 pub const STRUCTS: &[(&str, &str, &str)] = &[
-    ("Health", "health", "healthy can_stop problems"),
+    ("Problem", "problem", "kind severity group_id node_id since_seconds detail link message"),
+    ("Health", "health", "ready healthy can_stop problems"),
     (
         "NodeStatus",
         "node_status",
@@ -15,8 +16,8 @@ pub const STRUCTS: &[(&str, &str, &str)] = &[
     (
         "GroupStatus",
         "group_status",
-        "group_id formation term leader role healthy can_stop has_predecessor first_index last_index
-         commit_index applied_index snapshot_index pending_proposals machine_version
+        "group_id formation term leader role ready healthy can_stop has_predecessor first_index
+         last_index commit_index applied_index snapshot_index pending_proposals machine_version
          failures_tolerated failure warning backup_index backup_age_ms backup_failure",
     ),
     (
@@ -68,6 +69,8 @@ pub const ENUMS: &[(&str, &str)] = &[
     ("Outcome", "OUTCOME"),
     ("Role", "ROLE"),
     ("MemberRole", "MEMBER"),
+    ("ProblemKind", "PROBLEM"),
+    ("Severity", "SEVERITY"),
     ("GroupEvent", "EVENT"),
     ("EventKind", "STORE_EVENT"),
     ("OperationResult", "STORE_OPERATION"),

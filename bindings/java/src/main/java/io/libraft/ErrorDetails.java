@@ -1,10 +1,11 @@
 package io.libraft;
 
-/** The data of an exception. The cause and the leader may be null. */
+/** The data of an exception. The leader, the problem and the cause may be null. */
 record ErrorDetails(
         ErrorCode code,
         Outcome outcome,
         boolean retriable,
         String message,
         Leader leader,
+        Problem problem,
         Throwable cause) {}

@@ -98,8 +98,7 @@ public sealed interface GroupEvent {
             implements GroupEvent {}
 
     /**
-     * A snapshot transfer to or from this node has made no progress for 10 seconds. It
-     * continues if the other node responds within {@code snapshotTransferTimeout}.
+     * A snapshot transfer to or from this node has made no progress for 10 seconds.
      *
      * @param nodeId The leader; the node that sends or receives the snapshot; or the one whose
      *     state differs.

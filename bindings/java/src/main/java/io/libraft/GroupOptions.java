@@ -157,10 +157,10 @@ public final class GroupOptions extends Options {
     }
 
     /**
-     * How long a snapshot transfer to another member may make no progress. After that, the
-     * transfer is retried, and resumes where it stopped. A transfer that makes progress has no
-     * time limit. A snapshot into the node's own storage counts as failed while its save or
-     * {@code sync} has made no progress for this long.
+     * How long the state machine or the storage may keep a snapshot transfer waiting. After
+     * that, the transfer is retried, and resumes where it stopped. A transfer that makes
+     * progress has no time limit. A snapshot into the node's own storage counts as failed while
+     * its save or {@code sync} has made no progress for this long.
      *
      * @param snapshotTransferTimeout By default 10 min; from 1 ms to 365 days.
      * @return this

@@ -38,12 +38,12 @@ import java.util.UUID;
  * @param machineVersion The active version of the state machine: see {@code
  *     machineVersion}.
  * @param featureLevel The feature level of the group: which extensions of the log and
- *     message formats it uses. It rises when the group first needs a newer one, and every
- *     member's libraft supports it.
+ *     message formats it uses. It rises once every member's libraft supports a higher one.
  * @param failuresTolerated How many more voters may fail before the group becomes
  *     unavailable, as last reported by the leader. 0 if there is no leader.
- * @param healthy Whether this replica is in service: it is a member, has a working leader,
- *     has caught up, and has no warning. If not, the node's health gives the reason.
+ * @param ready Whether this replica can serve: it is a member, has a working leader, and
+ *     has caught up. If not, the node's health gives the reason.
+ * @param healthy Whether this replica has no problem at all.
  * @param canStop Whether the group remains available if this replica stops now. False for a
  *     voter that knows no leader.
  * @param pendingChange A human-readable description of the membership changes that were
@@ -83,6 +83,7 @@ public record GroupStatus(
         long machineVersion,
         long featureLevel,
         long failuresTolerated,
+        boolean ready,
         boolean healthy,
         boolean canStop,
         String pendingChange,
@@ -114,6 +115,7 @@ public record GroupStatus(
                 in.readLong(),
                 in.readLong(),
                 in.readLong(),
+                in.readBoolean(),
                 in.readBoolean(),
                 in.readBoolean(),
                 in.readString(),

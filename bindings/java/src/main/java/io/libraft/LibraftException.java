@@ -24,6 +24,7 @@ public abstract class LibraftException extends RuntimeException {
     private final boolean retriable;
 
     private final transient Leader leader;
+    private final transient Problem problem;
 
     LibraftException(ErrorDetails details) {
         super(details.message(), details.cause());
@@ -31,6 +32,7 @@ public abstract class LibraftException extends RuntimeException {
         outcome = details.outcome();
         retriable = details.retriable();
         leader = details.leader();
+        problem = details.problem();
     }
 
     /**
@@ -79,10 +81,20 @@ public abstract class LibraftException extends RuntimeException {
         return Optional.ofNullable(leader);
     }
 
+    /**
+     * The problem that has made the call fail, if the node has observed one.
+     *
+     * @return the problem
+     */
+    public Optional<Problem> problem() {
+        return Optional.ofNullable(problem);
+    }
+
     /** The same error, with the stack trace of the calling thread. */
     LibraftException onThisThread() {
         return code.exception(
-                new ErrorDetails(code, outcome, retriable, getMessage(), leader, getCause()));
+                new ErrorDetails(
+                        code, outcome, retriable, getMessage(), leader, problem, getCause()));
     }
 
     static LibraftException read(ValueReader in) {
@@ -91,14 +103,16 @@ public abstract class LibraftException extends RuntimeException {
         boolean retriable = in.readBoolean();
         String message = in.readString();
         Leader leader = in.readOptional(Leader::read).orElse(null);
+        Problem problem = in.readOptional(Problem::read).orElse(null);
         Throwable cause = in.context.callbacks.causeOf(message);
-        return code.exception(new ErrorDetails(code, outcome, retriable, message, leader, cause));
+        return code.exception(
+                new ErrorDetails(code, outcome, retriable, message, leader, problem, cause));
     }
 
     static LibraftException rejected(ErrorCode code, String message) {
         boolean retriable = code == ErrorCode.BUSY || code == ErrorCode.NO_SPACE;
         return code.exception(
-                new ErrorDetails(code, Outcome.REJECTED, retriable, message, null, null));
+                new ErrorDetails(code, Outcome.REJECTED, retriable, message, null, null, null));
     }
 
     static LibraftException invalid(String message) {

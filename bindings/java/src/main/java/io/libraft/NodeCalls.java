@@ -142,7 +142,18 @@ abstract class NodeCalls extends NativeObject {
     }
 
     /**
-     * Whether the node is healthy, why not, and whether its groups remain available without it.
+     * Whether the node can serve in all of its groups. Use it as the probe for traffic, and
+     * wait for it in a rolling restart. {@code health} says why it is false.
+     *
+     * @return the result
+     */
+    public boolean ready() {
+        return handle.call("Node.ready", ValueReader::readBoolean);
+    }
+
+    /**
+     * The problems that the node has observed, whether it is ready in spite of them, and
+     * whether its groups remain available without it.
      *
      * @return the result
      */

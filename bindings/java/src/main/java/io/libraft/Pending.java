@@ -174,7 +174,7 @@ public final class Pending<T> extends CompletableFuture<T> {
             ErrorCode code = ErrorCode.WOULD_DEADLOCK;
             String message = "the call has begun, but a callback of the library cannot wait for it";
             throw code.exception(
-                    new ErrorDetails(code, Outcome.UNKNOWN, false, message, null, null));
+                    new ErrorDetails(code, Outcome.UNKNOWN, false, message, null, null, null));
         }
     }
 

@@ -730,6 +730,16 @@ abstract class StoreCalls extends NativeObject {
     }
 
     /**
+     * Whether the store's node can serve, from whichever process runs it. Use it as the probe
+     * for traffic. {@code health} says why it is false.
+     *
+     * @return the call, which has begun
+     */
+    public Pending<Boolean> ready() {
+        return handle.submit("Store.ready", ValueReader::readBoolean);
+    }
+
+    /**
      * The health of the store's node, from whichever process runs it.
      *
      * @return the call, which has begun

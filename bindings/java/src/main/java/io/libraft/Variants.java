@@ -42,6 +42,14 @@ final class Variants {
         };
     }
 
+    static ProblemKind readProblemKind(ValueReader in) {
+        return in.readConstant(ProblemKind.values(), ProblemKind::number);
+    }
+
+    static Severity readSeverity(ValueReader in) {
+        return in.readConstant(Severity.values(), Severity::number);
+    }
+
     static Role readRole(ValueReader in) {
         return in.readConstant(Role.values(), Role::number);
     }

@@ -128,6 +128,10 @@ class CatalogTest {
         rooms.isReadOnly = true;
         CompletableFuture<Void> deleted = catalog.deleteGroup(ROOM);
         waitForProblem(node, "the volume is read-only");
+        waitFor(node::ready);
+        Problem problem = node.health().problems().get(0);
+        assertEquals(ProblemKind.NOT_DELETED, problem.kind());
+        assertEquals(Severity.WARNING, problem.severity());
         rooms.isReadOnly = false;
         await(deleted);
         waitFor(() -> node.health().healthy());

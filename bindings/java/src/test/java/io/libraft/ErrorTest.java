@@ -63,7 +63,7 @@ class ErrorTest {
     }
 
     private static LibraftException error(ErrorCode code, Outcome outcome) {
-        return code.exception(new ErrorDetails(code, outcome, false, "", null, null));
+        return code.exception(new ErrorDetails(code, outcome, false, "", null, null, null));
     }
 
     @Test

@@ -50,8 +50,9 @@ public class Application {
     HealthIndicator raftHealthIndicator(Store store) {
         return () -> {
             io.libraft.Health health = store.withTimeout(Duration.ofSeconds(5)).health().join();
-            return (health.healthy() ? Health.up() : Health.down())
-                    .withDetail("problems", health.problems())
+            var problems = health.problems().stream().map(io.libraft.Problem::message).toList();
+            return (health.ready() ? Health.up() : Health.down())
+                    .withDetail("problems", problems)
                     .build();
         };
     }
