@@ -181,7 +181,7 @@ impl Group {
         let changes: Vec<Change> = changes.into_iter().collect();
         Pending::new(move |callback| {
             self.check_in_service()?;
-            let is_other = |leader: Leader| leader.node_id != self.node.identity.node_id;
+            let is_other = |leader: Leader| leader.node_id != self.node.identity().node_id;
             match self.handle.status().leader.is_some_and(is_other) {
                 true => self.forward_change(changes, callback),
                 false => self.change_here(changes).start(callback),
@@ -244,7 +244,7 @@ impl Group {
             let event = |completion| Event::TransferLeadership { to, completion, timeout_ticks };
             self.submit_event(callback, event)
         });
-        transfer.completing_on(self.timers()).timeout(2 * self.node.options.election_timeout())
+        transfer.completing_on(self.timers()).timeout(2 * self.node.options().election_timeout())
     }
 
     /// Takes a snapshot of this node's state machine. Completes when the snapshot is durable, with
@@ -346,11 +346,11 @@ impl Group {
     /// For bindings: runs tasks, but may have no thread for timers.
     #[doc(hidden)]
     pub fn scheduler(&self) -> Scheduler {
-        Scheduler::of(self.node.timers.clone())
+        Scheduler::of(self.node.timers().clone())
     }
 
     pub(super) fn timers(&self) -> &Arc<Timers> {
-        &self.node.timers
+        self.node.timers()
     }
 
     pub(crate) fn options(&self) -> &crate::GroupOptions {
@@ -437,7 +437,7 @@ impl Group {
         self.handle.reserve(1, data.len())?;
         let call = Call::One { callback: self.timed(callback), bytes: data.len() };
         let accepted =
-            self.node.inbox.propose(self.handle.key, self.ticks(timeout), once(data), once(call));
+            self.node.inbox().propose(self.handle.key, self.ticks(timeout), once(data), once(call));
         accepted.inspect_err(|_| self.handle.release(1, data.len()))
     }
 
@@ -460,7 +460,7 @@ impl Group {
         let batch = Batch::new(count, bytes, self.timed(callback));
         let calls = (0..count).map(|position| Call::InBatch { batch: batch.clone(), position });
         let accepted =
-            self.node.inbox.propose(self.handle.key, self.ticks(timeout), entries, calls);
+            self.node.inbox().propose(self.handle.key, self.ticks(timeout), entries, calls);
         accepted.inspect_err(|_| self.handle.release(count, bytes))
     }
 
@@ -532,7 +532,7 @@ impl Group {
         let Some(timeout) = timeout else { return self.handle.proposal_timeout_ticks };
         let milliseconds = u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX);
         // The current tick may be about to end.
-        crate::runtime::ticks(milliseconds, self.node.options.tick_ms).saturating_add(1)
+        crate::runtime::ticks(milliseconds, self.node.options().tick_ms).saturating_add(1)
     }
 }
 

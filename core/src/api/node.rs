@@ -31,7 +31,7 @@ pub struct Node {
 impl std::fmt::Debug for Node {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Node")
-            .field("node_id", &self.inner.handle.identity.node_id)
+            .field("node_id", &self.inner.handle.identity().node_id)
             .finish_non_exhaustive()
     }
 }
@@ -48,15 +48,17 @@ impl Node {
         let node = Node::of_handle(crate::runtime::open(options)?);
         let handle = node.handle();
         // The process may change its working directory.
-        let directory = &handle.options.directory;
-        handle.control.listen(std::path::absolute(directory).unwrap_or_else(|_| directory.clone()));
+        let directory = &handle.options().directory;
+        handle
+            .control()
+            .listen(std::path::absolute(directory).unwrap_or_else(|_| directory.clone()));
         Ok(node)
     }
 
     fn of_handle(handle: Arc<NodeHandle>) -> Node {
         // The node owns the closure, so a strong reference would form a cycle.
         let weak = Arc::downgrade(&handle);
-        handle.control.serve_with(Box::new(move |stream, admitted| {
+        handle.control().serve_with(Box::new(move |stream, admitted| {
             if let Some(node) = weak.upgrade() {
                 control::serve(node, stream, admitted);
             }
@@ -93,8 +95,8 @@ impl Node {
         options.check()?;
         let handle = &self.inner.handle;
         handle.check_process()?;
-        if handle.recovered_lineage(options.group_id).is_none() {
-            check_named(handle.identity.node_id, &options)?;
+        if handle.inventory().recovered_lineage(options.group_id).is_none() {
+            check_named(handle.identity().node_id, &options)?;
         }
         let group = handle.start_group(options, None, machine.into())?;
         Ok(Group::new(handle.clone(), group))
@@ -220,7 +222,7 @@ impl Node {
 
     /// How long a follower waits for its leader: `tick_ms` times `election_ticks`.
     pub fn election_timeout(&self) -> Duration {
-        self.inner.handle.options.election_timeout()
+        self.inner.handle.options().election_timeout()
     }
 
     /// The node's clock, timers and tasks. The first call starts a thread.
@@ -229,7 +231,7 @@ impl Node {
     pub fn scheduler(&self) -> Result<Scheduler> {
         let handle = &self.inner.handle;
         handle.check_process()?;
-        handle.timers.start().map(|()| Scheduler::of(handle.timers.clone()))
+        handle.timers().start().map(|()| Scheduler::of(handle.timers().clone()))
     }
 
     /// Answers the requests that other processes of this host send to `name` with a
@@ -267,7 +269,7 @@ impl Node {
     pub(crate) fn register(&self, handler: Handler) -> Result<Registration> {
         let handle = &self.inner.handle;
         handle.check_process()?;
-        Ok(Registration { number: handle.handlers.add(handler)?, node: Arc::downgrade(handle) })
+        Ok(Registration { number: handle.handlers().add(handler)?, node: Arc::downgrade(handle) })
     }
 
     /// Deletes this node's log and snapshots of a group on which no other member relies. Stop the
@@ -284,7 +286,7 @@ impl Node {
     /// `Closed`; `Forked`.
     pub fn forget_group(&self, group_id: GroupId) -> Pending<'_, ()> {
         Pending::new(move |callback| self.inner.handle.forget(group_id, None, callback.deliver))
-            .completing_on(&self.inner.handle.timers)
+            .completing_on(self.inner.handle.timers())
             .waiting_for(|| "the log or the snapshots are still being deleted".to_string())
     }
 
@@ -302,7 +304,7 @@ impl Node {
         let closing = Pending::new(|callback| {
             handle.check_process()?;
             handle.begin_close();
-            handle.when_closed(callback.deliver);
+            handle.closing().when_closed(callback.deliver);
             Ok(())
         });
         let reason = "the node waits for a callback, its disk, or a transfer of leadership";
@@ -321,25 +323,25 @@ pub struct Registration {
 impl Drop for Registration {
     fn drop(&mut self) {
         if let Some(node) = self.node.upgrade().filter(|node| !node.is_forked()) {
-            node.handlers.remove(self.number);
+            node.handlers().remove(self.number);
         }
     }
 }
 
 /// See [`Node::drain`].
 pub(super) fn drain(node: Arc<NodeHandle>, timeout: Duration) -> Pending<'static, ()> {
-    let scheduler = Scheduler::of(node.timers.clone());
+    let scheduler = Scheduler::of(node.timers().clone());
     scheduler.clone().spawn(async move {
-        node.timers.start()?;
+        node.timers().start()?;
         node.command(Command::Drain { is_drained: true })?;
         let begun = scheduler.now();
         let is_led = |group: &Arc<GroupHandle>| {
             let voters = || group.members().into_iter().filter(|it| it.role == MemberRole::Voter);
             let leader = group.status().leader;
-            leader.is_some_and(|it| it.node_id == node.identity.node_id) && voters().count() > 1
+            leader.is_some_and(|it| it.node_id == node.identity().node_id) && voters().count() > 1
         };
         loop {
-            scheduler.sleep(Duration::from_millis(node.options.tick_ms)).await?;
+            scheduler.sleep(Duration::from_millis(node.options().tick_ms)).await?;
             let led: Vec<_> = node.groups().into_iter().filter(is_led).collect();
             if led.is_empty() && node.status().drained {
                 return Ok(());

@@ -126,7 +126,7 @@ impl<'a, T: Send + 'static> Pending<'a, T> {
         match blocking {
             _ if result.as_ref().is_err_and(is_early_end) => result,
             Blocking::Plain | Blocking::Stop => result,
-            Blocking::Close(node) => node.wait_closed().and(result),
+            Blocking::Close(node) => node.closing().wait_closed().and(result),
             Blocking::Join(timers) => {
                 timers.system.join();
                 result

@@ -42,7 +42,7 @@ pub fn begin_objecting(agent: &Arc<Agent>, group_id: GroupId) {
         let record = record.clone();
         drop(state);
         let node = &agent.node;
-        (node.group(group_id).is_some() || node.stopped_lineage(group_id).is_some())
+        (node.group(group_id).is_some() || node.inventory().stopped_lineage(group_id).is_some())
             .then_some(())?;
         Some(async move {
             let Some(objection) = objection(&agent, group_id, &record) else { return Ok(false) };
@@ -59,7 +59,7 @@ fn objection(agent: &Agent, group_id: GroupId, record: &Record) -> Option<Object
         let status = group.status().ok()?;
         Some(Lineage::new(generation, status.formation, status.raft_id, &group.members().ok()?))
     });
-    let held = open.or_else(|| agent.node.stopped_lineage(group_id))?;
+    let held = open.or_else(|| agent.node.inventory().stopped_lineage(group_id))?;
     let Challenge { formation, objectors, .. } = record.challenge.as_deref()?;
     let is_rival = held.generation == generation && held.formation.0 != *formation;
     if !is_rival || record.has_superseded(group_id, held.formation) {
@@ -106,7 +106,7 @@ impl Adoption<'_> {
         if members.iter().all(|site| site.node_id != agent.node_id()) {
             return Err(self.refusal(Code::InvalidArgument, "run this on one of its voters"));
         }
-        let mut formations = agent.node.predecessors_of(Uuid(formation));
+        let mut formations = agent.node.inventory().predecessors_of(Uuid(formation));
         formations.push(formation);
         let command = Command::Adopt { group_id, challenge, members, formations, position };
         match agent.propose(command).await {

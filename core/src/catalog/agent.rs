@@ -100,7 +100,7 @@ impl Backoff<'_> {
     }
 
     fn next_length(&mut self) -> Duration {
-        let doubled = (2 * self.1).min(self.0.node.options.election_timeout() / 2);
+        let doubled = (2 * self.1).min(self.0.node.options().election_timeout() / 2);
         std::mem::replace(&mut self.1, doubled)
     }
 }
@@ -118,7 +118,7 @@ impl Agent {
     }
 
     pub fn node_id(&self) -> NodeId {
-        self.node.identity.node_id
+        self.node.identity().node_id
     }
 
     pub fn ready(&self) -> Arc<Latch> {
@@ -134,8 +134,8 @@ impl Agent {
 
     pub fn own_site(&self) -> Site {
         let (incarnation, address) =
-            (self.node.identity.incarnation, &self.node.advertised_address);
-        Site { node_id: self.node_id(), incarnation: incarnation.0, address: address.clone() }
+            (self.node.identity().incarnation, self.node.advertised_address());
+        Site { node_id: self.node_id(), incarnation: incarnation.0, address: address.to_string() }
     }
 
     /// The directory and the address with which a node is a member of the catalog.
@@ -170,7 +170,7 @@ impl Agent {
     pub fn has_ordinary_group(&self, id: GroupId) -> bool {
         let is_ordinary = |held: Lineage| held.generation == 0 && !held.formation.is_nil();
         self.node.group(id).is_some_and(|group| group.charter.is_none())
-            || self.node.stopped_lineage(id).is_some_and(is_ordinary)
+            || self.node.inventory().stopped_lineage(id).is_some_and(is_ordinary)
     }
 
     /// Whether this node is yet to start or delete a group, or to find that there is no need.

@@ -175,7 +175,7 @@ impl Agent {
             _ if !record.is_on(self.node_id()) => Ok(true),
             Some(replica) => replica.has_started(),
             None if is_pending => Ok(false),
-            None => self.node.had_started(group_id, generation),
+            None => self.node.inventory().had_started(group_id, generation),
         }
     }
 
@@ -256,7 +256,7 @@ impl Agent {
             return Ok(self.read_record(group_id).await?.to_public(group_id));
         };
         let is_answered = || self.applied.state().probe(group_id, node_id).is_none().then_some(());
-        let soon = self.deadline().at_most(self.node.options.election_timeout());
+        let soon = self.deadline().at_most(self.node.options().election_timeout());
         let is_late = self.wait_for(group_id, soon, is_answered).await?.is_none();
         let record = self.applied.state().record(group_id).cloned();
         // If the node has forgotten the group, a new revision makes the leader take it back.

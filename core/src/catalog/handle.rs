@@ -52,7 +52,7 @@ impl Catalog {
         let (scheduler, handle) = (node.scheduler()?, node.handle());
         let started = Arc::<OnceLock<Weak<Agent>>>::default();
         let handlers = add_handlers(node, options.group_id, &started)?;
-        let applied = Arc::new(Applied::new(handle.identity.node_id));
+        let applied = Arc::new(Applied::new(handle.identity().node_id));
         let timeout = Duration::from_millis(options.proposal_timeout_ms);
         let options = GroupOptions {
             machine_version: 0,

@@ -347,7 +347,7 @@ impl Attempt<'_> {
     ) {
         let Attempt { agent, revision, .. } = *self;
         let group_id = self.group.group_id();
-        let period = agent.node.options.election_timeout().min(agent.timeout / 3);
+        let period = agent.node.options().election_timeout().min(agent.timeout / 3);
         let (mut reported_at, mut has_reported) = (agent.scheduler.now(), false);
         let (added, mut turn) = (turn.added.clone(), Some(turn));
         let progress = || progress_of(&added, &self.group.members().unwrap_or_default());

@@ -59,7 +59,11 @@ fn not_given(state: &State, group_id: GroupId, held: Lineage) -> Problem {
 /// An eviction spares the program's replica only if it is of another generation.
 fn id_in_use(agent: &Agent, group_id: GroupId, generation: Generation) -> Problem {
     let is_same = agent.member(group_id, generation).is_some()
-        || agent.node.stopped_lineage(group_id).is_some_and(|held| held.generation == generation);
+        || agent
+            .node
+            .inventory()
+            .stopped_lineage(group_id)
+            .is_some_and(|held| held.generation == generation);
     ProblemKind::IdInUse.with(match is_same {
         true => "the program runs the catalog's own replica with `start_group`",
         false => "another group has its id here",
@@ -108,7 +112,7 @@ impl Replicas {
                 was_current = !was_current;
                 agent.end_readiness();
                 agent.applied.make_all_due();
-                agent.applied.make_due(agent.node.left_by_catalog());
+                agent.applied.make_due(agent.node.inventory().left_by_catalog());
             }
             let (new, more) = self.queue_due(was_current);
             new.into_iter().for_each(|group_id| self.supervise(group_id));
@@ -134,7 +138,7 @@ impl Replicas {
     /// While the catalog has a leader, it gets as long to catch up as a call does.
     async fn resume_unless_caught_up(self) {
         let (agent, end) = (&self.agent, self.agent.deadline());
-        let patience = PATIENCE_ELECTIONS * agent.node.options.election_timeout();
+        let patience = PATIENCE_ELECTIONS * agent.node.options().election_timeout();
         loop {
             let waiting = pin!(unless(agent.applied.ended.wait(), agent.caught_up.wait()));
             let Ok(None) = end.at_most(patience).limit(waiting).await else { return };
@@ -221,7 +225,7 @@ impl Replicas {
         record.is_some_and(|record| {
             let node = &self.agent.node;
             let open = node.group(group_id).map(|replica| replica.status().formation);
-            let stopped = || node.stopped_lineage(group_id).map(|held| held.formation);
+            let stopped = || node.inventory().stopped_lineage(group_id).map(|held| held.formation);
             let held = open.filter(|formation| !formation.is_nil()).or_else(stopped);
             held.is_some_and(|formation| record.has_superseded(group_id, formation))
         })
@@ -287,7 +291,7 @@ impl Replicas {
         agent.applied.wake_watchers(group_id);
         agent.applied.make_due([]);
         if result.is_err() {
-            let pause = agent.scheduler.sleep(agent.node.options.election_timeout());
+            let pause = agent.scheduler.sleep(agent.node.options().election_timeout());
             agent.applied.make_due(pause.await.ok().map(|()| group_id));
         }
     }
@@ -304,7 +308,9 @@ impl Replicas {
                 it.generation != undeleted.generation && undeleted.data.is_some()
             })
         };
-        if let Some(undeleted) = agent.node.undeleted_state(group_id).filter(comes_first) {
+        if let Some(undeleted) =
+            agent.node.inventory().undeleted_state(group_id).filter(comes_first)
+        {
             return is_caught_up.then_some(Step::FinishDeletion(undeleted));
         }
         if let Some((index, eviction)) = evicted {
@@ -318,7 +324,7 @@ impl Replicas {
         }
         let record = state.record(group_id).filter(|record| record.is_on(own.node_id));
         let generation = record.map_or(0, |record| record.charter.generation);
-        let held = agent.node.recovered_lineage(group_id).unwrap_or_default();
+        let held = agent.node.inventory().recovered_lineage(group_id).unwrap_or_default();
         if is_caught_up && held.generation != 0 && held.generation != generation {
             return Some(Step::Disown(not_given(&state, group_id, held)));
         }
@@ -435,7 +441,7 @@ impl Replicas {
         if let Some(replica) = agent.replica(group_id, |running| running == generation) {
             replica.abandon().await?;
         }
-        let held = agent.node.stopped_lineage(group_id).unwrap_or_default();
+        let held = agent.node.inventory().stopped_lineage(group_id).unwrap_or_default();
         let is_superseded = |record: &Record| record.has_superseded(group_id, held.formation);
         let is_superseded =
             agent.applied.state().record_of(group_id, generation).is_some_and(is_superseded);
@@ -446,7 +452,7 @@ impl Replicas {
             Pending::new(|done| agent.node.forget(group_id, Some(evicted.clone()), done.deliver))
         };
         let (mut forgotten, mut backoff) = (forget().await, agent.backoff());
-        let end = agent.deadline().at_most(agent.node.options.election_timeout());
+        let end = agent.deadline().at_most(agent.node.options().election_timeout());
         // A transfer or a callback takes a moment to notice that its group has stopped.
         while forgotten.as_ref().is_err_and(|error| error.code == Code::Busy) && !end.has_passed() {
             // A replica from `start_group` may still run. `Busy` shows that it is not exempt.
@@ -514,7 +520,7 @@ async fn watch_removal(agent: Arc<Agent>) {
         agent.applied.make_all_due();
         let running = agent.node.groups().into_iter().filter(|group| group.charter.is_some());
         let running = running.map(|group| group.options.group_id);
-        agent.applied.make_due(running.chain(agent.node.left_by_catalog()));
+        agent.applied.make_due(running.chain(agent.node.inventory().left_by_catalog()));
     };
     let is_removed = || {
         let failure = agent.group.status().ok().and_then(|status| status.failure);

@@ -69,7 +69,7 @@ impl Transit {
 
     /// The groups whose replicas are in transit at `now`, and have not failed on their way.
     pub fn groups(&self, state: &State, node: &NodeHandle, now: Instant) -> BTreeSet<GroupId> {
-        let node_id = node.identity.node_id;
+        let node_id = node.identity().node_id;
         let is_arriving = |(&group_id, given): &(&GroupId, &Given)| {
             let Some(Arrival { since, is_move }) = given.arrival else { return false };
             let is_recent = now.saturating_duration_since(since) < TRANSIT_LENGTH_MAX;

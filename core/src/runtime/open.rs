@@ -72,15 +72,15 @@ pub(crate) fn open(options: NodeOptions) -> Result<Arc<NodeHandle>> {
     let event_loop = make_event_loop(options, identity, storage, connected, random);
     let node = event_loop.node().clone();
     start_threads(&node, event_loop, directory)?;
-    node.machine_snapshots.wait_for_storage();
+    node.machine_snapshots().wait_for_storage();
     let NodeStatus { node_id, cluster, address, boot_counter, .. } = node.status();
     tracing::info!(
         node = node_id,
         cluster,
         address,
-        directory = %node.options.directory.display(),
+        directory = %node.options().directory.display(),
         starts = boot_counter,
-        encrypted = node.security.is_some(),
+        encrypted = node.has_tls(),
         "the node is open"
     );
     Ok(node)
@@ -107,7 +107,7 @@ fn start_threads(
     let ended = || Err(Error::rejected(Code::Internal, "the worker thread ended at once"));
     let started = reported.recv().unwrap_or_else(|_| ended());
     match started {
-        Ok(()) => node.set_worker(worker),
+        Ok(()) => node.closing().set_worker(worker),
         // Its panics are caught inside.
         Err(_) => drop(worker.join()),
     }
@@ -121,8 +121,8 @@ fn run_worker(
     directory: Directory,
     report: &mpsc::SyncSender<Result<()>>,
 ) {
-    let standby_after = STANDBY_AFTER.min(Duration::from_millis(node.options.tick_ms));
-    let loop_lock = Arc::new(LoopLock::new(event_loop, node.inbox.clone(), standby_after));
+    let standby_after = STANDBY_AFTER.min(Duration::from_millis(node.options().tick_ms));
+    let loop_lock = Arc::new(LoopLock::new(event_loop, node.inbox().clone(), standby_after));
     let AuxiliaryThreads { completion, standby } = match start_auxiliary_threads(node, &loop_lock) {
         Ok(started) => started,
         Err(error) => {
@@ -141,8 +141,8 @@ fn run_worker(
         Err(_) => Err(Error::rejected(Code::Internal, "the event loop is still in use")),
     });
     // These have already stopped, unless `close` panicked.
-    node.machine_threads.stop();
-    node.completions.stop();
+    node.machine_threads().stop();
+    node.completions().stop();
     node.set_closed(result);
 }
 
@@ -158,14 +158,14 @@ fn start_auxiliary_threads(
 ) -> Result<AuxiliaryThreads> {
     let for_thread = node.clone();
     let completion =
-        spawn("libraft-notify", SignalMask::current(), move || for_thread.completions.run())?;
+        spawn("libraft-notify", SignalMask::current(), move || for_thread.completions().run())?;
     match start_machines_and_standby(node, loop_lock) {
         Ok(standby) => Ok(AuxiliaryThreads { completion, standby }),
         Err(error) => {
-            node.control.poller().close();
-            node.system.join();
-            node.machine_threads.stop();
-            node.completions.stop();
+            node.control().poller().close();
+            node.system().join();
+            node.machine_threads().stop();
+            node.completions().stop();
             let _ = completion.join();
             Err(error)
         }
@@ -176,10 +176,10 @@ fn start_machines_and_standby(
     node: &Arc<NodeHandle>,
     loop_lock: &Arc<LoopLock>,
 ) -> Result<JoinHandle<()>> {
-    for _ in 0..node.options.apply_threads {
-        node.machine_threads.add_thread()?;
+    for _ in 0..node.options().apply_threads {
+        node.machine_threads().add_thread()?;
     }
-    node.control.poller().start(&node.system)?;
+    node.control().poller().start(node.system())?;
     let (loop_lock, node) = (loop_lock.clone(), node.clone());
     spawn("libraft-standby", SignalMask::current(), move || loop_lock.stand_by(&node))
 }

@@ -43,7 +43,7 @@ pub(super) fn begin(
         // These are frequent, so they get no task besides the handler's own.
         Request::Call { handler, request } if !origin.is_peer() => {
             let removed = |error: Error| Error::rejected(Code::Stopped, error.message);
-            let handler = node.handlers.control(&handler).map_err(removed)?;
+            let handler = node.handlers().control(&handler).map_err(removed)?;
             let deliver = move |answer: Result<_>| (callback.deliver)(answer.map(Answer::Bytes));
             handler(request, Callback::quick(deliver))
         }
@@ -60,7 +60,7 @@ pub(in crate::api) fn answer_locally(
 }
 
 fn task(node: Arc<NodeHandle>, origin: Origin, request: Request) -> Pending<'static, Answer> {
-    let scheduler = Scheduler::of(node.timers.clone());
+    let scheduler = Scheduler::of(node.timers().clone());
     let context = Context { node, origin, scheduler: scheduler.clone() };
     let answer = async move { context.answer(request).await };
     Pending::with_limits(move |limits| scheduler.spawn(limits.unless_ended(answer)))
@@ -86,12 +86,12 @@ impl Context {
             _ if self.origin.is_peer() => {
                 Err(Error::rejected(Code::PermissionDenied, "another node may not ask for this"))
             }
-            Request::FindHandler(name) => node.handlers.control(&name).map(drop).map(done),
+            Request::FindHandler(name) => node.handlers().control(&name).map(drop).map(done),
             Request::Call { .. } => {
                 Err(Error::rejected(Code::Unsupported, "it needs a connection"))
             }
             Request::Node => {
-                node.refresh_free_space();
+                node.monitor().refresh_free_space();
                 Ok(Answer::Node { node: Box::new(node.status()), health: node.health() })
             }
             Request::Summary => Ok(Answer::Summary(Box::new(summary(node)))),
@@ -109,9 +109,9 @@ impl Context {
             Request::Metrics => Ok(Answer::Metrics(node.metrics())),
             Request::Events { after, wait } => {
                 if wait {
-                    node.events.history().wait_beyond(after).await;
+                    node.events().history().wait_beyond(after).await;
                 }
-                Ok(Answer::Events(node.events.history().after(after)))
+                Ok(Answer::Events(node.events().history().after(after)))
             }
             Request::Drain(timeout) => drain(node.clone(), timeout).await.map(done),
             Request::Undrain => node.command(Command::Drain { is_drained: false }).map(done),
@@ -128,7 +128,7 @@ impl Context {
 
     fn handle(&self, group_id: GroupId) -> Result<Arc<GroupHandle>> {
         self.node.group(group_id).ok_or_else(|| {
-            let node_id = self.node.identity.node_id;
+            let node_id = self.node.identity().node_id;
             let message = format!("group {group_id} does not run on node {node_id}");
             Error::rejected(Code::GroupNotFound, message)
         })
@@ -146,8 +146,8 @@ impl Context {
                 let message = format!("group {group_id} is still starting on this node: try again");
                 return Err(Error::rejected(Code::Forming, message));
             }
-            self.node.timers.start()?;
-            self.scheduler.sleep(Duration::from_millis(self.node.options.tick_ms)).await?;
+            self.node.timers().start()?;
+            self.scheduler.sleep(Duration::from_millis(self.node.options().tick_ms)).await?;
         }
         let group = self.group(group_id)?;
         self.log(group_id, &command);
@@ -163,7 +163,7 @@ impl Context {
         group_id: GroupId,
         command: GroupCommand,
     ) -> Result<Answer> {
-        let (node_id, asked_by) = (self.node.identity.node_id, self.origin);
+        let (node_id, asked_by) = (self.node.identity().node_id, self.origin);
         // Any other node may have been restarted or emptied a moment ago, and would report its own
         // ignorance as the state of the group.
         let is_led = |group: &Group| group.status().is_ok_and(|status| leads(&self.node, &status));
@@ -239,7 +239,7 @@ fn view(group: &GroupHandle) -> GroupView {
 }
 
 fn summary(node: &NodeHandle) -> Summary {
-    node.refresh_free_space();
+    node.monitor().refresh_free_space();
     let all = node.groups();
     let mut needing = Vec::new();
     let views = all.iter().filter_map(|group| Some((group, group.reported()?)));

@@ -31,7 +31,7 @@ pub(super) async fn forward(
 ) -> Result<Option<Answer>> {
     let status = group.status()?;
     let (Some(leader), false) = (&status.leader, leads(node, &status)) else { return Ok(None) };
-    node.timers.start()?;
+    node.timers().start()?;
     let request = Request::ToLeader(group.group_id(), command.clone());
     let forwarder = Forwarder { node, group, request, scheduler: group.scheduler() };
     match command {
@@ -48,7 +48,7 @@ pub(in crate::api) async fn forward_change(
 ) -> Result<Option<Completion>> {
     let stopped = async {
         loop {
-            group.scheduler().sleep(Duration::from_millis(node.options.tick_ms)).await?;
+            group.scheduler().sleep(Duration::from_millis(node.options().tick_ms)).await?;
             let has_ended = |error: &Error| matches!(error.code, Code::Stopped | Code::Closed);
             group.status()?.failure.filter(has_ended).map_or(Ok(()), Err)?;
         }
@@ -65,7 +65,7 @@ pub(in crate::api) async fn forward_change(
 
 /// A leader whose state machine has failed has the role `Stopped`.
 pub(super) fn leads(node: &NodeHandle, status: &GroupStatus) -> bool {
-    let is_own = |leader: &Leader| leader.node_id == node.identity.node_id;
+    let is_own = |leader: &Leader| leader.node_id == node.identity().node_id;
     status.role == Role::Leader || status.leader.as_ref().is_some_and(is_own)
 }
 
@@ -96,7 +96,7 @@ impl Forwarder<'_> {
                 Err(error) => error,
             };
             let failed_at = *first_failed_at.get_or_insert(self.scheduler.now());
-            let deadline = failed_at + 3 * self.node.options.election_timeout();
+            let deadline = failed_at + 3 * self.node.options().election_timeout();
             (leader, term) = loop {
                 self.next_tick().await?;
                 let (status, is_late) = (self.group.status()?, self.scheduler.now() >= deadline);
@@ -149,10 +149,10 @@ impl Forwarder<'_> {
             message: format!("node {node_id}, the leader, was not asked: {error}"),
             ..error
         })?;
-        Caller::new(self.node.control.poller(), stream)
+        Caller::new(self.node.control().poller(), stream)
     }
 
     async fn next_tick(&self) -> Result<()> {
-        self.scheduler.sleep(Duration::from_millis(self.node.options.tick_ms)).await
+        self.scheduler.sleep(Duration::from_millis(self.node.options().tick_ms)).await
     }
 }

@@ -25,7 +25,7 @@ const SMALL_ANSWER_BYTES: usize = 256;
 
 /// Serves a connection on the node's polling thread, until one side closes it.
 pub(in crate::api) fn serve(node: Arc<NodeHandle>, stream: Box<dyn Stream>, admitted: Admitted) {
-    let poller = node.control.poller().clone();
+    let poller = node.control().poller().clone();
     let watch = poller.new_watch();
     let bytes_max = match admitted.origin() {
         Origin::Socket(_) => REQUEST_BYTES_MAX,

@@ -4,19 +4,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::super::calls::inbox::Inbox;
-use super::super::node::{self, NodeHandle, FRAME_BYTES_MAX};
+use super::super::node::{self, Inventory, NodeHandle, FRAME_BYTES_MAX};
 use super::super::storage::Storage;
 use super::super::system::random::Random;
 use super::super::system::{System, Wake};
 use super::disk::Disk;
 use super::EventLoop;
 use crate::directory::{Identity, Secret};
-use crate::log::RecoveredGroup;
 use crate::options::NodeOptions;
-use crate::replica::{is_tombstone, undeleted_state, HeldGroup};
 use crate::security::Security;
 use crate::transport::{Transport, TransportOptions};
-use crate::types::charter::Lineage;
 use crate::types::message::PeerIdentity;
 
 /// What connects an event loop to the rest of the world.
@@ -50,28 +47,12 @@ pub(in crate::runtime) fn make_event_loop(
         snapshot_disk,
         supervisor,
         checkpoint_store,
-        recovered_groups: recovered.iter().map(|it| (it.group_id, live_lineage(it))).collect(),
-        predecessors: (recovered.iter().flat_map(HeldGroup::of))
-            .filter(|held| !held.predecessors.is_empty())
-            .map(|held| (held.formation, held.predecessors))
-            .collect(),
-        awaited_groups: recovered
-            .iter()
-            .filter(|group| HeldGroup::of(group).is_ok_and(|held| held.votes_with_others()))
-            .map(|group| group.group_id)
-            .collect(),
+        inventory: Inventory::new(&recovered),
         options,
     }));
-    recovered.iter().for_each(|it| node.note_undeleted_state(it.group_id, undeleted_state(it)));
     network.restore_peer_records(&own.meta);
     let disk = Disk::new(node.clone(), data, presence, log, own.log_id);
     EventLoop::new(node, network, disk, recovered, random)
-}
-
-pub(super) fn live_lineage(group: &RecoveredGroup) -> Lineage {
-    let held = HeldGroup::of(group).ok().filter(|_| !is_tombstone(group));
-    held.map(|it| Lineage::new(it.generation, it.formation, it.raft_id.raw(), &it.members))
-        .unwrap_or_default()
 }
 
 pub(in crate::runtime) fn transport_options(

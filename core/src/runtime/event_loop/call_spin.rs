@@ -43,14 +43,14 @@ impl CallSpin {
     /// Called when a completion leaves the program with no call in flight to that group. Returns
     /// whether another call has arrived.
     pub fn spin(&mut self, node: &NodeHandle) -> bool {
-        let inbox = &node.inbox;
+        let inbox = node.inbox();
         if inbox.has_pending() {
             return true;
         }
-        if !self.completed(node.system.now()) {
+        if !self.completed(node.system().now()) {
             return false;
         }
-        let came = node.system.spin(SPIN_MAX, &|| inbox.has_pending());
+        let came = node.system().spin(SPIN_MAX, &|| inbox.has_pending());
         if !came {
             self.spin.reset();
         }

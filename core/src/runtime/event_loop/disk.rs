@@ -107,7 +107,7 @@ impl Disk {
         {
             self.remembered_at = Some(ticks);
         }
-        let now = self.node.system.now();
+        let now = self.node.system().now();
         let barrier = self.log.begin_barrier();
         self.maintenance.note_busy(now);
         self.barrier_since = barrier.as_ref().map(|_| now);
@@ -126,7 +126,7 @@ impl Disk {
     pub fn finish_barrier(&mut self, finished: FinishedBarrier) -> Result<Lsn> {
         self.maintenance.check_again();
         if let Some(length) = self.waited() {
-            self.node.sync_times.observe(length);
+            self.node.monitor().observe_sync(length);
             if std::mem::take(&mut self.hang_is_reported) {
                 let seconds = length.as_secs_f64();
                 tracing::info!("the disk of this node answers again, after {seconds:.1} s");
@@ -192,12 +192,12 @@ impl Disk {
 
     /// How long the running barrier has taken so far.
     fn waited(&self) -> Option<Duration> {
-        self.barrier_since.map(|since| self.node.system.now().saturating_duration_since(since))
+        self.barrier_since.map(|since| self.node.system().now().saturating_duration_since(since))
     }
 
     /// Whether the disk has been unresponsive for an election timeout.
     fn hangs(&self) -> bool {
-        self.waited() >= Some(self.node.options.election_timeout())
+        self.waited() >= Some(self.node.options().election_timeout())
     }
 
     pub fn is_sick(&self) -> bool {
@@ -211,7 +211,7 @@ impl Disk {
         }
         self.hang_is_reported = true;
         tracing::warn!(
-            node = self.node.identity.node_id,
+            node = self.node.identity().node_id,
             "{}: other members take over the leadership of its groups, and it resumes when the \
              disk answers",
             self.describe_hang()

@@ -1,6 +1,5 @@
 //! Runs the log's blocking work in the background, one job at a time.
 
-use std::sync::atomic::Ordering;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -39,7 +38,7 @@ pub struct Maintenance {
 
 impl Maintenance {
     pub fn new(node: Arc<NodeHandle>, presence: Presence) -> Maintenance {
-        let now = node.system.now();
+        let now = node.system().now();
         Maintenance {
             node,
             presence,
@@ -61,7 +60,7 @@ impl Maintenance {
     }
 
     pub fn is_node_idle(&self) -> bool {
-        self.node.system.now() >= self.last_busy + IDLE
+        self.node.system().now() >= self.last_busy + IDLE
     }
 
     pub fn check_again(&mut self) {
@@ -77,7 +76,7 @@ impl Maintenance {
         if self.retry_at.take_if(|at| *at <= now).is_some() {
             log.retry();
         }
-        if self.node.wants_free_space.swap(false, Ordering::Relaxed) {
+        if self.node.monitor().wants_free_space() {
             log.measure_free_space();
         }
         self.check_again();
@@ -85,11 +84,11 @@ impl Maintenance {
 
     /// Starts the next job, if the log has one.
     pub fn begin(&mut self, log: &mut Log) {
-        assert!(!self.is_running, "the log has one job at a time");
+        debug_assert!(!self.is_running, "the log has one job at a time");
         self.may_be_due = false;
-        let now = self.node.system.now();
+        let now = self.node.system().now();
         // The replicas measure how long a shortage lasts, so its end must be noticed at once.
-        let tick = Duration::from_millis(self.node.options.tick_ms);
+        let tick = Duration::from_millis(self.node.options().tick_ms);
         let interval = if self.shortage().is_some() { tick } else { PRESENCE_INTERVAL };
         let is_check_due = now >= self.presence_checked + interval;
         if is_check_due {
@@ -106,8 +105,8 @@ impl Maintenance {
             self.presence_checked = now;
         }
         let (presence, finished) = (self.presence.clone(), self.finished.clone());
-        let inbox = self.node.inbox.clone();
-        self.node.supervisor.run(Lane::Journal, "maintenance of the log", move |_| {
+        let inbox = self.node.inbox().clone();
+        self.node.supervisor().run(Lane::Journal, "maintenance of the log", move |_| {
             let run = || {
                 presence.check()?;
                 open_files.map_or(Ok(()), |files| files.check())?;

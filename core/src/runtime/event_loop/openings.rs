@@ -49,17 +49,18 @@ impl Openings {
         if group.initial_members.len() == 1 {
             // No other node has a list that must agree with this one, and a listen address with
             // port 0 would be useless to nodes that join later.
-            Arc::make_mut(&mut group).initial_members[0].address = node.advertised_address.clone();
+            Arc::make_mut(&mut group).initial_members[0].address =
+                node.advertised_address().to_string();
         }
-        let newest = node.snapshots.newest(group.group_id).ok().flatten();
+        let newest = node.snapshots().newest(group.group_id).ok().flatten();
         ReplicaOptions {
             group,
             log_bytes_max,
             charter: hosted.handle().charter.clone(),
             formations: hosted.handle().formations(),
-            node: node.options_of_replicas.clone(),
-            incarnation: node.identity.incarnation,
-            boot_counter: node.identity.boot_counter,
+            node: node.options_of_replicas().clone(),
+            incarnation: node.identity().incarnation,
+            boot_counter: node.identity().boot_counter,
             feature_level: FEATURE_LEVEL,
             machine_kind: hosted.queue().kind,
             stored_snapshot: newest.map(|newest| {
@@ -68,7 +69,7 @@ impl Openings {
             }),
             initial_state: None,
             first_sequence: self.next_sequence,
-            unix_seconds: node.system.unix_seconds(),
+            unix_seconds: node.system().unix_seconds(),
             jitter,
         }
     }
@@ -81,12 +82,11 @@ impl Openings {
         held: RecoveredGroup,
         reader: Arc<dyn EntryReader>,
     ) {
-        let (key, group_id, inbox) = (hosted.handle().key, hosted.id(), self.node.inbox.clone());
+        let (key, group_id, inbox) = (hosted.handle().key, hosted.id(), self.node.inbox().clone());
         let reader =
             Arc::new(ReaderUntilStopped { group: Arc::downgrade(hosted.handle()), reader });
-        self.node.supervisor.run(Lane::Opening, "the opening of a replica", move |_| {
-            let open = || Replica::open(options, Some(&held), reader).map(Box::new);
-            let replica = catch_panic("opening a replica", open);
+        self.node.supervisor().run(Lane::Opening, "the opening of a replica", move |_| {
+            let replica = open(options, Some(&held), reader);
             // This fails only after close, when the result is no longer needed.
             let _ = inbox.command(Command::ReplicaOpened { key, group_id, replica });
         });
@@ -104,7 +104,7 @@ impl Openings {
     pub fn delay(&mut self, key: GroupKey, group_id: GroupId, error: Error) {
         let failures = self.delayed.get(&key).map_or(0, |delay| delay.failures) + 1;
         let problem = format!("group {group_id} has not started yet: {}", error.message);
-        let retry_at = self.node.system.now() + retry_delay(failures);
+        let retry_at = self.node.system().now() + retry_delay(failures);
         self.delayed.insert(key, Delay { problem, failures, retry_at });
     }
 
@@ -127,6 +127,15 @@ impl Openings {
     pub fn retire(&mut self, replica: &Replica<Call>) {
         self.next_sequence = self.next_sequence.max(replica.next_sequence());
     }
+}
+
+/// A violated invariant fails only this replica.
+pub fn open(
+    options: ReplicaOptions,
+    held: Option<&RecoveredGroup>,
+    reader: Arc<dyn EntryReader>,
+) -> Result<Box<Replica<Call>>> {
+    catch_panic("opening a replica", || Replica::open(options, held, reader).map(Box::new))
 }
 
 /// Ends the opening of a group that has stopped at its next read.

@@ -160,7 +160,7 @@ impl Peers {
         peers.extend(self.emptied.iter().map(|node| (node.identity(), node.address.clone())));
         for peer in peers.iter().map(|(peer, _)| peer.node_id) {
             if self.strangers.remove(&peer) {
-                tracing::info!(node = self.node.identity.node_id, peer, "connected");
+                tracing::info!(node = self.node.identity().node_id, peer, "connected");
             }
         }
         self.network.set_peers(&peers);
@@ -206,7 +206,7 @@ impl Peers {
         if self.network.lists(PeerIdentity { incarnation: Uuid::NIL, ..peer }) {
             groups.on_connected(peer);
         }
-        let (node, peer) = (self.node.identity.node_id, peer.node_id);
+        let (node, peer) = (self.node.identity().node_id, peer.node_id);
         match self.lost.remove(&peer) {
             // Log only at debug level: any node can get itself dialed arbitrarily often.
             false if !self.is_member(peer) => {
@@ -221,7 +221,7 @@ impl Peers {
     pub fn on_disconnected(&mut self, groups: &mut Groups, peer: NodeId, is_closing: bool) {
         self.strangers.remove(&peer);
         if self.is_member(peer) && self.lost.insert(peer) && !is_closing {
-            let node = self.node.identity.node_id;
+            let node = self.node.identity().node_id;
             tracing::warn!(node, peer, "the connection is lost; reconnecting");
         }
         groups.on_connection_lost(peer);
@@ -244,18 +244,17 @@ impl Peers {
 
     /// Called at every tick, before the groups have theirs.
     pub fn tick(&mut self, groups: &mut Groups) {
-        let (ticks, election_ticks) = (groups.ticks().count(), self.node.options.election_ticks);
+        let (ticks, election_ticks) = (groups.ticks().count(), self.node.options().election_ticks);
         if ticks % election_ticks == 0 {
             self.detect_returned_nodes(groups);
-            let mut histograms = self.node.round_trips.lock();
             for (node_id, length) in self.network.round_trips() {
-                histograms.entry(node_id).or_default().observe(length);
+                self.node.monitor().observe_round_trip(node_id, length);
             }
         }
         self.silent_ticks.values_mut().for_each(|ticks| *ticks += 1);
         let silent = self.silent_ticks.iter().filter(|(_, ticks)| **ticks > election_ticks);
         groups.set_dial_failures(self.dial_failures(), silent.map(|(peer, _)| *peer).collect());
-        *self.node.missed_groups.lock() = self.missed_groups.current(ticks, election_ticks);
+        self.node.monitor().set_missed_groups(self.missed_groups.current(ticks, election_ticks));
     }
 
     /// Sends the heartbeats between nodes when they are due, and publishes which nodes answer.
@@ -263,14 +262,16 @@ impl Peers {
     pub fn exchange_heartbeats(&mut self, groups: &mut Groups, is_sick: bool, is_full: bool) {
         let connected: Vec<PeerIdentity> = self.network.connected_nodes().collect();
         groups.tick_sleepers(is_sick, connected.iter().copied());
-        if groups.ticks().count() % self.node.options.heartbeat_ticks == 0 {
+        if groups.ticks().count() % self.node.options().heartbeat_ticks == 0 {
             for peer in &connected {
                 let heartbeat = groups.node_heartbeat(peer.node_id, is_full);
                 self.network.send(peer.node_id, &Envelope::to_node(*peer, heartbeat));
             }
         }
         let with_space = |peer: PeerIdentity| Some((peer, groups.has_space(peer.node_id)?));
-        *self.node.reachable_nodes.lock() = connected.into_iter().filter_map(with_space).collect();
+        self.node
+            .monitor()
+            .set_reachable_nodes(connected.into_iter().filter_map(with_space).collect());
     }
 
     /// Why nodes cannot be reached.

@@ -32,12 +32,12 @@ impl UnclaimedReads {
         log_id: LogId,
         (low, high, bytes_max): (Index, Index, u64),
     ) {
-        let (reader, inbox, unclaimed) = (log.reader(log_id), node.inbox.clone(), self.clone());
-        let lane = match &node.checkpoint_store {
+        let (reader, inbox, unclaimed) = (log.reader(log_id), node.inbox().clone(), self.clone());
+        let lane = match node.checkpoint_store() {
             Some(_) if log.is_checkpointed(log_id, low) => Lane::StoreRead,
             _ => Lane::LogRead,
         };
-        node.supervisor.run(lane, "a read of the log", move |_| {
+        node.supervisor().run(lane, "a read of the log", move |_| {
             let read = || catch_panic("reading the log", || reader.read(low, high, bytes_max));
             // This fails only after close, when the result is no longer needed.
             let _ = inbox.command(match unclaimed.read(read) {

@@ -37,17 +37,17 @@ impl Shortages {
         network: &Transport,
         delayed_starts: impl Iterator<Item = String>,
     ) {
-        if groups.ticks().count() % self.node.options.election_ticks == 0 {
-            self.node.control.retry();
+        if groups.ticks().count() % self.node.options().election_ticks == 0 {
+            self.node.control().retry();
         }
-        let mut errors = Vec::from_iter(self.node.machine_threads.relieve().err());
-        errors.extend(self.node.supervisor.tick());
+        let mut errors = Vec::from_iter(self.node.machine_threads().relieve().err());
+        errors.extend(self.node.supervisor().tick());
         errors.extend(disk.log().temporary_failure().cloned());
         errors.extend(network.shortage().cloned());
-        errors.extend(self.node.control.shortage());
-        errors.extend(self.node.backups.delayed_fetches.lock().values().cloned());
-        errors.extend(self.node.transfers.shortage());
-        if let (Some(store), None) = (&self.node.checkpoint_store, disk.failure()) {
+        errors.extend(self.node.control().shortage());
+        errors.extend(self.node.backups().delayed_fetches.lock().values().cloned());
+        errors.extend(self.node.transfers().shortage());
+        if let (Some(store), None) = (self.node.checkpoint_store(), disk.failure()) {
             store.probe();
             errors.extend(store.lasting_failure());
         }
@@ -63,13 +63,13 @@ impl Shortages {
     }
 
     fn tell_replicas(&mut self, groups: &mut Groups, is_short: bool) {
-        let hangs = |lane| self.node.supervisor.hang(lane).is_some();
+        let hangs = |lane| self.node.supervisor().hang(lane).is_some();
         // A read that is slow, or waits for other reads, makes progress, and does not count.
         let does_read_hang = hangs(Lane::LogRead)
-            || self.node.checkpoint_store.as_ref().is_some_and(|it| it.is_unreadable());
+            || self.node.checkpoint_store().as_ref().is_some_and(|it| it.is_unreadable());
         // Only if the node's health names a call that hangs.
         let does_audit_hang = hangs(Lane::Audit) && hangs(Lane::Storage);
-        let does_audit_fail = does_audit_hang || self.node.audit_failure.lock().is_some();
+        let does_audit_fail = does_audit_hang || self.node.monitor().does_audit_fail();
         let current = (is_short, does_read_hang, does_audit_fail);
         if (self.is_short, self.does_read_hang, self.does_audit_fail) != current {
             (self.is_short, self.does_read_hang, self.does_audit_fail) = current;
@@ -91,7 +91,7 @@ impl Shortages {
     /// Publishes the problems, and logs when they begin and end.
     fn report(&self, disk: &Disk, problems: Vec<String>) {
         let first = problems.first().cloned();
-        let before = std::mem::replace(&mut *self.node.shortages.lock(), problems);
+        let before = self.node.monitor().replace_shortages(problems);
         match (before.is_empty(), first) {
             // Nothing is retried any more, and the failure has been logged.
             _ if disk.failure().is_some() => {}

@@ -34,23 +34,23 @@ pub struct Audits {
 impl Audits {
     /// The store has just been scanned.
     pub fn new(node: Arc<NodeHandle>) -> Audits {
-        Audits { due_at: Some(node.system.now() + PAUSE_MIN), node, has_damage: false }
+        Audits { due_at: Some(node.system().now() + PAUSE_MIN), node, has_damage: false }
     }
 
     pub fn tick(&mut self, groups: &mut Groups, now: Instant) {
         let is_due = self.due_at.take_if(|at| now >= *at).is_some();
-        if self.node.snapshots.take_new_damage() || is_due && self.has_damage {
+        if self.node.snapshots().take_new_damage() || is_due && self.has_damage {
             self.report_damage(groups);
         }
         if !is_due {
             return;
         }
-        if self.node.options.snapshot_storage.is_some() || is_on(Bug::NeverAuditSnapshots) {
+        if self.node.options().snapshot_storage.is_some() || is_on(Bug::NeverAuditSnapshots) {
             self.due_at = Some(now + PAUSE_MIN);
             return;
         }
-        let (store, inbox) = (self.node.snapshots.clone(), self.node.inbox.clone());
-        self.node.supervisor.run(Lane::Audit, "the audit of the snapshots", move |_| {
+        let (store, inbox) = (self.node.snapshots().clone(), self.node.inbox().clone());
+        self.node.supervisor().run(Lane::Audit, "the audit of the snapshots", move |_| {
             let audit = catch_panic("the audit of the snapshots", || store.audit());
             // This fails only after close, when the result is no longer needed.
             let _ = inbox.command(Command::Audited(audit));
@@ -62,14 +62,14 @@ impl Audits {
     pub fn finish(&mut self, audit: &Result<Audit>) {
         let count = audit.as_ref().map_or(0, |audit| audit.object_count);
         let pause = PAUSE_PER_OBJECT.mul_f64(count as f64).clamp(PAUSE_MIN, PAUSE_MAX);
-        self.due_at = Some(self.node.system.now() + pause);
+        self.due_at = Some(self.node.system().now() + pause);
         let failure = match audit {
             // This says nothing about the directory.
             Err(error) if error.code == Code::ResourceExhausted => return,
             Err(error) => Some(format!("the stored snapshots are unavailable: {}", error.message)),
             Ok(_) => None,
         };
-        let before = std::mem::replace(&mut *self.node.audit_failure.lock(), failure.clone());
+        let before = self.node.monitor().replace_audit_failure(failure.clone());
         match (before, failure) {
             (None, Some(failure)) => tracing::warn!("{failure}"),
             (Some(_), None) => tracing::info!("the snapshot directory can be read again"),
@@ -80,7 +80,7 @@ impl Audits {
     /// Tells every replica whose snapshot has a damaged block. Groups share blocks, so the group
     /// that found the damage may not be the only one.
     pub fn report_damage(&mut self, groups: &mut Groups) {
-        let damaged = self.node.snapshots.with_damaged_blocks();
+        let damaged = self.node.snapshots().with_damaged_blocks();
         self.has_damage = !damaged.is_empty();
         report_lost(groups, &damaged);
     }

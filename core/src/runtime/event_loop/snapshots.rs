@@ -53,12 +53,12 @@ pub fn back_up(node: &NodeHandle, groups: &mut Groups, key: GroupKey, mut call: 
         return call.finish(result);
     }
     call.set_id(point.snapshot);
-    let backups = node.backups.clone();
+    let backups = node.backups().clone();
     if kind == MachineKind::OnDisk {
         let write = Work::task(move |queue| backups.write_state(queue, call, point));
         return hosted.queue().push(write);
     }
-    let newest = node.snapshots.newest(point.group_id).ok().flatten();
+    let newest = node.snapshots().newest(point.group_id).ok().flatten();
     match newest.filter(|newest| newest.point.index >= point.index) {
         // The group started from this backup, and has had no leader yet. A copy would list no
         // members, and could not be restored.
@@ -84,10 +84,10 @@ pub fn save_state(node: &NodeHandle, hosted: &mut HostedGroup, saving: SavingSta
         return saving.end_too_early();
     }
     let Some(point) = point else { return };
-    let newest = node.snapshots.newest(point.group_id).ok().flatten();
+    let newest = node.snapshots().newest(point.group_id).ok().flatten();
     let is_saved = newest.is_some_and(|newest| newest.point.index >= point.index);
     if hosted.queue().kind == MachineKind::OnDisk && !is_saved {
-        let (snapshots, group) = (node.machine_snapshots.clone(), hosted.handle().clone());
+        let (snapshots, group) = (node.machine_snapshots().clone(), hosted.handle().clone());
         hosted
             .queue()
             .push(Work::task(move |queue| snapshots.save_state(queue, group, saving, point)));
@@ -99,8 +99,8 @@ pub fn fetch_initial_state(node: &Arc<NodeHandle>, hosted: &HostedGroup) {
     let (of_job, group, kind) = (node.clone(), hosted.handle().clone(), hosted.queue().kind);
     let Some(archive) = group.options.restore_from.clone() else { return };
     let archive = node.archive(archive);
-    node.supervisor.run(Lane::Backup, "the copy of a backup", move |_| {
-        let fetched = fetch_backup(&of_job.backups, &group, &archive, kind);
+    node.supervisor().run(Lane::Backup, "the copy of a backup", move |_| {
+        let fetched = fetch_backup(of_job.backups(), &group, &archive, kind);
         // This fails only after close, when the result is no longer needed.
         let _ = of_job.command(Command::FetchedBackup { key: group.key, fetched });
     });
@@ -127,10 +127,10 @@ pub fn delete_if_unused(node: &NodeHandle, hosted: &HostedGroup, snapshot: Uuid)
     if hosted.uses(snapshot) {
         return;
     }
-    let store = node.snapshots.clone();
+    let store = node.snapshots().clone();
     // Forget it immediately, so that nothing offers it again while it is being deleted.
     store.forget(hosted.id(), snapshot);
-    node.supervisor.run(Lane::Save, "the deletion of snapshots", move |_| {
+    node.supervisor().run(Lane::Save, "the deletion of snapshots", move |_| {
         if let Err(error) = store.collect() {
             tracing::warn!(%error, "an unneeded snapshot was not deleted");
         }

@@ -100,7 +100,7 @@ impl Space {
     fn note_refusal(&mut self, bytes: u64, admission: Admission) {
         // A small entry that waits for a checkpoint says nothing about a large one.
         if admission == Admission::Full || bytes >= self.refused_bytes {
-            self.refused_ticks = REFUSAL_ELECTIONS * self.node.options.election_ticks;
+            self.refused_ticks = REFUSAL_ELECTIONS * self.node.options().election_ticks;
         }
         self.refused_bytes = self.refused_bytes.max(bytes);
     }
@@ -138,7 +138,7 @@ impl Space {
     /// The group that may append `bytes` although the log is full: the catalog's, without which no
     /// replica could be deleted or moved away.
     fn exempt_group(&self, log: &Log, groups: &Groups, bytes: u64) -> Option<GroupKey> {
-        let key = groups.key_of(self.node.handlers.group_that_frees_space()?)?;
+        let key = groups.key_of(self.node.handlers().group_that_frees_space()?)?;
         log.has_spare_for(self.queued.get(&key).unwrap_or(&0) + bytes).then_some(key)
     }
 
@@ -184,9 +184,9 @@ impl Space {
         (self.is_scarce, self.exempt) = (is_scarce, exempt);
         (self.admission, self.of_refused) = (admission, of_refused);
         if is_full(admission, of_refused) {
-            let snapshots = self.node.snapshots.clone();
+            let snapshots = self.node.snapshots().clone();
             self.node
-                .supervisor
+                .supervisor()
                 .run(Lane::Save, "the deletion of snapshots", move |_| snapshots.free_partial());
         }
         groups.step_all(|key| self.event(key));

@@ -59,13 +59,13 @@ struct Remains(Arc<NodeHandle>);
 
 impl Drop for Remains {
     fn drop(&mut self) {
-        self.0.inbox.close();
-        self.0.timers.close();
-        self.0.control.poller().clear();
-        self.0.transfers.cancel_all();
-        self.0.inbox.take(&mut Default::default());
+        self.0.inbox().close();
+        self.0.timers().close();
+        self.0.control().poller().clear();
+        self.0.transfers().cancel_all();
+        self.0.inbox().take(&mut Default::default());
         self.0.groups().iter().for_each(|group| drop(group.set_ended()));
-        drop(self.0.completions.try_take());
+        drop(self.0.completions().try_take());
     }
 }
 
@@ -95,9 +95,9 @@ impl SteppedNode {
         let mut event_loop = make_event_loop(options, identity, storage, connected, random);
         event_loop.parts_mut().0.wake_one_per_tick();
         let (timers, _remains) =
-            (event_loop.node().timers.clone(), Remains(event_loop.node().clone()));
-        timers.leave_to_simulator(event_loop.node().inbox.clone());
-        event_loop.node().control.poller().leave_to_simulator(event_loop.node().inbox.clone());
+            (event_loop.node().timers().clone(), Remains(event_loop.node().clone()));
+        timers.leave_to_simulator(event_loop.node().inbox().clone());
+        event_loop.node().control().poller().leave_to_simulator(event_loop.node().inbox().clone());
         Ok(SteppedNode { event_loop, machines: None, timers, _remains })
     }
 
@@ -176,7 +176,7 @@ impl SteppedNode {
     /// barrier runs. The program's timers fire before it, and the control connections are polled.
     pub fn turn(&mut self) -> Turn {
         self.timers.fire();
-        self.event_loop.node().control.poller().turn([]);
+        self.event_loop.node().control().poller().turn([]);
         self.event_loop.turn()
     }
 
@@ -186,13 +186,13 @@ impl SteppedNode {
 
     /// The next work of a state machine thread: draining one state machine's queue.
     pub fn next_machine_work(&self) -> Option<Work> {
-        let queue = self.event_loop.node().machine_threads.try_next()?;
+        let queue = self.event_loop.node().machine_threads().try_next()?;
         Some(Box::new(move || queue.work()))
     }
 
     /// The next work of the completion thread: invoking completions and listeners.
     pub fn next_deliveries(&self) -> Option<Work> {
-        let deliveries = self.event_loop.node().completions.try_take();
+        let deliveries = self.event_loop.node().completions().try_take();
         if deliveries.is_empty() {
             return None;
         }
@@ -211,8 +211,8 @@ impl SteppedNode {
             return false;
         }
         self.timers.close();
-        self.event_loop.node().control.poller().clear();
-        let supervisor = &self.event_loop.node().supervisor;
+        self.event_loop.node().control().poller().clear();
+        let supervisor = self.event_loop.node().supervisor();
         supervisor.stop();
         supervisor.awaited().is_none()
     }
@@ -223,8 +223,8 @@ impl SteppedNode {
     pub fn final_work(&self) -> Work {
         let node = self.event_loop.node().clone();
         Box::new(move || {
-            node.snapshots.collect_quietly();
-            node.supervisor.join();
+            node.snapshots().collect_quietly();
+            node.supervisor().join();
         })
     }
 

@@ -119,7 +119,7 @@ impl StoppedGroups {
     ///
     /// **Errors**: `Busy` if it must not start at all.
     pub fn may_open(&self, group_id: GroupId, durable: Lsn) -> Result<bool> {
-        self.node.check_state_deleted(group_id)?;
+        self.node.inventory().check_state_deleted(group_id)?;
         self.check_no_deletion(group_id)?;
         let stopped = self.groups.get(&group_id);
         Ok(stopped.is_none_or(|it| !it.is_being_read && it.must_be_durable <= durable))
@@ -165,7 +165,7 @@ impl StoppedGroups {
             self.call_done(done, Err(error));
             return false;
         }
-        self.node.note_forgotten(group_id);
+        self.node.inventory().note_forgotten(group_id);
         let status = disk.log().status();
         self.deletions.insert(group_id, Deletion::Log(status.appended_lsn, done));
         // It may have waited for nothing.
@@ -187,12 +187,12 @@ impl StoppedGroups {
         let stopped = self.groups.get(&group_id).filter(|it| !is_tombstone(&it.held));
         let Some(StoppedGroup { held, .. }) = stopped else {
             // An obligation that stands is this one, or has kept this replica from starting.
-            return match self.node.undeleted_state(group_id) {
+            return match self.node.inventory().undeleted_state(group_id) {
                 None if state.is_some() => self.set_undeleted_state(disk, group_id, state),
                 _ => Ok(()),
             };
         };
-        let incarnation = self.node.identity.incarnation;
+        let incarnation = self.node.identity().incarnation;
         let meta = with_undeleted_state(tombstone(held)?.as_deref(), incarnation, state)?;
         let remains = disk.log_mut().forget_group(held, meta);
         // A deletion is shown as the meta that remains, which may be empty.
@@ -221,7 +221,10 @@ impl StoppedGroups {
     }
 
     fn awaits_deletion(&self, group_id: GroupId, generation: Generation) -> bool {
-        self.node.undeleted_state(group_id).is_some_and(|state| state.generation == generation)
+        self.node
+            .inventory()
+            .undeleted_state(group_id)
+            .is_some_and(|state| state.generation == generation)
     }
 
     fn set_undeleted_state(
@@ -232,7 +235,7 @@ impl StoppedGroups {
     ) -> Result<()> {
         let old = self.groups.get(&group_id).map(|stopped| &stopped.held);
         debug_assert!(old.is_none_or(is_tombstone), "group {group_id} has a log");
-        let incarnation = self.node.identity.incarnation;
+        let incarnation = self.node.identity().incarnation;
         let meta = with_undeleted_state(old.map(|it| &it.meta[..]), incarnation, state)?;
         let remains = disk.log_mut().set_tombstone(group_id, old.map(|it| it.log_id), meta);
         self.keep_tombstone(group_id, remains);
@@ -240,7 +243,9 @@ impl StoppedGroups {
     }
 
     fn keep_tombstone(&mut self, group_id: GroupId, tombstone: Option<RecoveredGroup>) {
-        self.node.note_undeleted_state(group_id, tombstone.as_ref().and_then(undeleted_state));
+        self.node
+            .inventory()
+            .note_undeleted_state(group_id, tombstone.as_ref().and_then(undeleted_state));
         match tombstone {
             Some(tombstone) => self.groups.extend([StoppedGroup::of_log(tombstone)]),
             None => drop(self.groups.remove(&group_id)),
@@ -312,7 +317,7 @@ impl StoppedGroups {
                 Err(Error::rejected(Code::GroupNotFound, message))
             }
             (_, Some((stopped, _))) if is_tombstone(&stopped.held) => {
-                self.node.check_state_deleted(group_id)?;
+                self.node.inventory().check_state_deleted(group_id)?;
                 refuse(Code::GroupNotFound, "has already been forgotten on this node")
             }
             (_, Some((stopped, held))) if stopped.is_released || is_own_group(&held) => Ok(()),
@@ -343,12 +348,16 @@ impl StoppedGroups {
                     continue;
                 }
                 Deletion::Log(position, done) if position <= durable => {
-                    let (store, inbox) = (self.node.snapshots.clone(), self.node.inbox.clone());
-                    self.node.supervisor.run(Lane::Save, "the deletion of snapshots", move |_| {
-                        let result = store.remove_group(group_id);
-                        // This fails only after close, which has completed the call.
-                        let _ = inbox.command(Command::SnapshotsDeleted { group_id, result });
-                    });
+                    let (store, inbox) = (self.node.snapshots().clone(), self.node.inbox().clone());
+                    self.node.supervisor().run(
+                        Lane::Save,
+                        "the deletion of snapshots",
+                        move |_| {
+                            let result = store.remove_group(group_id);
+                            // This fails only after close, which has completed the call.
+                            let _ = inbox.command(Command::SnapshotsDeleted { group_id, result });
+                        },
+                    );
                     Deletion::Snapshots(done)
                 }
                 other => other,

@@ -1,7 +1,11 @@
 //! An open node: it owns the parts below the event loop, and knows their health.
 
+mod closing;
 mod handle;
 pub(super) mod health;
+mod inventory;
+mod monitor;
 
 pub(crate) use handle::NodeHandle;
 pub(super) use handle::{Parts, FRAME_BYTES_MAX};
+pub(super) use inventory::Inventory;

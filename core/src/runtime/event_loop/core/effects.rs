@@ -55,7 +55,7 @@ impl EventLoop {
 
     fn submit_to_machine(&mut self, key: GroupKey, work: MachineWork) {
         let Some(hosted) = self.groups.get_mut(key) else { return };
-        let snapshots = &self.node.machine_snapshots;
+        let snapshots = self.node.machine_snapshots();
         match work {
             MachineWork::Apply { entries } if hosted.queue().quick => {
                 if let Some(answer) = hosted.queue().clone().apply_inline(entries) {

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::thread::JoinHandle;
 
-use super::super::assembly::live_lineage;
 use super::super::groups::Stage;
+use super::super::openings::open;
 use super::super::shutdown::Latch;
 use super::super::snapshots;
 use super::EventLoop;
@@ -25,7 +25,7 @@ impl EventLoop {
     /// A group that a catalog has just created goes first, since `create_group` waits for it.
     pub(super) fn start_group(&mut self, group: Arc<GroupHandle>, machine: NewMachine) {
         let (key, group_id) = (group.key, group.options.group_id);
-        let is_own = |site: &Site| site.incarnation == self.node.identity.incarnation.0;
+        let is_own = |site: &Site| site.incarnation == self.node.identity().incarnation.0;
         let is_founder = group.charter.iter().any(|it| it.founders.iter().any(is_own));
         let is_urgent = is_founder && self.stopped.held(group_id).is_none_or(is_tombstone);
         self.peers.forget_missed(group_id);
@@ -72,9 +72,9 @@ impl EventLoop {
         let options = self.openings.options(hosted, log.compact_after_bytes(), jitter);
         let Some(held) = self.stopped.held(group_id) else {
             let log_id = log.create_group(group_id);
-            return match Replica::open(options, None, log.reader(log_id)) {
+            return match open(options, None, log.reader(log_id)) {
                 Ok(replica) => {
-                    self.run_replica(key, replica.into(), RecoveredGroup::new(log_id, group_id))
+                    self.run_replica(key, replica, RecoveredGroup::new(log_id, group_id))
                 }
                 Err(error) => self.fail_group(key, error),
             };
@@ -82,7 +82,7 @@ impl EventLoop {
         hosted.begin_opening();
         let reader = log.reader(held.log_id);
         if !log.is_checkpointed(held.log_id, held.compacted_index + 1) {
-            let replica = Replica::open(options, Some(held), reader).map(Box::new);
+            let replica = open(options, Some(held), reader);
             return self.replica_opened(key, replica);
         }
         // The store may be slow or hang, and its part of the log has no bound.
@@ -151,7 +151,7 @@ impl EventLoop {
 
     /// Stops a group, after handing over its leadership.
     pub(super) fn leave_group(&mut self, key: GroupKey) {
-        if !self.shutdown.hand_over(&mut self.groups, key, self.node.options.election_ticks) {
+        if !self.shutdown.hand_over(&mut self.groups, key, self.node.options().election_ticks) {
             self.stop_group(key);
         }
     }
@@ -177,7 +177,7 @@ impl EventLoop {
         // Update the node's status first, so that it no longer counts the group when `stop`
         // returns.
         self.publish_node();
-        self.node.note_stopped(hosted.handle(), hosted.held().map(live_lineage));
+        self.node.inventory().note_stopped(hosted.handle(), hosted.held());
         self.groups.close_machine(&hosted, || {});
         self.stopped.add(&hosted, is_released);
     }
@@ -236,19 +236,19 @@ impl EventLoop {
         }
         let machines = self.end_groups();
         machines.wait();
-        self.node.timers.close();
-        self.node.control.poller().close();
+        self.node.timers().close();
+        self.node.control().poller().close();
         self.stop_jobs();
         // The threads that would have deleted old snapshots have ended.
-        self.node.snapshots.collect_quietly();
-        self.node.supervisor.join();
-        self.node.system.join();
-        self.node.machine_threads.stop();
+        self.node.snapshots().collect_quietly();
+        self.node.supervisor().join();
+        self.node.system().join();
+        self.node.machine_threads().stop();
         // State machines and background threads produce completions, so this thread stops last.
-        self.node.completions.stop();
+        self.node.completions().stop();
         // Panics in the program's code are caught and logged where they happen.
         let _ = completion_thread.join();
-        for state in lingering::on_disk(self.node.state_owner) {
+        for state in lingering::on_disk(self.node.state_owner()) {
             let group = state.group_id;
             let end = if lingering::is_barred(state) { "process" } else { "last callback" };
             tracing::info!(group, "the directory stays locked until the {end} has ended");
@@ -260,7 +260,7 @@ impl EventLoop {
     /// Cancels the jobs, and waits for them. If the program's checkpoint store hangs, `close`
     /// completes with an error, and this thread keeps the directory locked until the call returns.
     fn stop_jobs(&self) {
-        let (supervisor, store) = (&self.node.supervisor, self.node.checkpoint_store.as_ref());
+        let (supervisor, store) = (self.node.supervisor(), self.node.checkpoint_store().as_ref());
         store.inspect(|store| store.close());
         supervisor.stop();
         supervisor.wait(|| {
@@ -288,16 +288,16 @@ impl EventLoop {
                 self.groups.close_machine(&hosted, machines.add());
             }
         }
-        self.node.transfers.cancel_all();
-        self.node.supervisor.begin_close();
+        self.node.transfers().cancel_all();
+        self.node.supervisor().begin_close();
         machines
     }
 
     /// Completes every pending call. The inbox accepts nothing new.
     fn stop_groups(&mut self) {
-        self.node.inbox.close();
+        self.node.inbox().close();
         let mut last = Taken::default();
-        self.node.inbox.take(&mut last);
+        self.node.inbox().take(&mut last);
         for command in last.commands.drain(..) {
             self.last_command(command);
         }

@@ -132,13 +132,15 @@ impl EventLoop {
     fn wait(&mut self) {
         let timeout = self.prepare_to_sleep();
         self.peers.network_mut().wait(timeout);
-        self.node.inbox.awake();
+        self.node.inbox().awake();
     }
 
     /// Returns how long the loop may sleep if nothing happens. From now on the inbox wakes it.
     pub(super) fn prepare_to_sleep(&mut self) -> Duration {
-        let (now, ticks) = (self.node.system.now(), self.groups.ticks());
-        if self.groups.has_work() || self.peers.has_commit_updates() || !self.node.inbox.may_sleep()
+        let (now, ticks) = (self.node.system().now(), self.groups.ticks());
+        if self.groups.has_work()
+            || self.peers.has_commit_updates()
+            || !self.node.inbox().may_sleep()
         {
             return Duration::ZERO;
         }
@@ -150,14 +152,14 @@ impl EventLoop {
     /// Returns whether the program has made another call.
     fn spin_for_calls(&mut self) -> bool {
         match self.disk.log().wants_barrier() {
-            true => self.node.inbox.has_pending(),
+            true => self.node.inbox().has_pending(),
             false => self.intake.call_spin.spin(&self.node),
         }
     }
 
     /// Runs the per-tick work, if a tick is due.
     fn tick(&mut self) {
-        let now = self.node.system.now();
+        let now = self.node.system().now();
         if !self.groups.begin_tick(now, self.peers.network().has_backlog()) {
             return;
         }
@@ -202,7 +204,7 @@ impl EventLoop {
     /// Updates the status that the node's handles show.
     fn publish_node(&mut self) {
         self.peers.network_mut().set_position(self.disk.log().status().durable_lsn);
-        self.node.publish(|status| {
+        self.node.monitor().publish(|status| {
             self.groups.fill_in(status);
             self.disk.fill_in(status);
             self.peers.fill_in(status);
@@ -229,7 +231,7 @@ impl EventLoop {
     /// Passes received messages to the replicas.
     fn receive(&mut self) {
         let mut inbound = std::mem::take(&mut self.intake.inbound);
-        let now_ms = self.groups.ticks().elapsed_ms(self.node.system.now());
+        let now_ms = self.groups.ticks().elapsed_ms(self.node.system().now());
         self.peers.network_mut().receive(now_ms, &mut inbound);
         for arrived in inbound.drain(..) {
             self.arrived(arrived);
@@ -253,17 +255,20 @@ impl EventLoop {
             Inbound::Doubted { by, is_proven } => {
                 match is_proven && (self.peers.shares_group_with(by) || self.stopped.lists(by)) {
                     true => self.mark_directory(Mark::RolledBack { told_by: by.node_id }),
-                    false => self.node.record_rollback_claim(by.node_id),
+                    false => self
+                        .node
+                        .monitor()
+                        .record_rollback_claim(by.node_id, self.node.system().now()),
                 }
             }
             Inbound::Snapshot { peer, stream } => {
                 self.transfers.receive(&self.groups, peer, stream)
             }
             Inbound::Control { peer, stream } => {
-                self.node.control.admit(stream, Origin::Peer(peer))
+                self.node.control().admit(stream, Origin::Peer(peer))
             }
             Inbound::Connect(call) => {
-                call_connector(&self.node.supervisor, &self.node.inbox, &self.node.options, call)
+                call_connector(self.node.supervisor(), self.node.inbox(), self.node.options(), call)
             }
         }
     }
@@ -305,7 +310,7 @@ impl EventLoop {
     /// Passes the program's calls, and the commands of other threads, to the replicas.
     fn take_calls(&mut self) {
         let mut taken = std::mem::take(&mut self.intake.taken);
-        self.node.inbox.take(&mut taken);
+        self.node.inbox().take(&mut taken);
         // Commands come first, since one may start the group that a proposal is for. Stops come
         // after proposals, so that calls made before a stop complete before it. A program may close
         // its archive right after it stops a group, and the resulting archive error must not be
@@ -319,7 +324,7 @@ impl EventLoop {
             }
         }
         if !taken.proposals.is_empty() {
-            self.intake.call_spin.called(self.node.system.now());
+            self.intake.call_spin.called(self.node.system().now());
         }
         for (key, timeout_ticks, proposals) in taken.proposals.drain(..) {
             self.propose(key, proposals, timeout_ticks);
@@ -428,7 +433,7 @@ impl EventLoop {
                 self.publish_node();
             }
             Command::Close => {
-                self.shutdown.begin(&mut self.groups, self.node.options.election_ticks)
+                self.shutdown.begin(&mut self.groups, self.node.options().election_ticks)
             }
         }
     }

@@ -65,8 +65,8 @@ pub enum Stage {
 
 impl HostedGroup {
     pub(super) fn new(node: &NodeHandle, group: Arc<GroupHandle>, machine: NewMachine) -> Self {
-        let (inbox, threads) = (node.inbox.clone(), node.machine_threads.clone());
-        let (owner, system) = (node.state_owner, node.system.clone());
+        let (inbox, threads) = (node.inbox().clone(), node.machine_threads().clone());
+        let (owner, system) = (node.state_owner(), node.system().clone());
         HostedGroup {
             queue: Arc::new(MachineQueue::new(&group, owner, machine, inbox, threads, system)),
             memory: group.memory_account(),
@@ -152,7 +152,7 @@ impl HostedGroup {
                 | (WaitingForDisk | Opening, Running(_))
                 | (_, Failed)
         );
-        assert!(is_legal, "a group opens its replica once, and its failure is final");
+        debug_assert!(is_legal, "a group opens its replica once, and its failure is final");
         std::mem::replace(&mut self.stage, next)
     }
 
@@ -209,7 +209,7 @@ impl HostedGroup {
     pub(super) fn tick(&mut self, node: &NodeHandle, jitter: u64, holders: &mut Option<Arc<str>>) {
         let Stage::Running(replica) = &mut self.stage else { return };
         if replica.is_taking_snapshot() {
-            if let Some(report) = node.machine_snapshots.observe_save(&self.queue, holders) {
+            if let Some(report) = node.machine_snapshots().observe_save(&self.queue, holders) {
                 replica.step(Event::SaveObserved(report));
             }
         }
@@ -333,7 +333,7 @@ impl HostedGroup {
 
     /// Queues a restore. It may take any time, but must not stall.
     pub fn restore(&mut self, node: &NodeHandle, restore: Restore) {
-        let work = node.machine_snapshots.restore(restore);
+        let work = node.machine_snapshots().restore(restore);
         self.is_restoring = true;
         self.queue.push(work);
     }

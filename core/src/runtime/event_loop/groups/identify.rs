@@ -69,7 +69,7 @@ impl Identifications {
         }
         self.dials.insert(targets.clone(), Askers { current: next, next: Vec::new() });
         let node = self.node.clone();
-        self.node.supervisor.run(Lane::Identify, "a query of identities", move |job| {
+        self.node.supervisor().run(Lane::Identify, "a query of identities", move |job| {
             let ask =
                 |(node_id, address): &(_, String)| ask_incarnation(job, &node, *node_id, address);
             let found = targets.iter().map(ask).collect();
@@ -103,6 +103,6 @@ fn ask_incarnation(job: &Job, node: &NodeHandle, node_id: NodeId, address: &str)
     let expected = PeerIdentity { node_id, incarnation: Uuid::NIL };
     let request = DialRequest::new(expected, Intent::Identity, vec![address.to_string()]);
     let check = || if job.is_cancelled() { Err(closed()) } else { Ok(()) };
-    let (_, peer) = dial(&node.inbox, &*node.system, &request, TIMEOUT, check)?;
+    let (_, peer) = dial(node.inbox(), &**node.system(), &request, TIMEOUT, check)?;
     Ok(peer.incarnation)
 }

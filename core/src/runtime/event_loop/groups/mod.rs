@@ -64,13 +64,13 @@ impl Groups {
             hosted: BTreeMap::new(),
             keys: BTreeMap::new(),
             dirty: Vec::new(),
-            ticks: Ticks::new(node.system.now()),
-            sleepers: Sleepers::new(&node.options),
+            ticks: Ticks::new(node.system().now()),
+            sleepers: Sleepers::new(node.options()),
             starts: Starts::default(),
             shares: Shares::default(),
             identifications: Identifications::new(node.clone()),
             dial_failures: Default::default(),
-            deliveries: Deliveries::new(node.completions.clone()),
+            deliveries: Deliveries::new(node.completions().clone()),
             random,
             node,
         }
@@ -93,7 +93,7 @@ impl Groups {
                 if let Event::SnapshotReceived { snapshot, .. } = &event {
                     // A snapshot that was received twice may have been found useless and deleted
                     // the first time.
-                    if !self.node.snapshots.holds(hosted.queue.group_id, snapshot.snapshot) {
+                    if !self.node.snapshots().holds(hosted.queue.group_id, snapshot.snapshot) {
                         return;
                     }
                     hosted.offered_snapshot = Some(snapshot.snapshot);
@@ -318,7 +318,7 @@ impl Groups {
     /// Ticks every replica that is awake, or lets it fall asleep. Returns the effects of those that
     /// have some, or something new to publish.
     pub fn tick(&mut self) -> Vec<(GroupKey, Effects<Call>)> {
-        let (ticks, election_ticks) = (self.ticks.count(), self.node.options.election_ticks);
+        let (ticks, election_ticks) = (self.ticks.count(), self.node.options().election_ticks);
         if ticks % election_ticks == 0 {
             self.balance_leaders();
         }
@@ -437,7 +437,7 @@ impl Groups {
             if let GroupEvent::Leader { .. } = group_event {
                 hosted.group.metrics.count_leader_change();
             }
-            self.deliveries.extend(self.node.events.record(&hosted.group, group_event));
+            self.deliveries.extend(self.node.events().record(&hosted.group, group_event));
         }
     }
 
@@ -453,13 +453,13 @@ impl Groups {
         hosted
             .group
             .metrics
-            .note_snapshot(status.snapshot_index, || self.node.system.unix_seconds());
+            .note_snapshot(status.snapshot_index, || self.node.system().unix_seconds());
         let now = (self.ticks.count(), condition_key);
         if hosted.published.replace(now) != Some(now) {
             hosted.group.publish_progress(|members| replica.fill_in_progress(members));
             hosted.group.publish_condition(replica.condition_of(condition_key));
         }
-        hosted.group.note_move(&status, || self.node.system.now());
+        hosted.group.note_move(&status, || self.node.system().now());
         hosted.group.publish(status);
     }
 

@@ -195,7 +195,7 @@ impl Groups {
 
     pub fn on_connection_lost(&mut self, node_id: NodeId) {
         self.sleepers.nodes.set_connected(node_id, None);
-        let due = self.ticks.count() + self.node.options.election_ticks;
+        let due = self.ticks.count() + self.node.options().election_ticks;
         for key in self.keys_with(node_id) {
             let Some(hosted) = self.hosted.get_mut(&key) else { continue };
             let has_other_leader =
@@ -301,18 +301,18 @@ impl Groups {
     }
 
     pub fn node_heartbeat(&self, to: NodeId, is_full: bool) -> NodeHeartbeat {
-        let heartbeat = self.sleepers.nodes.heartbeat_for(to, self.node.identity.boot_counter);
+        let heartbeat = self.sleepers.nodes.heartbeat_for(to, self.node.identity().boot_counter);
         // Transfers would only delay the groups that are yet to start.
         let led_groups = if self.starts.has_queue() { None } else { self.shares.offered() };
         let hears_receiver =
-            self.sleepers.nodes.liveness(to).silent_ticks < self.node.options.election_ticks;
+            self.sleepers.nodes.liveness(to).silent_ticks < self.node.options().election_ticks;
         NodeHeartbeat { led_groups, is_full, hears_receiver, ..heartbeat }
     }
 
     /// Whether the log of a node has space, if its heartbeats arrive.
     pub fn has_space(&self, node_id: NodeId) -> Option<bool> {
         let nodes = &self.sleepers.nodes;
-        let is_heard = nodes.liveness(node_id).silent_ticks < self.node.options.election_ticks;
+        let is_heard = nodes.liveness(node_id).silent_ticks < self.node.options().election_ticks;
         is_heard.then(|| !nodes.is_full(node_id))
     }
 
@@ -332,7 +332,7 @@ impl Groups {
 
     /// Wakes all groups, and calls `done` when their statuses rest only on answers from after that.
     pub fn refresh_groups(&mut self, done: Done) {
-        let NodeOptions { election_ticks, heartbeat_ticks, .. } = self.node.options;
+        let NodeOptions { election_ticks, heartbeat_ticks, .. } = *self.node.options();
         self.wake_where(|_| true);
         // A group that has just woken for another reason has no fresh answers either.
         let deadline =

@@ -74,10 +74,10 @@ impl Ticks {
             return false;
         }
         let late = now.saturating_duration_since(latest);
-        self.follows_pause = self.count > 0 && late >= node.options.election_timeout();
+        self.follows_pause = self.count > 0 && late >= node.options().election_timeout();
         if self.follows_pause {
             tracing::info!(
-                node = node.identity.node_id,
+                node = node.identity().node_id,
                 "this node has not run for {:.1} s: its process may have been paused",
                 late.as_secs_f64()
             );
@@ -91,7 +91,7 @@ impl Ticks {
     }
 
     pub(super) fn end(&mut self, node: &NodeHandle, begun: Instant, awake: usize) {
-        self.finish(node.system.now(), begun, period(node), delay_max(awake));
+        self.finish(node.system().now(), begun, period(node), delay_max(awake));
         node.note_tick(begun);
     }
 
@@ -106,7 +106,7 @@ impl Ticks {
 }
 
 fn period(node: &NodeHandle) -> Duration {
-    Duration::from_millis(node.options.tick_ms)
+    Duration::from_millis(node.options().tick_ms)
 }
 
 fn delay_max(awake: usize) -> Duration {

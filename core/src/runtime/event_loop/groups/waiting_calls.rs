@@ -211,7 +211,7 @@ impl Groups {
                 return Err(Error::rejected(Code::NotLeader, "a later term has begun"))
             }
             _ if hosted.group.charter.is_none() || keeps_members => {
-                self.node.handlers.check_change(hosted.queue.group_id, &steps)?;
+                self.node.handlers().check_change(hosted.queue.group_id, &steps)?;
             }
             _ => {
                 let message = format!(

@@ -24,13 +24,13 @@ pub struct Transfers {
 
 impl Transfers {
     pub fn new(node: Arc<NodeHandle>) -> Transfers {
-        let turns = Turns::new(node.options.snapshot_transfers_max as usize);
+        let turns = Turns::new(node.options().snapshot_transfers_max as usize);
         Transfers { node, sendings: Vec::new(), turns }
     }
 
     pub fn tick(&mut self, groups: &mut Groups, now: Instant) {
         self.check_sendings(groups);
-        self.node.transfers.tick(now, |key| groups.get(key).is_some());
+        self.node.transfers().tick(now, |key| groups.get(key).is_some());
     }
 
     /// Receives a snapshot over a connection that a peer opened for it.
@@ -42,15 +42,15 @@ impl Transfers {
                 "refused a snapshot of a node that is not a member"
             );
         }
-        let transfers = self.node.transfers.clone();
-        if self.node.supervisor.is_full(Lane::Receive) {
+        let transfers = self.node.transfers().clone();
+        if self.node.supervisor().is_full(Lane::Receive) {
             let peer = peer.node_id;
             return tracing::warn!(peer, "a snapshot was refused: too many are already waiting");
         }
         let progress = transfers.add(peer, Direction::In);
         // If the connection is lost already, its sender repeats the transfer.
         let Ok(framed) = transfers.connect(&progress, stream) else { return };
-        self.node.supervisor.run(Lane::Receive, "a transfer", move |job| {
+        self.node.supervisor().run(Lane::Receive, "a transfer", move |job| {
             receive::receive(job, &transfers, framed, &progress);
         });
     }

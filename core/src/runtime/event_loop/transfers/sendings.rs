@@ -111,7 +111,7 @@ impl Transfers {
 
     /// Gives the turn to one of the transfers from position `first` on.
     fn take_turn(&mut self, first: usize) -> Option<SnapshotTransfer> {
-        let (now, running) = (self.node.system.now(), self.peers_with_slots());
+        let (now, running) = (self.node.system().now(), self.peers_with_slots());
         let sendings = self.sendings.iter().enumerate().skip(first);
         let waiting = sendings.filter(|(_, sending)| matches!(sending.turn, Turn::Awaited(_)));
         let waiting = waiting.map(|(at, sending)| (at, sending.peer.node_id, sending.urgency));
@@ -125,7 +125,7 @@ impl Transfers {
     /// The peer of each running transfer. One that waits for its state machine to return a view
     /// counts only for an election timeout: a callback that blocks delays only its own group.
     fn peers_with_slots(&self) -> Vec<NodeId> {
-        let (now, election) = (self.node.system.now(), self.node.options.election_timeout());
+        let (now, election) = (self.node.system().now(), self.node.options().election_timeout());
         let has_slot = |sending: &&Sending| match (&sending.turn, sending.progress.upgrade()) {
             (Turn::GivenAt(at), Some(progress)) => match progress.stage() {
                 TransferStage::Queued | TransferStage::Preparing => now < *at + election,
@@ -152,12 +152,12 @@ impl Transfers {
         transfer.addresses = addresses_of(groups, transfer.key, transfer.order.peer);
         let Some(point) = point else {
             self.node
-                .supervisor
+                .supervisor()
                 .run(Lane::Send, "a transfer", move |job| transfer.send_stored(job));
             return;
         };
         let Some(hosted) = groups.get(transfer.key) else { return };
-        let snapshots = self.node.machine_snapshots.clone();
+        let snapshots = self.node.machine_snapshots().clone();
         hosted.queue().push(Work::task(move |queue| snapshots.stream(queue, transfer, point)));
     }
 
@@ -193,14 +193,14 @@ impl Transfers {
     fn sending(&self, groups: &Groups, key: GroupKey, order: SendSnapshot) -> Option<Sending> {
         let hosted = groups.get(key)?;
         let status = hosted.handle().status();
-        let progress = self.node.transfers.add(order.peer, Direction::Out);
+        let progress = self.node.transfers().add(order.peer, Direction::Out);
         let is_replaced = Arc::<AtomicBool>::default();
         let stall_max = Duration::from_millis(hosted.handle().options.snapshot_transfer_timeout_ms);
         let elections = if is_live(groups, key) { SAVE_WAIT_ELECTIONS_MAX } else { 1 };
-        let election = self.node.options.election_timeout();
+        let election = self.node.options().election_timeout();
         let (peer, to, weak) = (order.peer, order.to, Arc::downgrade(&progress));
         let transfer = SnapshotTransfer {
-            transfers: self.node.transfers.clone(),
+            transfers: self.node.transfers().clone(),
             key,
             group_id: status.group_id,
             formation: status.formation,
