@@ -7,9 +7,8 @@ use super::data::options::ReplicaOptions;
 use super::outbox::{Outbox, Ticket};
 use crate::log::Record;
 use crate::machine::MachineKind;
-use crate::types::error::Code;
 use crate::types::ids::{GroupId, Index, NodeId, RaftId, Uuid};
-use crate::types::message::{Envelope, PeerIdentity, PeerMessage};
+use crate::types::message::{Envelope, PeerIdentity, PeerMessage, Refusal};
 
 pub struct Context<C> {
     pub options: ReplicaOptions,
@@ -116,9 +115,9 @@ impl<C> Context<C> {
     }
 
     /// Tells a peer that the group will never accept it as the member `to`.
-    pub fn refuse(&mut self, peer: PeerIdentity, to: RaftId, code: Code, reason: &str) {
-        let refusal = self.refusal(peer, code, reason);
-        self.send(peer, to, refusal);
+    pub fn refuse(&mut self, peer: PeerIdentity, to: RaftId, refusal: Refusal, reason: &str) {
+        let body = self.refusal(peer, refusal, reason);
+        self.send(peer, to, body);
     }
 
     /// Refuses a message on behalf of its addressee, which is not this member.
@@ -126,19 +125,19 @@ impl<C> Context<C> {
         &mut self,
         peer: PeerIdentity,
         envelope: &Envelope,
-        code: Code,
+        refusal: Refusal,
         reason: &str,
     ) {
-        let refusal = self.refusal(peer, code, reason);
-        self.send_as(envelope.formation, envelope.to, (peer, envelope.from), refusal);
+        let body = self.refusal(peer, refusal, reason);
+        self.send_as(envelope.formation, envelope.to, (peer, envelope.from), body);
     }
 
-    fn refusal(&mut self, peer: PeerIdentity, code: Code, reason: &str) -> PeerMessage {
+    fn refusal(&mut self, peer: PeerIdentity, refusal: Refusal, reason: &str) -> PeerMessage {
         // The peer repeats its message at every tick, until an operator acts.
         self.refusals_sent += 1;
         // Every move of a catalog ends with these answers.
-        let is_routine =
-            self.options.charter.is_some() && matches!(code, Code::Removed | Code::UnknownMember);
+        let is_routine = self.options.charter.is_some()
+            && matches!(refusal, Refusal::Removed | Refusal::NoLongerNeeded);
         if self.refusals_sent.is_power_of_two() && !is_routine {
             let (group, node, count) = (self.group_id(), peer.node_id, self.refusals_sent);
             tracing::warn!(
@@ -148,7 +147,7 @@ impl<C> Context<C> {
                 "a node's message is refused with the answer: {reason}"
             );
         }
-        PeerMessage::Refused { code, message: reason.to_string() }
+        PeerMessage::Refused { refusal, message: reason.to_string() }
     }
 
     /// Counts a message that is dropped without an answer. Only the 1st, 2nd, 4th, 8th... is

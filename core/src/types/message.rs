@@ -158,23 +158,33 @@ pub enum PeerMessage {
     },
     /// The sender and the receiver disagree about each other's identity. The message is
     /// human-readable, at most 512 bytes.
-    ///
-    /// | code | meaning |
-    /// |---|---|
-    /// | `Removed` | the receiver was removed |
-    /// | `UnknownMember` | follows `Removed` if a majority of the voters has the removal on disk |
-    /// | `InitialMembersConflict` | the receiver cannot form the group with the sender |
-    /// | `MembershipInvalid` | the group has formed without the receiver's data directory |
-    /// | `WrongIdentity` | the group was recovered without the receiver |
-    /// | `GroupNotFound` | the sender has forgotten the group |
-    /// | `GroupExists` | two formations of the group have a leader |
-    /// | `Corrupted` | some replica has another history of the group |
     Refused {
-        code: Code,
+        refusal: Refusal,
         message: String,
     },
     /// For the event loop of a node. No replica gets it.
     NodeHeartbeat(Box<NodeHeartbeat>),
+}
+
+/// What a [`PeerMessage::Refused`] says. The position of a variant is its number on the wire.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Refusal {
+    /// The receiver was removed.
+    Removed,
+    /// Follows `Removed` if a majority of the voters has the removal on disk.
+    NoLongerNeeded,
+    /// The receiver cannot form the group with the sender.
+    InitialMembersConflict,
+    /// The group has formed without the receiver's data directory.
+    FormedWithout,
+    /// The group was recovered without the receiver.
+    RecoveredWithout,
+    /// The sender has forgotten the group.
+    Forgotten,
+    /// Two formations of the group have a leader.
+    SplitBrain,
+    /// Some replica has another history of the group.
+    Divergence,
 }
 
 /// Into how many buckets a [`NodeHeartbeat`] divides the sleeping groups.

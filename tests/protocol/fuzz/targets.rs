@@ -156,7 +156,10 @@ fn message_seeds() -> Vec<Vec<u8>> {
         },
         PeerMessage::Prompt { term: 3, report: Box::default() },
         PeerMessage::StateHash { index: 9, hash: [1; 32], answer_wanted: true },
-        PeerMessage::Refused { code: libraft::Code::Removed, message: "gone".to_string() },
+        PeerMessage::Refused {
+            refusal: libraft::message::Refusal::Removed,
+            message: "gone".to_string(),
+        },
     ];
     let encoded = bodies.into_iter().map(|body| {
         let envelope = Envelope {

@@ -19,7 +19,7 @@ use crate::replica::members::removal::{self, Removal};
 use crate::replica::members::{formation, founding, Phase, Roster, Sender};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{Index, NodeId, RaftId, Term, Uuid, NUMBER_LIMIT};
-use crate::types::message::{Completion, Envelope, PeerIdentity, PeerMessage};
+use crate::types::message::{Completion, Envelope, PeerIdentity, PeerMessage, Refusal};
 use crate::types::report::{Impairment, LeaderReport, MemberReport};
 
 /// How much of the text in a peer's refusal is kept.
@@ -462,8 +462,8 @@ impl<C> Replica<C> {
                 self.health_handler().on_rival(peer, &envelope)?;
             }
             _ if is_stale && !is_on(Bug::IgnoreTheIncarnation) => self.cx.drop_stale_message(),
-            PeerMessage::Refused { code, message } => {
-                self.on_refused(peer, &envelope, *code, message)?
+            PeerMessage::Refused { refusal, message } => {
+                self.on_refused(peer, &envelope, *refusal, message)?
             }
             _ if !self.cx.may_take_part_in(formation) => {
                 self.cx.drop_message("the catalog has not adopted its formation");
@@ -499,7 +499,7 @@ impl<C> Replica<C> {
         &mut self,
         peer: PeerIdentity,
         envelope: &Envelope,
-        code: Code,
+        refusal: Refusal,
         reason: &str,
     ) -> Result<()> {
         if !self.members.trusts_refusal(&self.cx, self.phase.consensus(), peer, envelope) {
@@ -508,24 +508,24 @@ impl<C> Replica<C> {
         }
         let (from, reason) =
             (envelope.from, reason.chars().take(REFUSAL_CHARS_MAX).collect::<String>());
-        match (&mut self.phase, code) {
-            (Phase::Forming(forming), Code::InitialMembersConflict | Code::MembershipInvalid) => {
-                forming.on_refused(&self.cx, peer, code, &reason)
+        match (&mut self.phase, refusal) {
+            (Phase::Forming(forming), Refusal::InitialMembersConflict | Refusal::FormedWithout) => {
+                forming.on_refused(&self.cx, peer, refusal, &reason)
             }
-            (Phase::Running(_), Code::WrongIdentity) => {
+            (Phase::Running(_), Refusal::RecoveredWithout) => {
                 self.health_handler().on_recovered_without(peer.node_id)?
             }
-            (Phase::Running(_), Code::GroupExists) => {
+            (Phase::Running(_), Refusal::SplitBrain) => {
                 self.health_handler().warn_of_rival(Rivalry::SplitBrain, &reason, Some(from))
             }
-            (Phase::Running(_), Code::Corrupted) => {
+            (Phase::Running(_), Refusal::Divergence) => {
                 self.health_handler().warn_of_rival(Rivalry::Divergence, &reason, Some(from))
             }
-            (Phase::Running(_), Code::GroupNotFound) => {
+            (Phase::Running(_), Refusal::Forgotten) => {
                 self.with_changes(|changes| changes.on_member_forgotten(from))
             }
-            (Phase::Removed(_, Removal::Confirmed), Code::Removed) => {}
-            (Phase::Running(_) | Phase::Removed(..), Code::Removed) => {
+            (Phase::Removed(_, Removal::Confirmed), Refusal::Removed) => {}
+            (Phase::Running(_) | Phase::Removed(..), Refusal::Removed) => {
                 let removal = self.phase.removal().cloned().unwrap_or_default();
                 self.on_removed(removal.confirmed_by(
                     self.members.membership(),
@@ -533,7 +533,7 @@ impl<C> Replica<C> {
                     from,
                 ));
             }
-            (Phase::Removed(..), Code::UnknownMember) => self.on_removed(Removal::Confirmed),
+            (Phase::Removed(..), Refusal::NoLongerNeeded) => self.on_removed(Removal::Confirmed),
             _ => self.cx.drop_message("an invalid refusal"),
         }
         Ok(())

@@ -23,7 +23,7 @@ use crate::replica::data::clock::Tick;
 use crate::replica::data::membership::Member;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{Index, NodeId, RaftId};
-use crate::types::message::{Envelope, PeerIdentity, PeerMessage};
+use crate::types::message::{Envelope, PeerIdentity, PeerMessage, Refusal};
 use crate::types::problem::ProblemKind;
 
 /// A formation that has had a leader within this many election timeouts is alive. A warning lasts
@@ -41,11 +41,11 @@ pub enum Rivalry {
 }
 
 impl Rivalry {
-    /// The code with which members pass the warning on.
-    fn code(self) -> Code {
+    /// The refusal with which members pass the warning on.
+    fn refusal(self) -> Refusal {
         match self {
-            Rivalry::Divergence => Code::Corrupted,
-            Rivalry::SplitBrain => Code::GroupExists,
+            Rivalry::Divergence => Refusal::Divergence,
+            Rivalry::SplitBrain => Refusal::SplitBrain,
         }
     }
 }
@@ -99,7 +99,7 @@ impl<C> HealthHandler<'_, C> {
     pub fn on_rival(&mut self, peer: PeerIdentity, envelope: &Envelope) -> Result<()> {
         if self.cx.meta.former_formations.contains(&envelope.formation) {
             let reason = "the group was recovered without this member";
-            self.cx.refuse_as_addressee(peer, envelope, Code::WrongIdentity, reason);
+            self.cx.refuse_as_addressee(peer, envelope, Refusal::RecoveredWithout, reason);
         } else {
             self.cx.drop_message("it is of another formation of the group");
         }
@@ -124,7 +124,7 @@ impl<C> HealthHandler<'_, C> {
         }
         if self.had_leader_recently() {
             let message = describe_split_brain(self.cx, node);
-            self.cx.refuse_as_addressee(peer, envelope, Code::GroupExists, &message);
+            self.cx.refuse_as_addressee(peer, envelope, Refusal::SplitBrain, &message);
             self.warn_of_rival(Rivalry::SplitBrain, &message, None);
         }
         Ok(())
@@ -191,7 +191,7 @@ impl<C> HealthHandler<'_, C> {
         for to in self.members.membership().raft_ids() {
             if to != self.cx.raft_id() && (leads || to == leader && told_by.is_none()) {
                 let warning =
-                    PeerMessage::Refused { code: rivalry.code(), message: message.into() };
+                    PeerMessage::Refused { refusal: rivalry.refusal(), message: message.into() };
                 self.members.send(self.cx, to, warning);
             }
         }

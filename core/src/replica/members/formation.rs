@@ -23,7 +23,7 @@ use crate::replica::outbox::{Outbox, Ticket};
 use crate::types::charter::generation_of;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{NodeId, RaftId, Uuid, FEATURE_LEVEL_MIN};
-use crate::types::message::{Envelope, PeerIdentity, PeerMessage};
+use crate::types::message::{Envelope, PeerIdentity, PeerMessage, Refusal};
 
 const WAITS: &str = "this node was not started as an initial member: it waits to be added";
 const FORGOTTEN: &str = "the group had formed on this node, and was forgotten there";
@@ -191,17 +191,18 @@ impl Forming {
         else {
             return;
         };
-        let (from, code) = (envelope.from, Code::InitialMembersConflict);
+        let (from, refusal) = (envelope.from, Refusal::InitialMembersConflict);
         if *members != cx.meta.members || self.node_of(from) != Some(peer.node_id) {
             let is_same_list = have_same_members(*members, cx.meta.members);
             let reason = if is_same_list { OTHER_STATE } else { OTHER_LIST };
-            self.on_refused(cx, peer, code, reason);
-            return cx.refuse(peer, from, code, reason);
+            self.on_refused(cx, peer, refusal, reason);
+            return cx.refuse(peer, from, refusal, reason);
         }
         if cx.meta.stored.get(&from).is_some_and(|known| *known != peer.incarnation) {
             let reason = format!("the data directory of node {} {WIPED}", peer.node_id);
-            cx.refuse(peer, from, code, &reason);
-            self.refusals.insert(peer.node_id, Error::rejected(code, reason));
+            cx.refuse(peer, from, refusal, &reason);
+            self.refusals
+                .insert(peer.node_id, Error::rejected(Code::InitialMembersConflict, reason));
             return;
         }
         self.exists_at.take_if(|at| cx.clock.since(*at) > cx.clock.elections(3));
@@ -229,7 +230,13 @@ impl Forming {
         }
     }
 
-    pub fn on_refused<C>(&mut self, cx: &Context<C>, peer: PeerIdentity, code: Code, reason: &str) {
+    pub fn on_refused<C>(
+        &mut self,
+        cx: &Context<C>,
+        peer: PeerIdentity,
+        refusal: Refusal,
+        reason: &str,
+    ) {
         let message = format!("node {} refuses this member: {reason}", peer.node_id);
         if self.refusals.is_empty() {
             tracing::warn!(group = cx.group_id(), "{message}");
@@ -239,9 +246,12 @@ impl Forming {
         if !is_listed {
             self.unlisted_at = cx.now();
         }
-        if code == GROUP_EXISTS {
+        let code = if refusal == Refusal::FormedWithout {
             self.exists_at = Some(cx.now());
-        }
+            GROUP_EXISTS
+        } else {
+            Code::InitialMembersConflict
+        };
         let key = if is_listed { peer.node_id } else { UNLISTED };
         self.refusals.insert(key, Error::rejected(code, message));
     }
@@ -401,7 +411,7 @@ fn send_incarnations<C>(
 /// Answers a node that is forming the group, while this replica waits to be added.
 pub fn answer_while_waiting<C>(cx: &mut Context<C>, peer: PeerIdentity, from: RaftId) {
     let reason = if cx.meta.is_tombstone() { FORGOTTEN } else { WAITS };
-    cx.refuse(peer, from, Code::InitialMembersConflict, reason);
+    cx.refuse(peer, from, Refusal::InitialMembersConflict, reason);
 }
 
 /// Answers a node that is forming the group, which has formed here already.
@@ -430,7 +440,7 @@ pub fn answer_when_formed<C>(
     } else {
         "the group takes it back by itself, as a new member"
     };
-    cx.refuse(peer, from, GROUP_EXISTS, reason);
+    cx.refuse(peer, from, Refusal::FormedWithout, reason);
 }
 
 /// Takes the raft id and the formation from a message that addresses this node as a member, and

@@ -23,7 +23,7 @@ use crate::replica::context::Context;
 use crate::replica::data::membership::{ConfiguredRole, Membership};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{Index, RaftId};
-use crate::types::message::{PeerIdentity, PeerMessage};
+use crate::types::message::{PeerIdentity, PeerMessage, Refusal};
 use crate::types::problem::ProblemKind;
 
 /// Whether the others may still need a removed replica.
@@ -157,8 +157,8 @@ pub fn confirm<C>(
     if !reports.members.is_durable(&cx.outbox) {
         return;
     }
-    cx.refuse(peer, from, Code::Removed, "this replica was removed from the group");
+    cx.refuse(peer, from, Refusal::Removed, "this replica was removed from the group");
     if reports.is_membership_confirmed(own) || own == Some(&Removal::Confirmed) {
-        cx.refuse(peer, from, Code::UnknownMember, "the group no longer needs this replica");
+        cx.refuse(peer, from, Refusal::NoLongerNeeded, "the group no longer needs this replica");
     }
 }

@@ -6,6 +6,7 @@ use raft::eraftpb::{Entry, EntryType, Message, MessageType};
 use super::world::{World, GROUP};
 use crate::replica::{Envelope, Event, PeerIdentity, PeerMessage, SnapshotMeta};
 use crate::types::ids::{NodeId, RaftId, Uuid, NUMBER_LIMIT, TERM_STEP_MAX};
+use crate::types::message::Refusal;
 use crate::types::status::Role;
 
 fn message(kind: MessageType, from: u64, term: u64) -> Message {
@@ -388,9 +389,9 @@ fn a_node_that_is_no_member_gets_no_answer_and_no_state_from_a_replica_without_a
 
 #[test]
 fn a_node_that_is_no_member_cannot_make_a_replica_consider_itself_removed() {
-    for code in [crate::Code::Removed, crate::Code::WrongIdentity] {
+    for refusal in [Refusal::Removed, Refusal::RecoveredWithout] {
         let mut world = group();
-        from_stranger(&mut world, 2, PeerMessage::Refused { code, message: "go".to_string() });
+        from_stranger(&mut world, 2, PeerMessage::Refused { refusal, message: "go".to_string() });
         serves(world);
     }
 }

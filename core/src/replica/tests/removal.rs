@@ -7,6 +7,7 @@ use crate::types::change::Change;
 use crate::types::error::{Code, Outcome};
 use crate::types::event::GroupEvent;
 use crate::types::ids::{NodeId, RaftId, Uuid};
+use crate::types::message::Refusal;
 use crate::types::status::Role;
 
 /// Two voters; node 1 leads.
@@ -370,8 +371,8 @@ fn a_stranger_does_not_remove_a_leader_that_is_alive() {
     world.run(&[&[1, 2, 3]], 50);
     world.elect_by_transfer(2);
     world.run(&[&[1, 2, 3]], 50);
-    for code in [Code::Removed, Code::UnknownMember] {
-        say(&mut world, 2, PeerMessage::Refused { code, message: String::new() });
+    for refusal in [Refusal::Removed, Refusal::NoLongerNeeded] {
+        say(&mut world, 2, PeerMessage::Refused { refusal, message: String::new() });
     }
     assert_eq!(world.status(2).role, Role::Leader);
 }

@@ -167,7 +167,7 @@ fn message_text(envelope: &Envelope) -> String {
             let wanted = if *answer_wanted { ", and you?" } else { "" };
             format!("Formation: stored {ids:?}{wanted}")
         }
-        PeerMessage::Refused { code, message } => format!("Refused {code:?}: {message}"),
+        PeerMessage::Refused { refusal, message } => format!("Refused {refusal:?}: {message}"),
         PeerMessage::StateWanted { index } => format!("StateWanted from {index} on"),
         PeerMessage::NodeHeartbeat(_) => unreachable!("no replica sends one"),
         PeerMessage::NoState => "NoState".to_string(),

@@ -114,14 +114,6 @@ struct WireIntroduction {
 }
 
 #[derive(Clone, PartialEq, prost::Message)]
-struct WireRefused {
-    #[prost(int32, tag = "1")]
-    code: i32,
-    #[prost(string, tag = "2")]
-    message: String,
-}
-
-#[derive(Clone, PartialEq, prost::Message)]
 struct WireNodeHeartbeat {
     #[prost(uint64, tag = "1")]
     boot_counter: u64,
@@ -254,9 +246,8 @@ pub fn encode(body: &PeerMessage, out: &mut Vec<u8>) -> Result<(), WireError> {
             };
             put(&message, out);
         }
-        PeerMessage::Refused { code, message } => {
-            let message = sentence(message, REFUSED_BYTES_MAX);
-            put(&WireRefused { code: code.number(), message }, out);
+        PeerMessage::Refused { refusal, message } => {
+            put_postcard(&(refusal, sentence(message, REFUSED_BYTES_MAX)), out)?;
         }
         PeerMessage::Propose { .. } => {
             return Err(WireError::new("proposals are not a small message"));
@@ -367,9 +358,8 @@ pub fn decode(kind: u8, bytes: Bytes) -> Result<PeerMessage, WireError> {
         }
         BODY_FORMATION => decode_formation(parse(bytes)?),
         BODY_REFUSED => {
-            let refused: WireRefused = parse(bytes)?;
-            let message = sentence(&refused.message, REFUSED_BYTES_MAX);
-            Ok(PeerMessage::Refused { code: code(refused.code)?, message })
+            let (refusal, message): (_, String) = parse_postcard(&bytes)?;
+            Ok(PeerMessage::Refused { refusal, message: sentence(&message, REFUSED_BYTES_MAX) })
         }
         other => Err(format!("a message of unknown type {other}").into()),
     }

@@ -1,6 +1,7 @@
 use super::*;
 use crate::types::error::Code;
 use crate::types::message::NodeHeartbeat;
+use crate::types::message::Refusal;
 use crate::types::report::{LeaderReport, MemberReport, Rank};
 use crate::wire::frame::{self, FrameKind, FrameReader};
 
@@ -157,7 +158,10 @@ fn random_envelope(random: &mut Random) -> Envelope {
             hash: std::array::from_fn(|_| random.next() as u8),
             answer_wanted: random.below(2) == 0,
         },
-        8 => PeerMessage::Refused { code, message: "it was removed \u{2026}".to_string() },
+        8 => PeerMessage::Refused {
+            refusal: Refusal::Forgotten,
+            message: "it was removed \u{2026}".to_string(),
+        },
         _ => PeerMessage::Formation {
             members: random.uuid(),
             incarnation: random.uuid(),
@@ -537,10 +541,10 @@ fn small_messages_that_make_no_sense_are_refused() {
 fn a_sentence_is_cut_and_cleaned_before_it_is_shown() {
     let mut envelope = append(0, &Bytes::new());
     let message = "\u{e4}\n".repeat(1000);
-    envelope.body = PeerMessage::Refused { code: Code::Removed, message };
+    envelope.body = PeerMessage::Refused { refusal: Refusal::Removed, message };
     let bytes = encoded(std::slice::from_ref(&envelope));
     let told = decoded(Bytes::from(bytes).slice(frame::HEADER_BYTES..)).unwrap();
-    let PeerMessage::Refused { code, message } = &told[0].body else { unreachable!() };
-    assert_eq!(*code, Code::Removed);
+    let PeerMessage::Refused { refusal, message } = &told[0].body else { unreachable!() };
+    assert_eq!(*refusal, Refusal::Removed);
     assert!(message.starts_with("\u{e4} \u{e4} ") && message.len() <= 512, "{}", message.len());
 }
