@@ -2,8 +2,10 @@
 
 use std::fmt;
 use std::path::Path;
+use std::sync::Arc;
 
 use libraft::control::{Answer, GroupCommand, Request, Session};
+use libraft::lock::Mutex;
 use serde_json::{json, Value};
 
 use crate::arguments::GroupTarget;
@@ -13,7 +15,16 @@ use crate::Outcome;
 
 /// Makes one request, and returns the content of its answer as JSON.
 pub fn ask(directory: &Path, request: Request) -> Outcome<Value> {
-    ask_in(&Session::open(directory)?, request)
+    ask_in(&*session(directory)?, request)
+}
+
+/// A command has one directory, and its threads share one connection for as long as that lasts.
+pub fn session(directory: &Path) -> Outcome<Arc<Session>> {
+    static SESSION: Mutex<Option<Arc<Session>>> = Mutex::new(None);
+    match &mut *SESSION.lock() {
+        Some(session) if !session.has_ended() => Ok(session.clone()),
+        ended => Ok(ended.insert(Arc::new(Session::open(directory)?)).clone()),
+    }
 }
 
 pub fn ask_in(session: &Session, request: Request) -> Outcome<Value> {
@@ -52,7 +63,7 @@ pub fn summary(directory: &Path) -> Outcome<Value> {
 
 /// All groups of the node. Only one page of them is held at a time.
 pub fn each_group(directory: &Path) -> Outcome<impl Iterator<Item = Outcome<Value>>> {
-    let (session, mut after) = (Session::open(directory)?, None);
+    let (session, mut after) = (session(directory)?, None);
     let mut page = Vec::new().into_iter();
     Ok(std::iter::from_fn(move || {
         if page.len() == 0 {

@@ -4,11 +4,11 @@ use std::path::Path;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
-use libraft::control::{GroupCommand, Request, Session};
+use libraft::control::{GroupCommand, Request};
 use serde_json::{json, Value};
 
 use crate::arguments::Target;
-use crate::ask::{ask, ask_in, ask_leader, group_count, summary, variant, whole_status};
+use crate::ask::{ask, ask_in, ask_leader, group_count, session, summary, variant, whole_status};
 use crate::members;
 use crate::text::{number, print_table, size, text, utc};
 use crate::Outcome;
@@ -280,7 +280,7 @@ pub fn metrics(target: &Target) -> Outcome<()> {
 }
 
 pub fn events(target: &Target, follow: bool) -> Outcome<()> {
-    let (session, mut after) = (Session::open(&target.directory)?, 0);
+    let (session, mut after) = (session(&target.directory)?, 0);
     loop {
         let mut events = ask_in(&session, Request::Events { after, wait: follow })?;
         for event in events.as_array_mut().into_iter().flatten() {

@@ -97,6 +97,10 @@ impl Caller {
         }
     }
 
+    pub fn has_ended(&self) -> bool {
+        self.0.calls.lock().is_none()
+    }
+
     /// Completes when the connection has ended.
     pub fn ended(&self) -> impl Future<Output = ()> + 'static {
         let (sender, ended) = oneshot::channel();

@@ -163,6 +163,10 @@ impl Session {
         Ok(Session { caller: Arc::new(caller), scheduler })
     }
 
+    pub fn has_ended(&self) -> bool {
+        self.caller.has_ended()
+    }
+
     /// Waits for as long as the node answers pings.
     pub fn ask(&self, request: Request) -> Result<Answer> {
         let (caller, scheduler) = (self.caller.clone(), self.scheduler.clone());
