@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::ErrorKind;
 use std::panic::{catch_unwind, AssertUnwindSafe};
-use std::sync::{Arc, OnceLock, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use super::calls::inbox::Inbox;
@@ -27,7 +27,6 @@ pub(crate) trait Source: Send + 'static {
 #[derive(Default)]
 pub(crate) struct Poller {
     state: Mutex<State>,
-    driver: OnceLock<Driver>,
 }
 
 #[derive(Default)]
@@ -38,6 +37,8 @@ struct State {
     ready: BTreeSet<usize>,
     last_id: usize,
     is_closed: bool,
+    /// Dropped with the sources, since the handle of a closed node may live on.
+    driver: Option<Arc<Driver>>,
 }
 
 /// The thread, or a simulator.
@@ -63,7 +64,8 @@ impl Poller {
         let poll = mio::Poll::new().map_err(no_poll)?;
         let waker = mio::Waker::new(poll.registry(), WAKER).map_err(no_poll)?;
         let registry = Some(Arc::new(poll.registry().try_clone().map_err(no_poll)?));
-        self.driver.get_or_init(|| Driver { wake: Box::new(move || Wake::wake(&waker)), registry });
+        let wake = Box::new(move || Wake::wake(&waker));
+        self.state.lock().driver = Some(Arc::new(Driver { wake, registry }));
         let (poller, clock) = (self.clone(), system.clone());
         system.spawn("libraft-control", Box::new(move || poller.run(poll, &*clock)))
     }
@@ -71,7 +73,7 @@ impl Poller {
     /// A simulator calls [`Poller::turn`] before each turn of the event loop with this inbox.
     pub(super) fn leave_to_simulator(&self, inbox: Arc<Inbox>) {
         let wake = Box::new(move || inbox.wake_always());
-        self.driver.get_or_init(|| Driver { wake, registry: None });
+        self.state.lock().driver = Some(Arc::new(Driver { wake, registry: None }));
     }
 
     /// What wakes a source that is about to be added.
@@ -79,7 +81,7 @@ impl Poller {
         let mut state = self.state.lock();
         state.last_id += 1;
         let waker = Arc::new(SourceWaker(Arc::downgrade(self), state.last_id));
-        let registry = self.driver.get().and_then(|driver| driver.registry.clone());
+        let registry = state.driver.as_ref().and_then(|driver| driver.registry.clone());
         Watch::new(state.last_id, waker.into(), registry)
     }
 
@@ -111,7 +113,7 @@ impl Poller {
     /// Closes the poller, and drops all sources.
     pub(super) fn clear(&self) {
         let mut state = self.state.lock();
-        state.is_closed = true;
+        (state.is_closed, state.driver) = (true, None);
         let sources = std::mem::take(&mut state.sources);
         // Their destructors complete calls, whose callbacks may come back here.
         drop(state);
@@ -127,10 +129,10 @@ impl Poller {
 
     fn wake(&self, id: usize) {
         let mut state = self.state.lock();
-        let was_idle = state.ready.is_empty();
+        let driver = if state.ready.is_empty() { state.driver.clone() } else { None };
         state.ready.insert(id);
         drop(state);
-        if let (true, Some(driver)) = (was_idle, self.driver.get()) {
+        if let Some(driver) = driver {
             (driver.wake)();
         }
     }
