@@ -62,7 +62,7 @@ const MINIMUMS: &[(&str, u64)] = &[
     ("followers woken", 90),
     ("formations that meet", 39),
     ("founders started without their list", 800),
-    ("forwarded transfers", 10),
+    ("forwarded views", 100),
     ("full disks", 1_000),
     ("groups forgotten", 1_400),
     ("groups of one that grew", 900),

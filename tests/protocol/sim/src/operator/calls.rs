@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use libraft::control::{GroupCommand, Request};
+use libraft::control::{Answer, GroupCommand, Request};
 use libraft::error::Code;
-use libraft::{Change, Completion, Group, Member, MemberRole};
+use libraft::{Change, Completion, Group, Member, MemberRole, Role};
 
 use super::ReplicaStatus;
 use crate::client::{Call, Done, Finish};
@@ -138,8 +138,8 @@ impl World {
     pub fn transfer(&mut self, group: usize, node: usize) {
         let Some(asked) = self.addressee(group, node) else { return };
         let to = self.any_node() as u64 + 1;
-        if asked.status.role != libraft::Role::Leader {
-            return self.forward_transfer(&asked, to);
+        if asked.status.role != Role::Leader {
+            return self.command(&asked, GroupCommand::Transfer(to), "forwarded transfers");
         }
         let call = self.counted("transfers", Some(2 * self.election_timeout()));
         let make =
@@ -147,16 +147,20 @@ impl World {
         self.caller.other(&asked.run, asked.status.group_id, call, make);
     }
 
-    /// As `raftctl transfer` on a follower, which reaches the leader with the control protocol.
-    fn forward_transfer(&self, asked: &ReplicaStatus, to: u64) {
+    /// As `raftctl` does: a follower reaches the leader with the control protocol. The command
+    /// counts as `what` if the leader has answered it with success.
+    fn command(&self, asked: &ReplicaStatus, command: GroupCommand, what: &'static str) {
         let Some(running) = &self.nodes[asked.run.node].running else { return };
-        let group_id = asked.status.group_id;
-        let make = |_: &Group, finish| {
-            let answer =
-                running.node.answer(Request::ToLeader(group_id, GroupCommand::Transfer(to)));
-            self.caller.submit(answer.map(|answer| answer.map(|_| Completion::default())), finish)
+        let (group_id, hub) = (asked.status.group_id, self.hub.clone());
+        let count = move |answer: libraft::Result<Answer>| {
+            if !matches!(answer?, Answer::Group(view) if view.status.role != Role::Leader) {
+                hub.count(what);
+            }
+            Ok(Completion::default())
         };
-        self.caller.other(&asked.run, group_id, self.counted("forwarded transfers", None), make);
+        let answer = running.node.answer(Request::ToLeader(group_id, command)).map(count);
+        let make = |_: &Group, finish| self.caller.submit(answer, finish);
+        self.caller.other(&asked.run, group_id, self.counted("commands", None), make);
     }
 
     pub fn take_snapshot(&self, group: usize, node: usize) {
@@ -180,6 +184,9 @@ impl World {
         };
         let call = self.counted("waits", Some(timeout));
         self.caller.other(&asked.run, asked.status.group_id, call, make);
+        if asked.status.role != Role::Leader {
+            self.command(&asked, GroupCommand::View, "forwarded views");
+        }
         if let Some(running) = &self.nodes[node].running {
             // The results do not matter here; the calls just must not block or panic.
             drop((running.node.metrics(), running.node.status()));
