@@ -20,7 +20,6 @@ use crate::runtime::{Poller, Source};
 use crate::types::error::{Code, Error, Outcome, Result};
 
 pub(super) const REQUEST_BYTES_MAX: usize = 64 << 20;
-const ANSWER_BYTES_MAX: usize = 2_000 << 20;
 
 const CONNECTION_ENDED: &str = "the connection to the process that runs the node has ended";
 
@@ -43,9 +42,10 @@ struct Calls {
 }
 
 impl Caller {
-    pub fn new(poller: &Arc<Poller>, stream: Box<dyn Stream>) -> Result<Caller> {
+    /// Answers of more than `bytes_max` end the connection.
+    pub fn new(poller: &Arc<Poller>, stream: Box<dyn Stream>, bytes_max: usize) -> Result<Caller> {
         let watch = poller.new_watch();
-        let link = Link::new(stream, &watch, Order::Kept, ANSWER_BYTES_MAX)?;
+        let link = Link::new(stream, &watch, Order::Kept, bytes_max)?;
         let (outbox, calls) = (link.outbox().clone(), Mutex::new(Some(Calls::default())));
         let shared = Arc::new(Shared { outbox, calls, fork_generation: fork_generation() });
         poller.add(&watch, Receiver { link, shared: shared.clone() });

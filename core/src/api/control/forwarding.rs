@@ -18,6 +18,8 @@ use crate::types::message::{Completion, PeerIdentity};
 use crate::types::status::{GroupStatus, Role};
 use crate::wire::Intent;
 
+/// The longest answer of a leader is the view of one group.
+const ANSWER_BYTES_MAX: usize = 4 << 20;
 /// How long a node waits for its leader's view of a group, before it shows its own.
 pub(super) const VIEW_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long the leader may take to accept a connection, or to answer a ping.
@@ -149,7 +151,7 @@ impl Forwarder<'_> {
             message: format!("node {node_id}, the leader, was not asked: {error}"),
             ..error
         })?;
-        Caller::new(self.node.control().poller(), stream)
+        Caller::new(self.node.control().poller(), stream, ANSWER_BYTES_MAX)
     }
 
     async fn next_tick(&self) -> Result<()> {
