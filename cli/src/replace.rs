@@ -17,16 +17,14 @@ use libraft::{Change, Code};
 use serde_json::{json, Value};
 
 use crate::arguments::{GroupTarget, Replacement};
-use crate::ask::{ask_leader, each_group, runs_several_groups, NodeError};
+use crate::ask::{ask_leader, each_group, runs_several_groups};
 use crate::catalog::{is_on, Catalog};
-use crate::members::{self, incarnation_of, members_of, replacement, submit};
+use crate::members::{self, has_code, incarnation_of, members_of, replacement, submit};
 use crate::text::{number, some_of, text};
 use crate::Outcome;
 
-/// The old node is left behind once it has deleted no replica for this long.
-const DELETION_PATIENCE: Duration = Duration::from_secs(5);
-/// How long a change is repeated while its group elects a leader.
-const ELECTION_PATIENCE: Duration = Duration::from_secs(10);
+/// How long a node may take to delete its next replica, or to answer its leader.
+const PATIENCE: Duration = Duration::from_secs(10);
 /// After this many groups have failed, the cause is probably a common one.
 const FAILURES_MAX: usize = 32;
 const LOOK_EVERY: Duration = Duration::from_millis(100);
@@ -239,8 +237,7 @@ impl<'a> Plan<'a> {
         Ok(removal.into_iter().collect())
     }
 
-    /// Makes the change that a group still needs, if any. Among many groups some always change
-    /// their leaders, which must not end the command.
+    /// Makes the change that a group still needs, if any.
     fn change(&self, group_id: u64, plan: impl Fn(&Value) -> Outcome<Vec<Change>>) -> Outcome<()> {
         let mut first_failed_at = None;
         loop {
@@ -250,19 +247,14 @@ impl<'a> Plan<'a> {
             }
             let Err(error) = submit(self.directory, group_id, &steps) else { return Ok(()) };
             let failed_at = *first_failed_at.get_or_insert(Instant::now());
-            let Some(NodeError(cause)) = error.downcast_ref() else { return Err(error) };
-            let codes = [Code::NoLeader, Code::NotLeader, Code::Overwritten, Code::MembershipBusy];
-            let may_repeat = if self.old == self.new && is_same_directory(cause) {
-                // The same refusal is given for a node that has forgotten the group.
-                if self.has_answered_since(group_id, failed_at)? {
-                    return Ok(());
-                }
-                true
-            } else {
-                codes.contains(&cause.code)
-            };
-            if !may_repeat || failed_at.elapsed() > ELECTION_PATIENCE {
+            // A node cannot replace the member that it is. Either it is back already, or it has
+            // forgotten the group, which its leader is about to notice.
+            let may_be_back = self.old == self.new && has_code(&*error, Code::MembershipInvalid);
+            if !may_be_back || failed_at.elapsed() > PATIENCE {
                 return Err(error);
+            }
+            if self.has_answered_since(group_id, failed_at)? {
+                return Ok(());
             }
             thread::sleep(LOOK_EVERY);
         }
@@ -328,15 +320,10 @@ fn call(catalog: &Catalog, group_id: u64, request: &Request) -> Result<(), Strin
     }
 }
 
-/// The members do not show whether a node has replaced itself already, but this refusal does.
-fn is_same_directory(error: &libraft::Error) -> bool {
-    error.message.contains("runs with the data directory of this member")
-}
-
 /// A node learns only as a member of the catalog that it is to delete its replicas.
 fn wait_for_deletions(catalog: &Catalog) -> Outcome<()> {
     let (mut fewest, mut fallen_at) = (usize::MAX, Instant::now());
-    while fallen_at.elapsed() < DELETION_PATIENCE {
+    while fallen_at.elapsed() < PATIENCE {
         match catalog.id_and_evictions()?.1 {
             0 => break,
             count if count < fewest => (fewest, fallen_at) = (count, Instant::now()),

@@ -122,7 +122,7 @@ fn describe_change(group: GroupTarget) -> String {
         Some(pending) => format!(" (pending: {pending})"),
     };
     format!(
-        "{cause}. The leader abandons the change, unless it has begun it by the time it notices: \
+        "{cause}. The node abandons the change, unless its last step is under way: \
          `raftctl members` shows the outcome once nothing is pending"
     )
 }

@@ -225,7 +225,6 @@ fn a_group_without_a_majority_is_not_healthy_and_a_closed_node_says_so() {
     assert!(cluster.refused(1, &["ready"]).contains("(docs/problems.md#"));
     assert!(problem.contains("group 7: the group has no leader that this node knows"), "{problem}");
     assert!(!problem.contains("addresses"), "no node has moved: {problem}");
-    assert!(cluster.refused(1, &["remove", "3"]).contains("no leader"));
     let closed = cluster.refused(2, &["status"]);
     assert!(
         closed.starts_with("raftctl: no node is running with the data directory /"),
@@ -344,6 +343,59 @@ fn a_change_is_shown_while_it_waits_and_ends_with_the_raftctl_that_asked_for_it(
     cluster.join(node, &[]);
     cluster.until_healthy(dead);
     assert_eq!(cluster.voters(leader), [1, 2, 3]);
+}
+
+/// Its restore waits until the sender is dropped.
+struct SlowMachine(std::sync::mpsc::Receiver<()>);
+
+impl StateMachine for SlowMachine {
+    fn apply(&mut self, entries: &[AppliedEntry]) -> MachineResult<Vec<Bytes>> {
+        Machine.apply(entries)
+    }
+
+    fn save_snapshot(&mut self, writer: &mut dyn SnapshotWriter) -> MachineResult<()> {
+        Machine.save_snapshot(writer)
+    }
+
+    fn restore_snapshot(&mut self, _reader: &mut SnapshotReader) -> MachineResult<()> {
+        let _ = self.0.recv();
+        Ok(())
+    }
+}
+
+#[test]
+fn a_promotion_outlasts_its_timeout_while_the_learner_catches_up() {
+    let mut cluster = Cluster::start("patient");
+    let (node, (restoring, gate)) = (cluster.open(4), std::sync::mpsc::channel());
+    node.start_group(GroupOptions::new(7), SlowMachine(gate)).expect("the group starts");
+    let address = node.status().expect("the node is open").address;
+    cluster.raftctl(1, &["add", "4", &address, "--learner"]);
+    cluster.until(1, &["members"], "node 4 restores its state");
+
+    // The command asks a leader with a short timeout.
+    let leader = cluster.leader();
+    let asked = leader % 3 + 1;
+    let (own, group) = &mut cluster.members[asked as usize - 1];
+    group.stop().wait().expect("it stops");
+    let options = GroupOptions { proposal_timeout_ms: 200, ..GroupOptions::new(7) };
+    *group = own.start_group(options, Machine).expect("the group starts");
+    let group = group.clone();
+    group.wait_ready(TIMEOUT).wait().expect("the group is ready");
+    cluster.raftctl(leader, &["transfer", &asked.to_string()]);
+    cluster.until(asked, &["members"], "node 4 restores its state");
+
+    let mut command = Command::new(env!("CARGO_BIN_EXE_raftctl"));
+    command.args(["promote", "4", "--directory"]).arg(cluster.directory(asked));
+    let mut promotion = command.spawn().expect("it runs");
+    cluster.until(asked, &["status"], "pending: promote node 4: ");
+    // This call begins later, and has a longer timeout.
+    let later = group.change_membership([libraft::Change::promote(4)]);
+    let error = later.timeout(Duration::from_millis(500)).wait().expect_err("it is not ready");
+    assert_eq!(error.code, libraft::Code::Timeout);
+    drop::<std::sync::mpsc::Sender<()>>(restoring);
+    assert!(promotion.wait().expect("it is a child").success());
+    assert_eq!(cluster.voters(asked), [1, 2, 3, 4]);
+    node.close().wait().expect("it closes");
 }
 
 #[test]

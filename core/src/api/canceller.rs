@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 use crate::os::fork::fork_generation;
 use crate::os::lock::Mutex;
 use crate::runtime::{Alarm, Timers};
+use crate::types::cancellation::Cancellation;
 use crate::types::error::{Code, Error, Outcome, Result};
 
 /// Cancels one call: see [`Pending::cancellable`](crate::Pending::cancellable). Dropping it does
@@ -22,6 +23,8 @@ pub struct Canceller {
 #[derive(Default)]
 struct State {
     error: Option<Error>,
+    /// Tells the implementation of the call.
+    cancellation: Cancellation,
     /// Completes the call. Set once the call has been accepted.
     fail: Option<Box<dyn FnOnce(Error) + Send>>,
     task: Option<Waker>,
@@ -89,6 +92,7 @@ impl Canceller {
     fn end(&self, error: Error) {
         let mut state = self.state.lock();
         let error = state.error.get_or_insert(error).clone();
+        state.cancellation.cancel();
         let (fail, task) = (state.fail.take(), state.task.take());
         drop(state);
         // First the task, so that it has begun its clean-up when the caller continues.
@@ -125,6 +129,11 @@ impl CallLimits {
             state.task = Some(context.waker().clone());
             Poll::Pending
         })
+    }
+
+    /// Is set when the call is ended early.
+    pub(super) fn cancellation(&self) -> Cancellation {
+        self.canceller.as_ref().map(|it| it.state.lock().cancellation.clone()).unwrap_or_default()
     }
 
     pub(super) fn set_home(&self, home: &Arc<Timers>) {

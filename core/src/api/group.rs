@@ -4,20 +4,19 @@ use std::iter::once;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::control::forward_change;
+use super::canceller::CallLimits;
 use super::events::Events;
 use super::pending::{Blocking, Pending};
 use super::scheduler::Scheduler;
 use crate::backup::Backup;
 use crate::options::address::check_dialable;
-use crate::replica::Event;
-use crate::runtime::{Asker, Batch, Call, Callback, Command, GroupHandle, NodeHandle, Timers};
-use crate::types::cancellation::Cancellation;
+use crate::replica::{ChangeRequest, Event};
+use crate::runtime::{Batch, Call, Callback, Command, GroupHandle, NodeHandle, Timers};
 use crate::types::change::Change;
 use crate::types::charter::{Formations, Generation};
-use crate::types::error::{Code, Error, Leader, Result};
+use crate::types::error::{Code, Error, Result};
 use crate::types::event::GroupEvent;
-use crate::types::ids::{GroupId, Index, NodeId};
+use crate::types::ids::{GroupId, Index, NodeId, Term};
 use crate::types::message::Completion;
 use crate::types::status::{GroupStatus, Member};
 use crate::types::storage::Storage;
@@ -159,78 +158,76 @@ impl Group {
 
     /// Changes the membership. All steps take effect together, and the call completes when the new
     /// membership has taken effect. Before a node can be added, it must be running, and the group
-    /// must be started on it without `initial_members`. Any member may make the call: a follower
-    /// forwards it to the leader.
+    /// must be started on it without `initial_members`. Any member may make the call, and a change
+    /// of leader only delays it.
     ///
-    /// The leader makes the change only when it is safe: the new voters must have caught up, and a
-    /// majority of the future voters must respond. The timeout is paused while a new voter makes
-    /// progress, and while a snapshot is on its way to it, unless that stalls for
-    /// `snapshot_transfer_timeout_ms`, or repeated attempts get no further. A new learner is not
-    /// waited for: it gets the state later.
+    /// The change is made only when it is safe: the new voters must have caught up, and a majority
+    /// of the future voters must respond. To add a voter with a large state, set a long timeout, or
+    /// repeat the call: the node stays a learner, and keeps what it has received. A new learner is
+    /// not waited for: it gets the state later. A member that is to be removed first lets its
+    /// proposals finish, and rejects new ones with `Busy`.
     ///
     /// **Errors**: `InvalidArgument`, `AddressInvalid`; `InitialMembersConflict` if a node is added
     /// and the leader was started with a list of only itself; `MembershipInvalid` for a group of a
-    /// [`Catalog`](crate::Catalog); `NoLeader`, and `NotLeader` if the leadership moves meanwhile;
-    /// `Unreachable` if the connection to the leader fails; `Timeout`, whose message says what is
-    /// missing. After a timeout or a change of leader, nodes that were to become voters may be
-    /// learners.
+    /// [`Catalog`](crate::Catalog); `Unreachable` if a new node does not run; at the timeout,
+    /// `NoLeader`, or `Timeout` with a message that says what is missing. After any error, nodes
+    /// that were to become voters may be learners.
     pub fn change_membership(
         &self,
         changes: impl IntoIterator<Item = Change>,
     ) -> Pending<'_, Completion> {
-        let changes: Vec<Change> = changes.into_iter().collect();
-        Pending::new(move |callback| {
+        let steps = changes.into_iter().collect();
+        let change = Pending::timed(move |limits, callback| {
             self.check_in_service()?;
-            let is_other = |leader: Leader| leader.node_id != self.node.identity().node_id;
-            match self.handle.status().leader.is_some_and(is_other) {
-                true => self.forward_change(changes, callback),
-                false => self.change_here(changes).start(callback),
+            self.submit_change(self.change_request(steps, &limits)?, callback)
+        });
+        change.completing_on(self.timers()).map(|result| match result {
+            Err(error) if error.code == Code::MembershipBusy => {
+                Err(Error { code: Code::Timeout, ..error })
             }
+            result => result,
         })
-        .completing_on(self.timers())
-        .waiting_for(self.reason("the members are still changing"))
     }
 
-    fn change_here(&self, changes: Vec<Change>) -> Pending<'_, Completion> {
-        self.change_membership_for(changes, Asker::Program, Cancellation::default())
+    /// Like [`Group::change_membership`], but it also works if this node's state machine has
+    /// failed. If a new voter is still catching up at the timeout, it fails with `MembershipBusy`.
+    pub(crate) fn change_for_operator(&self, steps: Vec<Change>) -> Pending<'_, Completion> {
+        let change = Pending::timed(move |limits, callback| {
+            self.submit_change(self.change_request(steps, &limits)?, callback)
+        });
+        change.completing_on(self.timers())
     }
 
-    fn forward_change(&self, changes: Vec<Change>, callback: Callback) -> Result<()> {
-        check_changes(&changes, Asker::Program)?;
-        let (group, scheduler) = (self.clone(), self.scheduler());
-        let change = async move {
-            match forward_change(&group.node, &group, changes.clone()).await? {
-                Some(completion) => Ok(completion),
-                None => group.change_here(changes).await,
-            }
-        };
-        scheduler.spawn(change).start(callback)
-    }
-
-    /// Like [`Group::change_membership`], but [`Group::cancel_change`] can cancel it. The catalog
-    /// may pass no changes, to wait until a majority of the voters has the membership on disk.
-    pub(crate) fn change_membership_for(
+    /// The same for the catalog, whose plan holds only while this replica leads in `term`: see
+    /// [`ChangeRequest`].
+    pub(crate) fn change_in_term(
         &self,
-        changes: Vec<Change>,
-        asker: Asker,
-        cancellation: Cancellation,
+        steps: Vec<Change>,
+        term: Term,
+        ready_index: Index,
     ) -> Pending<'_, Completion> {
-        Pending::new(move |callback| {
-            check_changes(&changes, asker)?;
-            self.check_in_service()?;
-            self.handle.reserve(1, 0)?;
-            let (key, timeout_ticks) = (self.handle.key, self.handle.proposal_timeout_ticks);
-            let call = Call::Change { callback, asker, cancellation };
-            self.command(Command::ChangeMembership { key, changes, timeout_ticks, call })
+        Pending::timed(move |limits, callback| {
+            let request = ChangeRequest::new(steps, self.ticks(limits.timeout));
+            let (term, ready_index) = (Some(term), Some(ready_index));
+            self.submit_change(ChangeRequest { term, ready_index, ..request }, callback)
         })
     }
 
-    /// Cancels a pending change, unless the leader has already appended it to its log.
-    pub(crate) fn cancel_change(&self, cancellation: &Cancellation) {
-        cancellation.cancel();
-        let event = Event::CancelChanges { is_cancelled: Call::is_cancelled };
-        // A closing node fails all calls anyway.
-        let _ = self.node.command(Command::Event { key: self.handle.key, event });
+    fn change_request(&self, steps: Vec<Change>, limits: &CallLimits) -> Result<ChangeRequest> {
+        if steps.is_empty() {
+            return Err(Error::rejected(Code::InvalidArgument, "the membership change is empty"));
+        }
+        let mut addressed = steps.iter().filter(|step| step.kind.has_address());
+        addressed.try_for_each(|step| check_dialable(&step.address))?;
+        let request = ChangeRequest::new(steps, self.ticks(limits.timeout));
+        Ok(ChangeRequest { cancellation: limits.cancellation(), ..request })
+    }
+
+    fn submit_change(&self, request: ChangeRequest, callback: Callback) -> Result<()> {
+        self.node.check_process()?;
+        self.handle.reserve(1, 0)?;
+        let (key, call) = (self.handle.key, Call::One { callback, bytes: 0 });
+        self.command(Command::ChangeMembership { key, request, call })
     }
 
     /// Transfers leadership to another voter. Completes when another member leads the group. That
@@ -534,14 +531,6 @@ impl Group {
         // The current tick may be about to end.
         crate::runtime::ticks(milliseconds, self.node.options().tick_ms).saturating_add(1)
     }
-}
-
-fn check_changes(changes: &[Change], asker: Asker) -> Result<()> {
-    if changes.is_empty() && !matches!(asker, Asker::Catalog(_)) {
-        return Err(Error::rejected(Code::InvalidArgument, "the membership change is empty"));
-    }
-    let mut addressed = changes.iter().filter(|change| change.kind.has_address());
-    addressed.try_for_each(|change| check_dialable(&change.address))
 }
 
 fn check_offsets(data: &[u8], offsets: &[usize]) -> Result<()> {

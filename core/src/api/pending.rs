@@ -80,8 +80,8 @@ impl<'a, T: Send + 'static> Pending<'a, T> {
     /// retries and clean-up, and is rounded up to whole ticks. The call then fails with `Timeout`,
     /// or with the error of its last attempt. The message says what it has waited for.
     ///
-    /// Snapshots, backups, membership changes and the calls of a catalog also fail earlier, if they
-    /// stop making progress. They continue after this timeout, and so do a stop and a close.
+    /// Snapshots, backups and the calls of a catalog also fail earlier, if they stop making
+    /// progress. They continue after this timeout, and so do a stop and a close.
     pub fn timeout(mut self, timeout: Duration) -> Self {
         self.limits.timeout = Some(timeout);
         self

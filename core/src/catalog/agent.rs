@@ -57,8 +57,8 @@ pub struct Work {
     pub transit: Transit,
     /// The tasks of [`Agent::attend`].
     duties: BTreeSet<(GroupId, Duty)>,
-    /// The changes of members, by the nodes that they add.
-    pub changes: BTreeMap<Vec<NodeId>, Turns>,
+    /// How many groups are sending their state, by the nodes that receive it.
+    pub turns: BTreeMap<Vec<NodeId>, usize>,
 }
 
 /// What a replica may owe the catalog.
@@ -67,14 +67,6 @@ pub enum Duty {
     Settle,
     AnswerProbe,
     Object,
-}
-
-/// The changes that add the same nodes.
-#[derive(Default)]
-pub struct Turns {
-    pub taken: usize,
-    /// Rises whenever one of them is seen to advance.
-    pub advances: u64,
 }
 
 /// What the catalog makes of a replica's formation. Only the current one acts for the group.

@@ -6,23 +6,22 @@
 //! term. A later leader is therefore elected after that read of the catalog, and sees no older
 //! record.
 //!
-//! The return of each emptied voter is a change of its own, and so is the move. They run
-//! concurrently, so that a node that is stuck keeps no other from voting. The group settles only
-//! when all of them have ended.
+//! An attempt runs in *rounds*. Each asks the replica for all changes that are due, at once and
+//! with a short timeout: the return of each emptied voter, and the move. So a node that is stuck
+//! keeps no other from voting.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use super::agent::{Agent, Duty, Standing};
-use super::state::{Command, Record, State};
+use super::state::Command;
 use crate::os::lock::Mutex;
-use crate::runtime::Asker;
-use crate::store::waiting::{join_all, unless, Deadline};
+use crate::store::waiting::join_all;
 use crate::types::charter::{Position, Site};
 use crate::{
-    Cancellation, Change, Code, Group, GroupId, Index, Member, MemberRole, NodeId, Result, Role,
-    Term, Uuid,
+    Change, Code, Error, Group, GroupId, Index, Member, MemberRole, NodeId, Result, Role, Term,
+    Uuid,
 };
 
 /// How many groups a node moves to the same nodes at a time. Targets that are stuck hold up no
@@ -41,8 +40,7 @@ pub fn begin(agent: &Arc<Agent>, group_id: GroupId) {
         let group = agent.replica(group_id, |running| running == generation)?;
         Some(async move {
             let Some(term) = leader_term(&group) else { return Ok(false) };
-            let pursued = Mutex::default();
-            Attempt { agent: &agent, group: &group, term, revision, pursued }.run().await
+            Attempt { agent: &agent, group: &group, term, revision }.run().await
         })
     });
 }
@@ -57,8 +55,6 @@ struct Attempt<'a> {
     group: &'a Group,
     term: Term,
     revision: Index,
-    /// The purposes that it is working on.
-    pursued: Mutex<BTreeSet<Purpose>>,
 }
 
 /// The members of a record.
@@ -80,14 +76,12 @@ enum Purpose {
     Move,
 }
 
-/// The failed changes for one purpose.
-#[derive(Default)]
-struct Failures {
-    count: usize,
-    /// The last two problems.
-    reported: [String; 2],
-    /// How long the last one took to fail.
-    length: Duration,
+/// What the rounds of an attempt have shown.
+struct History {
+    advanced_at: Instant,
+    reported_at: Instant,
+    /// Of the last problem that was reported.
+    code: Option<Code>,
 }
 
 impl Wanted {
@@ -115,28 +109,25 @@ impl Wanted {
         plan(&own, &sites)
     }
 
-    /// Its steps together with those of the other purposes whose nodes have the state. The lost
-    /// directories may be so many that no single change leads to a majority that is ready.
-    fn joint_steps(&self, purpose: Purpose, members: &[Member]) -> Vec<Change> {
+    /// The changes that need not wait for an eviction. The last one joins those whose nodes have
+    /// the state: the lost directories may be so many that no single change leads to a majority
+    /// that is ready.
+    fn changes(&self, members: &[Member]) -> Vec<Vec<Change>> {
+        let mut changes =
+            Vec::from_iter(self.purposes(members).into_iter().map(|it| self.steps(it, members)));
+        changes.retain(|steps| added_by(steps).iter().all(|id| !self.evicted.contains(id)));
         let has_state = |step: &Change| {
-            let is_added = |it: &&Member| it.incarnation == step.incarnation;
-            members
-                .iter()
-                .find(is_added)
-                .is_some_and(|it| it.applied_index > 0 && it.problem.is_empty())
+            let member = members.iter().find(|it| it.incarnation == step.incarnation);
+            member.is_some_and(|it| it.applied_index > 0 && it.problem.is_empty())
         };
-        let is_ready = |steps: &Vec<Change>| {
-            let mut additions = steps.iter().filter(|step| step.kind.adds()).peekable();
-            additions.peek().is_some() && additions.all(has_state) && self.allows(steps)
+        let is_ready = |steps: &&Vec<Change>| {
+            steps.iter().filter(|step| step.kind.adds_voter()).all(has_state)
         };
-        let others = self.purposes(members).into_iter().filter(|other| *other != purpose);
-        let others = others.map(|other| self.steps(other, members)).filter(is_ready).flatten();
-        self.steps(purpose, members).into_iter().chain(others).collect()
-    }
-
-    /// Whether the steps need not wait for an eviction.
-    fn allows(&self, steps: &[Change]) -> bool {
-        added_by(steps).iter().all(|node_id| !self.evicted.contains(node_id))
+        let ready: Vec<Vec<Change>> = changes.iter().filter(is_ready).cloned().collect();
+        if ready.len() > 1 {
+            changes.push(ready.concat());
+        }
+        changes
     }
 
     fn is_reached(&self, members: &[Member]) -> bool {
@@ -144,74 +135,70 @@ impl Wanted {
     }
 }
 
-/// Counts as one of the changes that add these nodes, until it is dropped.
+/// Counts as one of the groups that send their state to these nodes, until it is dropped.
 struct Turn<'a> {
     agent: &'a Agent,
     added: Vec<NodeId>,
-    /// At the last look: how far this change had come, and `Turns::advances`.
-    seen: (u64, u64),
 }
 
 impl<'a> Turn<'a> {
     fn take(agent: &'a Agent, added: Vec<NodeId>) -> Option<Turn<'a>> {
-        let changes = &mut agent.work.lock().changes;
-        let turns = changes.entry(added.clone()).or_default();
-        (turns.taken < CHANGES_MAX).then(|| {
-            turns.taken += 1;
-            Turn { agent, added, seen: (0, turns.advances) }
+        let turns = &mut agent.work.lock().turns;
+        let taken = turns.entry(added.clone()).or_default();
+        (*taken < CHANGES_MAX).then(|| {
+            *taken += 1;
+            Turn { agent, added }
         })
     }
-
-    /// Whether no change that adds these nodes has advanced since the last look. While one does,
-    /// the others may be waiting for its snapshot transfer.
-    fn is_stalled(&mut self, members: &[Member]) -> bool {
-        let reached = progress_of(&self.added, members);
-        let changes = &mut self.agent.work.lock().changes;
-        let Some(turns) = changes.get_mut(&self.added) else { return true };
-        turns.advances += u64::from(reached != self.seen.0);
-        let (_, advances) = std::mem::replace(&mut self.seen, (reached, turns.advances));
-        advances == turns.advances
-    }
-}
-
-/// A number that changes while these nodes receive the state.
-fn progress_of(added: &[NodeId], members: &[Member]) -> u64 {
-    let added = members.iter().filter(|member| added.contains(&member.node_id));
-    let reached = added.map(|it| it.applied_index.wrapping_add(it.sent_snapshot_bytes));
-    reached.fold(0, u64::wrapping_add)
 }
 
 impl Drop for Turn<'_> {
     fn drop(&mut self) {
-        let changes = &mut self.agent.work.lock().changes;
-        changes.entry(std::mem::take(&mut self.added)).and_modify(|turns| turns.taken -= 1);
-        changes.retain(|_, turns| turns.taken > 0);
+        let turns = &mut self.agent.work.lock().turns;
+        turns.entry(std::mem::take(&mut self.added)).and_modify(|taken| *taken -= 1);
+        turns.retain(|_, taken| *taken > 0);
     }
 }
 
-impl Attempt<'_> {
-    /// Returns whether it has made progress.
+/// Whether a round has brought a change closer.
+fn has_advanced(result: &Result<()>) -> bool {
+    result.as_ref().err().is_none_or(|error| error.code == Code::MembershipBusy)
+}
+
+impl<'a> Attempt<'a> {
+    /// Returns whether the group has settled.
     async fn run(&self) -> Result<bool> {
-        let Attempt { agent, group, term, revision, .. } = *self;
+        let Attempt { agent, group, term, revision } = *self;
         agent.read().await?;
         // This holds for the whole attempt, since an adoption ends the revision.
         if agent.standing(group)? != Standing::Current {
             return Ok(false);
         }
-        let Some(wanted) = self.wanted() else { return Ok(false) };
-        let purposes = wanted.purposes(&group.members()?);
-        if !purposes.is_empty() {
-            self.pursued.lock().clone_from(&purposes);
-            join_all(purposes.into_iter().map(|purpose| self.pursue(purpose))).await;
-            return Ok(wanted.is_reached(&group.members()?));
+        let ready_index = group.status()?.commit_index;
+        let (now, mut backoff, mut turns) = (agent.scheduler.now(), agent.backoff(), Vec::new());
+        let mut history = History { advanced_at: now, reported_at: now, code: None };
+        loop {
+            let Some(wanted) = self.wanted() else { return Ok(false) };
+            let members = group.members()?;
+            if wanted.is_reached(&members) {
+                break;
+            }
+            let changes = self.take_turns(wanted.changes(&members), &mut turns);
+            let results = self.round(changes, ready_index).await?;
+            self.report(&results, &mut history).await;
+            if results.iter().any(has_advanced) {
+                backoff = agent.backoff();
+            } else {
+                // A target that cannot start or restore this group may well run the next.
+                turns.clear();
+                backoff.pause().await?;
+            }
         }
-        if !wanted.is_reached(&group.members()?) {
-            return Ok(false);
-        }
+        drop(turns);
         group.read_index().await?;
-        let asker = Asker::Catalog(term);
-        group.change_membership_for(Vec::new(), asker, Cancellation::default()).await?;
-        if !wanted.is_reached(&group.members()?) {
+        group.change_in_term(Vec::new(), term, ready_index).await?;
+        let members = group.members()?;
+        if !self.wanted().is_some_and(|wanted| wanted.is_reached(&members)) {
             return Ok(false);
         }
         let position = Position { term, index: group.status()?.commit_index };
@@ -219,91 +206,103 @@ impl Attempt<'_> {
         Ok(agent.propose(command).await?.is_some())
     }
 
-    /// Returns when no step is left for the purpose, or the attempt is outdated.
-    async fn pursue(&self, purpose: Purpose) {
-        let (mut backoff, mut failures) = (self.agent.backoff(), Failures::default());
-        while let Some((wanted, members)) = self.current() {
-            if wanted.steps(purpose, &members).is_empty() {
-                break;
-            }
-            if self.advance(&wanted, purpose, &mut failures).await.unwrap_or(false) {
-                backoff = self.agent.backoff();
-            } else if backoff.pause().await.is_err() {
-                break;
-            }
-        }
-        self.pursued.lock().remove(&purpose);
-    }
-
-    /// `None` if the term or the revision is over, or a change is due that nothing pursues.
-    fn current(&self) -> Option<(Wanted, Vec<Member>)> {
-        let wanted = self.wanted().filter(|_| leader_term(self.group) == Some(self.term))?;
-        let members = self.group.members().ok()?;
-        let is_covered = wanted.purposes(&members).is_subset(&self.pursued.lock());
-        is_covered.then_some((wanted, members))
-    }
-
-    /// Makes one change, if it is its turn. Returns whether it has made progress.
-    async fn advance(
+    /// Keeps the changes that add no learner, or get a turn for that.
+    fn take_turns(
         &self,
-        wanted: &Wanted,
-        purpose: Purpose,
-        failures: &mut Failures,
-    ) -> Result<bool> {
-        let Attempt { agent, group, revision, .. } = *self;
-        let steps = wanted.steps(purpose, &group.members()?);
-        let turn = wanted.allows(&steps).then(|| Turn::take(agent, added_by(&steps)));
-        let Some(turn) = turn.flatten() else { return Ok(false) };
+        mut changes: Vec<Vec<Change>>,
+        turns: &mut Vec<Turn<'a>>,
+    ) -> Vec<Vec<Change>> {
+        changes.retain(|steps| {
+            let added = added_by(steps);
+            if !steps.iter().any(|it| it.kind.adds()) || turns.iter().any(|it| it.added == added) {
+                return true;
+            }
+            Turn::take(self.agent, added).map(|turn| turns.push(turn)).is_some()
+        });
+        changes
+    }
+
+    /// Tries the changes, and returns their results in the order in which they have ended.
+    async fn round(
+        &self,
+        changes: Vec<Vec<Change>>,
+        ready_index: Index,
+    ) -> Result<Vec<Result<()>>> {
+        let Attempt { agent, group, term, .. } = *self;
+        if changes.is_empty() {
+            return Ok(Vec::new());
+        }
         agent.read().await?;
         group.read_index().await?;
-        let Some((wanted, members)) = self.current() else { return Ok(false) };
-        let own_steps = wanted.steps(purpose, &members);
-        // Jointly and alone by turns, since another node may only seem to be ready.
-        let is_joint = failures.count % 2 == 0;
-        let steps =
-            if is_joint { wanted.joint_steps(purpose, &members) } else { own_steps.clone() };
-        if own_steps.is_empty() || !wanted.allows(&steps) {
-            return Ok(false);
+        if self.wanted().is_none() {
+            return Ok(Vec::new());
         }
-        let added = added_by(&steps);
-        let is_outdated = || {
-            self.current().is_none_or(|(wanted, members)| {
-                is_joint && added_by(&wanted.joint_steps(purpose, &members)) != added
-            })
+        // Long enough for a member that is removed to pause.
+        let (timeout, results) = (2 * agent.node.options().election_timeout(), &Mutex::default());
+        let change = |steps: Vec<Change>| async move {
+            let change = group.change_in_term(steps.clone(), term, ready_index);
+            let result = change.timeout(timeout).await.map(drop);
+            let result = result.or_else(|error| self.explain(&steps, error));
+            Vec::push(&mut results.lock(), result);
         };
-        let begun = agent.scheduler.now();
-        let Err(error) = self.change(steps, turn, failures.length, is_outdated).await else {
-            return Ok(true);
-        };
-        use Code::{MembershipBusy, NoLeader, NotLeader, Overwritten, Removed, Stopped};
-        let is_transient = matches!(
-            error.code,
-            MembershipBusy | NoLeader | NotLeader | Overwritten | Removed | Stopped
-        );
-        // Another change may have overtaken it.
-        let is_due = self.current().is_some_and(|(it, now)| it.steps(purpose, &now) == own_steps);
-        if is_transient || !is_due || is_outdated() {
-            return Ok(false);
-        }
-        failures.count += 1;
-        failures.length = agent.scheduler.now().saturating_duration_since(begun);
-        let problem = format!("adding the nodes {added:?} has failed: {}", error.message);
-        let problem = if added.is_empty() { error.message } else { problem };
-        let problem: String = problem.chars().take(PROBLEM_CHARS_MAX).collect();
-        // A node that is down refuses each attempt at once, in the same words. The record may show
-        // the problem of another change meanwhile.
-        let (group_id, is_repeated) = (group.group_id(), failures.reported.contains(&problem));
-        let is_known =
-            |it: &Record| it.problem() == problem || is_repeated && !it.problem().is_empty();
-        if !agent.applied.state().record(group_id).is_some_and(is_known) {
-            agent.propose(Command::Report { group_id, revision, problem: problem.clone() }).await?;
-        }
-        failures.reported[failures.count % 2] = problem;
-        Ok(false)
+        join_all(changes.into_iter().map(change)).await;
+        let results = std::mem::take(&mut *results.lock());
+        Ok(results)
     }
 
-    /// `None` if the revision is over.
+    /// The failure of a change that is no longer due is none: the members have changed.
+    fn explain(&self, steps: &[Change], mut error: Error) -> Result<()> {
+        let (members, added) = (self.group.members()?, added_by(steps));
+        let is_due = |wanted: Wanted| wanted.changes(&members).iter().any(|due| due == steps);
+        if !self.wanted().is_some_and(is_due) {
+            return Ok(());
+        }
+        if !added.is_empty() {
+            error.message = format!("adding the nodes {added:?} has failed: {}", error.message);
+        }
+        Err(error)
+    }
+
+    /// Tells the callers of the move that it is at work, or why it is stuck. It is stuck if a node
+    /// cannot be added, or no round has advanced for the group's `proposal_timeout_ms`.
+    async fn report(&self, results: &[Result<()>], history: &mut History) {
+        let Attempt { agent, group, revision, .. } = *self;
+        let (group_id, now) = (group.group_id(), agent.scheduler.now());
+        let is_advancing = results.iter().any(has_advanced);
+        if is_advancing || results.is_empty() {
+            history.advanced_at = now;
+        }
+        // After a success, the group is about to settle, or to try the rest anew.
+        if results.is_empty() || results.iter().any(Result::is_ok) {
+            return;
+        }
+        let patience = Duration::from_millis(group.options().proposal_timeout_ms);
+        let is_stuck = |error: &&Error| match error.code {
+            Code::MembershipBusy | Code::Busy | Code::Removed | Code::Stopped => false,
+            Code::Timeout => now - history.advanced_at >= patience,
+            _ => true,
+        };
+        let failure = results.iter().filter_map(|result| result.as_ref().err()).find(is_stuck);
+        let has_problem =
+            agent.applied.state().record(group_id).is_some_and(|it| !it.problem().is_empty());
+        // A move that is stuck must fall silent: each report takes space on disks that may be full.
+        let problem = match failure {
+            Some(error) if has_problem && history.code == Some(error.code) => return,
+            Some(error) => error.message.chars().take(PROBLEM_CHARS_MAX).collect(),
+            None if has_problem && is_advancing => String::new(),
+            None if !has_problem && now - history.reported_at >= agent.timeout / 4 => String::new(),
+            None => return,
+        };
+        (history.reported_at, history.code) = (now, failure.map(|error| error.code));
+        // The change goes on without the catalog.
+        let _ = agent.propose(Command::Report { group_id, revision, problem }).await;
+    }
+
+    /// `None` if the term or the revision is over.
     fn wanted(&self) -> Option<Wanted> {
+        if leader_term(self.group) != Some(self.term) {
+            return None;
+        }
         let (state, group_id) = (self.agent.applied.state(), self.group.group_id());
         let record = state.record(group_id).filter(|record| record.revision == self.revision)?;
         let (mut sites, mut evicted) = (record.members.clone(), record.member_ids());
@@ -317,84 +316,10 @@ impl Attempt<'_> {
         }
         Some(Wanted { sites, evicted, has_unproven })
     }
-
-    /// Changes the members, and tells the callers of the move that it is at work.
-    async fn change(
-        &self,
-        steps: Vec<Change>,
-        turn: Turn<'_>,
-        failed_after: Duration,
-        is_outdated: impl Fn() -> bool,
-    ) -> Result<()> {
-        let (group, cancellation) = (self.group, Cancellation::default());
-        let change =
-            group.change_membership_for(steps, Asker::Catalog(self.term), cancellation.clone());
-        let mut change = change.submit()?;
-        match unless(&mut change, self.report_until(is_outdated, turn, failed_after)).await {
-            Err(result) => result.map(drop),
-            Ok(()) => {
-                group.cancel_change(&cancellation);
-                change.await.map(drop)
-            }
-        }
-    }
-
-    async fn report_until(
-        &self,
-        is_outdated: impl Fn() -> bool,
-        turn: Turn<'_>,
-        failed_after: Duration,
-    ) {
-        let Attempt { agent, revision, .. } = *self;
-        let group_id = self.group.group_id();
-        let period = agent.node.options().election_timeout().min(agent.timeout / 3);
-        let (mut reported_at, mut has_reported) = (agent.scheduler.now(), false);
-        let (added, mut turn) = (turn.added.clone(), Some(turn));
-        let progress = || progress_of(&added, &self.group.members().unwrap_or_default());
-        let has_problem =
-            || agent.applied.state().record(group_id).is_some_and(|it| !it.problem().is_empty());
-        let (at_first, outlasted_at) = (progress(), reported_at + failed_after * 5 / 4);
-        let uncommitted_after = || {
-            let status = self.group.status().ok()?;
-            (status.commit_index < status.last_index).then_some(status.commit_index)
-        };
-        loop {
-            let (end, before) = (Deadline::after(&agent.scheduler, period), uncommitted_after());
-            let is_superseded = || self.is_superseded(&agent.applied.state());
-            let Ok(None) = agent.wait_for(group_id, end, is_superseded).await else { return };
-            if is_outdated() {
-                return;
-            }
-            // A target that cannot start or restore this group may well run the next.
-            drop(turn.take_if(|turn| turn.is_stalled(&self.group.members().unwrap_or_default())));
-            let now = agent.scheduler.now();
-            // A move that is stuck must fall silent: each report takes space on disks that may be
-            // full. So a recorded problem stays until the new members advance, or this change has
-            // outlasted the one that failed, as it does during a long save or restore.
-            let commits = before.is_none() || before != uncommitted_after();
-            let is_due = now + period > reported_at + agent.timeout / 3;
-            let is_due = match has_problem() {
-                true => (is_due || !has_reported) && (progress() != at_first || now > outlasted_at),
-                false => is_due,
-            };
-            if commits && is_due {
-                has_reported = true;
-                reported_at = now;
-                // The change goes on without the catalog.
-                let report = Command::Report { group_id, revision, problem: String::new() };
-                let _ = agent.propose(report).await;
-            }
-        }
-    }
-
-    fn is_superseded(&self, state: &State) -> Option<()> {
-        let record = state.record(self.group.group_id());
-        record.is_none_or(|record| record.revision != self.revision).then_some(())
-    }
 }
 
 fn added_by(steps: &[Change]) -> Vec<NodeId> {
-    steps.iter().filter(|step| step.kind.adds()).map(|step| step.node_id).collect()
+    steps.iter().filter(|step| step.kind.adds_voter()).map(|step| step.node_id).collect()
 }
 
 fn is_at(member: &Member, site: &Site) -> bool {
@@ -415,8 +340,10 @@ fn plan(members: &[&Member], wanted: &[&Site]) -> Vec<Change> {
         }
     }
     let votes = |site: &&Site| members().any(|it| is_at(it, site) && it.role == MemberRole::Voter);
-    let add =
-        |site: &Site| Change::add_voter(site.node_id, &site.address).of(Uuid(site.incarnation));
+    let add = |site: &Site| match members().any(|member| is_at(member, site)) {
+        true => Change::promote(site.node_id).of(Uuid(site.incarnation)),
+        false => Change::add_voter(site.node_id, &site.address).of(Uuid(site.incarnation)),
+    };
     let unwanted = members().filter(|member| !wanted().any(|site| is_at(member, site)));
     wanted().filter(|site| !votes(site)).map(add).chain(unwanted.map(remove)).collect()
 }
@@ -451,22 +378,21 @@ mod tests {
         let wanted =
             Wanted { sites: vec![site(3), site(4)], evicted: vec![4], has_unproven: false };
         assert_eq!(wanted.purposes(&members), [Purpose::Return(3), Purpose::Move].into());
-        assert!(!wanted.allows(&wanted.steps(Purpose::Move, &members)));
 
         let remove = |directory| Change::remove(3).of(Uuid([directory; 16]));
-        assert_eq!(wanted.steps(Purpose::Return(3), &members), [remove(2)]);
-        let steps = wanted.steps(Purpose::Return(3), &members[..1]);
-        assert_eq!(steps, [Change::add_voter(3, "c:1").of(Uuid([3; 16])), remove(1)]);
-        assert!(wanted.allows(&steps));
+        assert_eq!(wanted.changes(&members), [[remove(2)]]);
+        let add = Change::add_voter(3, "c:1").of(Uuid([3; 16]));
+        assert_eq!(wanted.changes(&members[..1]), [[add, remove(1)]]);
 
-        // A return and a move are joined while the other's node has the state and no problem.
+        // A return and a move are joined while their nodes have the state and no problem.
         let wanted = Wanted { evicted: Vec::new(), ..wanted };
-        let joined = |problem: &str| {
+        let last = |problem: &str| {
             let (applied_index, problem) = (9, problem.to_string());
+            let returned = Member { applied_index, ..member(3, MemberRole::Learner) };
             let target =
                 Member { node_id: 4, applied_index, problem, ..member(4, MemberRole::Learner) };
-            added_by(&wanted.joint_steps(Purpose::Return(3), &[members[0].clone(), target]))
+            added_by(&wanted.changes(&[members[0].clone(), returned, target]).pop().unwrap())
         };
-        assert_eq!([joined(""), joined("is behind")], [vec![3, 4], vec![3]]);
+        assert_eq!([last(""), last("is behind")], [vec![3, 4], vec![4]]);
     }
 }

@@ -122,8 +122,6 @@ bugs! {
     CountVotersThatAreAway,
     /// A member counts as ready for a voter change although its state machine has no state yet.
     PromoteAVoterWithoutState,
-    /// A membership change does not time out although no new voter makes progress.
-    ExtendTheTimeoutOfAnyChange,
     /// A voter change succeeds while the new voters still need the old ones to elect a leader.
     SucceedBeforeTheVotersKnow,
     /// The old member of a wiped node is removed before the new one becomes a voter.

@@ -267,8 +267,7 @@ pub struct GroupOptions {
     /// How many entries stay in the log after a snapshot covers them, so that a slightly lagging
     /// follower needs no snapshot. Their size is limited to `snapshot_log_bytes`.
     pub retained_entries: u64,
-    /// The default timeout of proposals, reads and the calls of a store. A membership change fails
-    /// if it makes no progress for this long.
+    /// The default timeout of proposals, reads, membership changes and the calls of a store.
     pub proposal_timeout_ms: u64,
     /// How long the state machine or the storage may keep a snapshot transfer waiting. After that,
     /// the transfer is retried, and resumes where it stopped. A transfer that makes progress has no

@@ -120,8 +120,8 @@ pub use self::data::conf_change::ConfChange;
 pub use self::data::effect::{Effects, MachineWork, SendSnapshot};
 pub use self::data::entry::{Payload, ProposalId, BLOCK_BYTES};
 pub use self::data::event::{
-    DialFailures, Event, Position, SaveReport, SilentNodes, StateHash, StreamWait, Wanted,
-    SAVE_WAIT_ELECTIONS_MAX,
+    ChangeRequest, DialFailures, Event, Position, SaveReport, SilentNodes, StateHash, StreamWait,
+    Wanted, SAVE_WAIT_ELECTIONS_MAX,
 };
 pub use self::data::membership::{ConfiguredRole, Member, Membership};
 pub use self::data::memory::{Memory, MemoryShares, OversizedEntry, GROUP_BYTES_MIN};

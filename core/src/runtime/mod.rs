@@ -43,7 +43,7 @@ mod timers;
 mod watched_store;
 
 pub(crate) use alarms::Alarm;
-pub(crate) use calls::completions::{Asker, Batch, Call, Callback};
+pub(crate) use calls::completions::{Batch, Call, Callback};
 pub(crate) use calls::group_handle::{ticks, GroupHandle};
 pub(crate) use calls::history::PastEvent;
 pub(crate) use calls::inbox::Command;

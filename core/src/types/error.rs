@@ -278,9 +278,13 @@ impl Error {
         Error { code, outcome, message, leader: None, problem: None }
     }
 
-    /// The error of a membership change that its caller has cancelled.
-    pub(crate) fn cancelled() -> Error {
-        Error::rejected(Code::Stopped, "the change was abandoned, because its caller has gone")
+    /// The refusal of a change by hand in a group of a catalog.
+    pub(crate) fn decided_by_catalog(group_id: u64) -> Error {
+        let message = format!(
+            "the catalog decides on the members of group {group_id}: use `move_replica` or \
+             `set_members` of the catalog, or `raftctl move`"
+        );
+        Error::rejected(Code::MembershipInvalid, message)
     }
 
     /// An error of a call that may still take effect.

@@ -8,6 +8,7 @@ use bytes::Bytes;
 use raft::eraftpb::{Message, MessageType};
 use serde::{Deserialize, Serialize};
 
+use crate::types::change::Change;
 use crate::types::error::Code;
 use crate::types::ids::{GroupId, Index, NodeId, RaftId, Term, Uuid};
 use crate::types::report::{LeaderReport, MemberReport};
@@ -162,6 +163,7 @@ pub enum PeerMessage {
         refusal: Refusal,
         message: String,
     },
+    Change(Box<ChangeMessage>),
     /// For the event loop of a node. No replica gets it.
     NodeHeartbeat(Box<NodeHeartbeat>),
 }
@@ -185,6 +187,48 @@ pub enum Refusal {
     SplitBrain,
     /// Some replica has another history of the group.
     Divergence,
+}
+
+/// About a change of the members: see `replica/members/changes.rs`. An answer has the `id` of its
+/// request.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub enum ChangeMessage {
+    /// Asks the leader for a view.
+    Read {
+        id: u64,
+    },
+    View {
+        id: u64,
+        view: View,
+    },
+    /// Asks the leader of `view` to append the next entry for `steps`, if the membership has not
+    /// changed after `planned_at`, and the voters have applied `ready_index`. Only a refusal is
+    /// answered: the sender sees the entry in its log.
+    Step {
+        id: u64,
+        view: View,
+        planned_at: Index,
+        ready_index: Index,
+        steps: Vec<Change>,
+    },
+    Refused {
+        id: u64,
+        code: Code,
+        message: String,
+    },
+    /// The leader is about to remove the receiver: see `replica/members/pause.rs`.
+    Pause,
+    /// The sender has no pending proposal, and accepts none.
+    Paused,
+}
+
+/// A moment at which a leader had applied all configuration entries in its log.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub struct View {
+    pub term: Term,
+    pub commit_index: Index,
+    /// How many heartbeat responses the leader had got.
+    pub report_count: u64,
 }
 
 /// Into how many buckets a [`NodeHeartbeat`] divides the sleeping groups.

@@ -436,6 +436,30 @@ fn a_replica_moves_away_and_back_and_its_old_node_deletes_it() {
 }
 
 #[test]
+fn a_planned_move_leaves_no_write_with_an_unknown_outcome() {
+    let folder = Folder::new();
+    let hosts = hosts(&folder, 4);
+    for group_id in 10..16 {
+        hosts[0].catalog.create_group(GroupSpec::new(group_id, [1, 2, 3])).wait().unwrap();
+        // Leaders and followers move alike.
+        let old = group_id % 3 + 1;
+        let group = eventually("its start", || hosts[old as usize - 1].node.group(group_id));
+        let moved = hosts[0].catalog.move_replica(group_id, old, 4).submit().unwrap();
+        let mut applied = 0;
+        let error = loop {
+            match group.propose("x").wait() {
+                Ok(_) => applied += 1,
+                Err(error) => break error,
+            }
+        };
+        assert_eq!(error.outcome, Outcome::Rejected, "{error}");
+        moved.wait().unwrap();
+        eventually("a read", || read(&hosts[3].node.group(group_id)?).ok());
+        assert_eq!(hosts[3].program.probes.lock().unwrap()[&group_id].texts().len(), applied);
+    }
+}
+
+#[test]
 fn a_restarted_node_keeps_a_replica_that_was_once_moved_away() {
     let folder = Folder::new();
     let mut hosts = hosts(&folder, 3);

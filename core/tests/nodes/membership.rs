@@ -1,6 +1,9 @@
 //! Tests of adding, promoting and replacing members, and of transferring leadership,
 //! through the public API.
 
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
 use crate::support::membership::{
     add_learner, add_voter, change_at_leader, restart_all, roles, same_everywhere, waiting,
 };
@@ -157,7 +160,7 @@ fn impossible_changes_have_a_code_each_and_change_nothing() {
 }
 
 #[test]
-fn a_second_change_while_one_is_in_progress_is_refused_as_busy() {
+fn a_second_change_waits_for_the_first_and_is_rejected_at_its_timeout() {
     let folder = Folder::new();
     let members = cluster(&folder, 3, |_| Behaviour::default());
     let leading = leader(&members);
@@ -169,14 +172,50 @@ fn a_second_change_while_one_is_in_progress_is_refused_as_busy() {
     let step = Change::set_address(1, folder.address(1));
     let (first, first_done) = callback();
     group.change_membership(vec![step.clone()]).on_complete(first).unwrap();
-    let (second, second_done) = callback();
-    group.change_membership(vec![step]).on_complete(second).unwrap();
-    let error = second_done.recv_timeout(TIMEOUT).unwrap().unwrap_err();
-    assert_eq!(error.code, Code::MembershipBusy);
+    let second = group.change_membership(vec![step]).timeout(Duration::from_millis(1));
+    let error = second.wait().unwrap_err();
+    assert!(matches!(error.code, Code::Timeout | Code::NoLeader), "{error}");
+    assert_eq!(error.outcome, Outcome::Rejected);
     assert!(error.retriable());
     members[leading].node.close().wait().unwrap();
     let error = first_done.recv_timeout(TIMEOUT).unwrap().unwrap_err();
     assert_eq!((error.code, error.outcome), (Code::Closed, Outcome::Unknown));
+}
+
+#[test]
+fn a_voter_that_needs_long_stays_a_learner_and_a_repeated_call_on_a_follower_promotes_it() {
+    let folder = Folder::new();
+    let mut members = cluster_with(&folder, 3, |_| Behaviour::default(), keeping_nothing);
+    propose_many(&members[0].group, "before", 5);
+    let gate = Arc::new(Mutex::new(()));
+    let (closed, behind) = (gate.lock().unwrap(), gate.clone());
+    let restore = move || {
+        drop(behind.lock());
+        Ok(())
+    };
+    let slow = Behaviour { before_restore: Some(Box::new(restore)), ..Behaviour::default() };
+    let follower = members[(leader(&members) + 1) % 3].group.clone();
+    members.push(reopen(&folder, 4, waiting(), slow));
+    let add = || follower.change_membership([add_voter(&folder, 4)]);
+    eventually("its restore", || {
+        let error = add().timeout(Duration::from_millis(300)).wait().unwrap_err();
+        assert!(matches!(error.code, Code::Timeout | Code::NoLeader), "{error}");
+        error.message.contains("node 4 restores its state").then_some(())
+    });
+    assert_eq!(roles(&follower)[3], (4, MemberRole::Learner));
+
+    let (cancelled, canceller) = add().timeout(Duration::MAX).cancellable();
+    let cancelled = cancelled.submit().unwrap();
+    eventually("its wait", || (status(&follower).pending_proposals == 1).then_some(()));
+    canceller.cancel();
+    assert_eq!(cancelled.wait().unwrap_err().code, Code::Cancelled);
+    eventually("its end", || (status(&follower).pending_proposals == 0).then_some(()));
+
+    let added = add().timeout(Duration::MAX).submit().unwrap();
+    drop(closed);
+    added.wait().unwrap();
+    assert_eq!(members[3].probe.restores(), 1);
+    same_everywhere(&members);
 }
 
 #[test]

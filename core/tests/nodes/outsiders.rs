@@ -13,8 +13,7 @@ use libraft::{Change, Code, Credentials, Error, GroupOptions, Node};
 
 use crate::support::membership::roles;
 use crate::support::{
-    change, cluster, eventually, group_options, leader, members_of, node_options, start, status,
-    Behaviour, Folder, TIMEOUT,
+    cluster, group_options, leader, members_of, node_options, start, Behaviour, Folder, TIMEOUT,
 };
 
 /// Dials node `to` as `own`, with a valid certificate.
@@ -80,11 +79,8 @@ fn only_members_of_a_group_may_ask_about_it_or_change_it() {
     let others = both.map(|node| start(node, options.clone(), Behaviour::default()));
     others.iter().for_each(|member| member.group.wait_ready(TIMEOUT).wait().unwrap());
     let (before, victim) = (roles(&leading.group), follower.node_id);
-    let remove = GroupCommand::Change(vec![Change::remove(victim).forced()]);
     let connect = |own| dial(&folder, own, to, Intent::Control).unwrap();
-    for command in
-        [remove, GroupCommand::View, GroupCommand::Transfer(victim), GroupCommand::Skip(2)]
-    {
+    for command in [GroupCommand::View, GroupCommand::Transfer(victim), GroupCommand::Skip(2)] {
         let refused = ask(connect(identity_of(&outsider)), command).unwrap_err();
         assert!(refused.message.contains("node 4 is not a member of group 1"), "{refused}");
     }
@@ -92,7 +88,8 @@ fn only_members_of_a_group_may_ask_about_it_or_change_it() {
     assert!(matches!(ask(connect(follower), GroupCommand::View), Ok(Answer::Group(_))));
     // Not even a member may ask for anything else.
     let (session, handler) = (Session::over(connect(follower)).unwrap(), "store-1/1".to_string());
-    for request in [Request::Summary, Request::Call { handler, request: "put".into() }] {
+    let remove = Request::Change { group_id: 1, steps: vec![Change::remove(victim).forced()] };
+    for request in [remove, Request::Summary, Request::Call { handler, request: "put".into() }] {
         assert_eq!(session.ask(request).unwrap_err().code, Code::PermissionDenied);
     }
     // Only the leader answers for the group.
@@ -109,23 +106,6 @@ fn a_node_that_is_no_member_cannot_occupy_the_threads_that_receive_snapshots() {
     assert_eq!(stream.read(&mut [0], TIMEOUT).ok(), Some(0), "the node waits for its snapshot");
     let refused = dial(&folder, outsider, 1, Intent::Control).unwrap_err();
     assert_eq!(refused.code, Code::UnknownMember);
-}
-
-#[test]
-fn a_change_that_waits_ends_when_the_node_that_asked_for_it_is_removed() {
-    let folder = Folder::with_key();
-    let members = cluster(&folder, 3, |_| Behaviour::default());
-    let at = leader(&members);
-    let (group, follower) = (&members[at].group, identity_of(&members[(at + 1) % 3].node));
-    // No group runs there, so it never gets the state.
-    let idle = Node::open(node_options(&folder, 4)).unwrap();
-    change(group, vec![Change::add_learner(4, idle.status().unwrap().address)]).unwrap();
-    let stream = dial(&folder, follower, at as u64 + 1, Intent::Control).unwrap();
-    let asking = std::thread::spawn(|| ask(stream, GroupCommand::Change(vec![Change::promote(4)])));
-    eventually("it waits", || (!status(group).pending_change.is_empty()).then_some(()));
-    change(group, vec![Change::remove(follower.node_id)]).unwrap();
-    let answer = asking.join().unwrap().unwrap_err().message;
-    assert!(answer.contains("is no longer a member"), "{answer}");
 }
 
 #[test]

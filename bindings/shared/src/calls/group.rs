@@ -49,10 +49,10 @@ impl Group {
     /// Changes the membership, from any member. All steps take effect together. Returns the index
     /// of the change. A node that is added must run the group, started without `initial_members`.
     ///
-    /// The leader waits until the change is safe: until the new voters have caught up, and a
-    /// majority of the future voters responds. If that makes no progress for `proposal_timeout_ms`,
-    /// the call fails with [`Code::Timeout`]; by default it has no other timeout. It also fails
-    /// with [`Code::MembershipInvalid`], [`Code::Unreachable`] or [`Code::NotLeader`].
+    /// The call waits until the change is safe: until the new voters have caught up, and a majority
+    /// of the future voters responds. To add a voter with a large state, set a long timeout, or
+    /// repeat the call after [`Code::Timeout`]: the node stays a learner, and keeps what it has
+    /// received. It also fails with [`Code::MembershipInvalid`] or [`Code::Unreachable`].
     pub fn change_membership(&self, changes: Vec<Change>) -> Pending<'_, Index> {
         self.reporting(self.inner.change_membership(changes.into_iter().map(|it| it.0)), index)
     }

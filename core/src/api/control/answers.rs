@@ -1,6 +1,7 @@
 //! What a node does for each request. A process of its host may ask for anything; another node only
 //! for a command to a group that it is a member of, and that this node leads.
 
+use std::fmt::Debug;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,6 +9,7 @@ use futures_channel::oneshot;
 
 use super::forwarding::{forward, leads, VIEW_TIMEOUT};
 use super::messages::{Answer, GroupCommand, GroupView, Request, Summary};
+use crate::api::canceller::Canceller;
 use crate::api::group::Group;
 use crate::api::node::drain;
 use crate::api::pending::Pending;
@@ -17,9 +19,8 @@ use crate::diagnostics::overview::{Overview, LISTED_GROUPS_MAX};
 use crate::diagnostics::printable::printable;
 use crate::disk::FileSystem;
 use crate::os::local::Client;
-use crate::runtime::{Asker, Callback, Cancel, Command, GroupHandle, NodeHandle, Origin};
+use crate::runtime::{Callback, Cancel, Command, GroupHandle, NodeHandle, Origin};
 use crate::snapshot::DirectoryStorage;
-use crate::types::cancellation::Cancellation;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::GroupId;
 use crate::types::message::{Completion, PeerIdentity};
@@ -123,6 +124,13 @@ impl Context {
                 let archive = self.scheduler.spawn_blocking(open).await?;
                 group.backup(Arc::new(archive)).await.map(Answer::Backup)
             }
+            Request::Change { group_id, steps } => {
+                let group = self.group(group_id)?;
+                self.log_change(group_id, &steps);
+                let (change, canceller) = group.change_for_operator(steps).cancellable();
+                let _wanted = WantedChange(canceller);
+                change.await.map(entry)
+            }
         }
     }
 
@@ -190,21 +198,19 @@ impl Context {
 
     fn log(&self, group: GroupId, command: &GroupCommand) {
         if !matches!(command, GroupCommand::View) {
-            let (asked_by, request) = (self.origin, shown(command));
-            tracing::info!(group, %asked_by, request, "raftctl asks for a change");
+            self.log_change(group, command);
         }
+    }
+
+    fn log_change(&self, group: GroupId, change: &dyn Debug) {
+        let (asked_by, request) = (self.origin, shown(change));
+        tracing::info!(group, %asked_by, request, "raftctl asks for a change");
     }
 
     async fn execute(&self, group: &Group, command: GroupCommand) -> Result<Answer> {
         match command {
             GroupCommand::View => {
                 Ok(Answer::Group(Box::new(view(&*self.handle(group.group_id())?))))
-            }
-            GroupCommand::Change(steps) => {
-                let asker = self.origin.peer().map_or(Asker::Program, Asker::Peer);
-                let wanted = WantedChange { group, cancellation: Cancellation::default() };
-                let change = group.change_membership_for(steps, asker, wanted.cancellation.clone());
-                change.await.map(entry)
             }
             GroupCommand::Transfer(to) => {
                 group.transfer_leadership(to).await.map(|_| Answer::Done {})
@@ -215,14 +221,11 @@ impl Context {
 }
 
 /// Withdraws a change that is still pending when its request ends.
-struct WantedChange<'a> {
-    group: &'a Group,
-    cancellation: Cancellation,
-}
+struct WantedChange(Canceller);
 
-impl Drop for WantedChange<'_> {
+impl Drop for WantedChange {
     fn drop(&mut self) {
-        self.group.cancel_change(&self.cancellation);
+        self.0.cancel();
     }
 }
 
@@ -230,7 +233,7 @@ fn entry(Completion { index, term, .. }: Completion) -> Answer {
     Answer::Entry { index, term }
 }
 
-fn shown(command: &GroupCommand) -> String {
+fn shown(command: &dyn Debug) -> String {
     printable(&format!("{command:?}"), SHOWN_BYTES_MAX)
 }
 

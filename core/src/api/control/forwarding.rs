@@ -5,16 +5,15 @@ use std::future::poll_fn;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::caller::{expire, first, with_unknown_outcome, Caller};
-use super::messages::{other_version, Answer, GroupCommand, Request};
+use super::caller::{expire, first, Caller};
+use super::messages::{Answer, GroupCommand, Request};
 use crate::api::group::Group;
 use crate::api::scheduler::Scheduler;
 use crate::runtime::{Command, NodeHandle};
 use crate::transport::DialRequest;
-use crate::types::change::Change;
 use crate::types::error::{Code, Error, Leader, Outcome, Result};
 use crate::types::ids::{Term, Uuid};
-use crate::types::message::{Completion, PeerIdentity};
+use crate::types::message::PeerIdentity;
 use crate::types::status::{GroupStatus, Role};
 use crate::wire::Intent;
 
@@ -39,29 +38,6 @@ pub(super) async fn forward(
     match command {
         GroupCommand::View => Ok(forwarder.view(leader, status.term).await),
         _ => forwarder.change(leader.clone(), status.term).await,
-    }
-}
-
-/// Forwards a change of the program, which waits for as long as its group runs.
-pub(in crate::api) async fn forward_change(
-    node: &Arc<NodeHandle>,
-    group: &Group,
-    steps: Vec<Change>,
-) -> Result<Option<Completion>> {
-    let stopped = async {
-        loop {
-            group.scheduler().sleep(Duration::from_millis(node.options().tick_ms)).await?;
-            let has_ended = |error: &Error| matches!(error.code, Code::Stopped | Code::Closed);
-            group.status()?.failure.filter(has_ended).map_or(Ok(()), Err)?;
-        }
-    };
-    let stopped = async { Result::map_err(stopped.await, with_unknown_outcome) };
-    match first(forward(node, group, &GroupCommand::Change(steps)), stopped).await? {
-        Some(Answer::Entry { index, term }) => {
-            Ok(Some(Completion { index, term, ..Completion::default() }))
-        }
-        Some(_) => Err(other_version()),
-        None => Ok(None),
     }
 }
 

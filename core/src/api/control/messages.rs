@@ -58,6 +58,12 @@ pub enum Request {
         group_id: GroupId,
         directory: String,
     },
+    /// `Entry`: the one that has changed the members. It fails with `MembershipBusy` if a new voter
+    /// is still catching up after `proposal_timeout_ms`.
+    Change {
+        group_id: GroupId,
+        steps: Vec<Change>,
+    },
 }
 
 /// What the leader of a group does for its members, and for no other node.
@@ -65,8 +71,6 @@ pub enum Request {
 pub enum GroupCommand {
     /// `Group`. If the leader does not answer soon, the node that was asked shows its own view.
     View,
-    /// `Entry`: the one that has changed the members.
-    Change(Vec<Change>),
     Transfer(NodeId),
     /// `Entry`: the one from which the group skips the entry at this index.
     Skip(Index),

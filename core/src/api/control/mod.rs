@@ -24,7 +24,6 @@ mod server;
 mod session;
 
 pub(super) use answers::answer_locally;
-pub(super) use forwarding::forward_change;
 pub use messages::{Answer, GroupCommand, GroupView, Request, Summary};
 pub(super) use server::serve;
 pub use session::{ControlClient, Session};

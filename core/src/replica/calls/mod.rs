@@ -154,7 +154,8 @@ impl<C> Calls<C> {
             return;
         }
         if is_on(Bug::LoseWhatWasOverwritten) {
-            self.proposals.complete_terms(|own| own < term, &mut Vec::new(), Error::cancelled);
+            let lost = || Error::unknown(Code::OutcomeLost, "");
+            self.proposals.complete_terms(|own| own < term, &mut Vec::new(), lost);
         }
         // A new leader replaced these proposals before they were committed, so they are retried.
         self.proposals.take_back_terms(term);

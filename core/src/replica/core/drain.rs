@@ -15,7 +15,7 @@ use crate::replica::members::removal::Removal;
 use crate::replica::members::{Phase, Roster};
 use crate::replica::outbox::Ticket;
 use crate::types::error::Result;
-use crate::types::ids::{Index, RaftId, Term};
+use crate::types::ids::{RaftId, Term};
 use crate::types::message::PeerMessage;
 
 impl<C> Replica<C> {
@@ -27,16 +27,16 @@ impl<C> Replica<C> {
         }
         while self.advance_consensus()? {}
         if !self.changes.is_empty() {
-            self.with_reports(|cx, changes, reports, own| {
-                changes.complete_confirmed(cx, reports, own)
-            });
+            self.with_reports(|cx, changes, reports, own| changes.complete(cx, reports, own));
         }
         if !self.diagnosis().is_out_of_service() {
             self.begin_with_first_snapshot()?;
             self.accept_offered_state();
             self.feed_machine();
             self.with_snapshots(|snapshots| snapshots.compact_if_deferred());
-            self.with_calls(|calls| calls.complete_waiters());
+            if self.changes.check_not_leaving(self.cx.now()).is_ok() {
+                self.with_calls(|calls| calls.complete_waiters());
+            }
         }
         self.take_snapshot_if_due();
         if let Some(consensus) = self.phase.consensus_mut() {
@@ -67,11 +67,10 @@ impl<C> Replica<C> {
             self.release_readies();
         }
         self.health_handler().drive_transfers();
-        let may_change = !self.changes.is_empty() || self.members.membership().is_joint();
-        let has_proposed =
-            may_change && self.change_handler().is_some_and(|mut it| it.propose_next());
-        Ok(has_proposed
-            || self.phase.consensus().is_some_and(Consensus::has_ready)
+        if !self.changes.is_empty() || self.members.membership().is_joint() {
+            self.with_changes(|changes| changes.advance());
+        }
+        Ok(self.phase.consensus().is_some_and(Consensus::has_ready)
             || self.call_handler().is_some_and(|calls| calls.can_propose()))
     }
 
@@ -161,9 +160,8 @@ impl<C> Replica<C> {
             if entry.entry_type != EntryType::EntryNormal {
                 self.apply_configuration(entry)?;
             }
-            if let Some(consensus) = self.phase.consensus().filter(|_| !self.changes.is_empty()) {
-                let roster = Roster::new(&self.cx, consensus, &self.members);
-                self.changes.on_committed(&mut self.cx, &roster, entry.term);
+            if !self.changes.is_empty() {
+                self.changes.on_committed(&mut self.cx, entry.term);
             }
         }
         if let Some(consensus) = self.phase.consensus_mut() {
@@ -180,23 +178,15 @@ impl<C> Replica<C> {
         let Some(consensus) = self.phase.consensus_mut() else { return Ok(()) };
         consensus.apply_configuration(index, &change, &next)?;
         let (before, failed_entry) = (self.members.membership(), self.diagnosis().failed_entry());
-        let changes_voters = before.is_joint() && before.changes_voters();
+        self.changes.on_configuration((index, term), before, &next);
         let noticed =
             self.machine.notice_skipped(&mut self.cx, (before, &next), index, failed_entry);
         noticed.or_else(|error| self.lose_state(error))?;
         self.members.advance(&mut self.cx, index, next, change.membership().clone());
-        self.changes.on_configuration(index, term);
         if !self.members.membership().is_joint() {
-            self.on_joint_left(index, term, changes_voters);
             self.take_new_role(term);
         }
         Ok(())
-    }
-
-    fn on_joint_left(&mut self, index: Index, term: Term, changes_voters: bool) {
-        let deposed =
-            (!self.changes.is_empty() && !self.phase.leads()).then(|| self.diagnosis().deposed());
-        self.changes.on_joint_left(&mut self.cx, (index, term), changes_voters, deposed.as_ref());
     }
 
     /// Leaves the group, steps down or takes over, as the new membership of `term` demands.
@@ -223,13 +213,7 @@ impl<C> Replica<C> {
         let (index, term) = (snapshot.index, snapshot.term);
         self.replace_log(&snapshot, hard_state)?;
         self.machine.on_log_replaced(snapshot, None);
-        if !self.changes.is_empty() {
-            let deposed = self.diagnosis().deposed();
-            self.changes.on_log_replaced(&mut self.cx, index, &deposed);
-        }
-        if !self.members.membership().is_joint() {
-            self.on_joint_left(index, term, true);
-        }
+        self.changes.on_log_replaced(&mut self.cx, (index, term), self.members.membership());
         Ok(())
     }
 

@@ -14,6 +14,7 @@ use bytes::Bytes;
 use super::calls::{CallHandler, Calls};
 use super::consensus::{Consensus, ReplicaStorage};
 use super::context::Context;
+use super::data::clock::mix;
 use super::data::effect::Effects;
 use super::data::event::Event;
 use super::data::membership::{Member, Membership};
@@ -70,7 +71,7 @@ impl<C> Replica<C> {
             reader,
             phase: Phase::Waiting,
             members: Members::default(),
-            changes: Changes::new(),
+            changes: Changes::new(mix(options.jitter ^ options.boot_counter)),
             machine: Machine::default(),
             snapshots: Snapshots::new(options.first_sequence),
             calls: Calls::new(&options),
@@ -471,15 +472,8 @@ impl<C> Replica<C> {
     fn settle(&mut self) {
         let Some(leadership) = self.health_handler().announce_leadership() else { return };
         self.calls.on_leader_changed(self.cx.now());
-        if leadership.leader == self.cx.raft_id() {
-            return;
-        }
-        if leadership.leader != RaftId::NONE {
+        if leadership.leader != self.cx.raft_id() && leadership.leader != RaftId::NONE {
             self.health_handler().on_other_leader(leadership.leader);
-        }
-        if !self.changes.is_empty() {
-            let deposed = self.diagnosis().deposed();
-            self.changes.give_up(&mut self.cx, &deposed);
         }
     }
 
@@ -534,7 +528,7 @@ impl<C> Replica<C> {
 
     fn fail_calls(&mut self, error: &Error) {
         self.calls.fail_all(&mut self.cx.outbox, error);
-        // A leader that has removed itself still waits for the confirmation of that change.
+        // A member that has removed itself still waits for the confirmation of that change.
         self.changes.fail_all(&mut self.cx, error, self.phase.is_removed());
         self.health_handler().fail_transfer(error);
         for call in self.snapshots.take_calls() {
@@ -547,8 +541,16 @@ impl<C> Replica<C> {
 impl<C> Replica<C> {
     fn change_handler(&mut self) -> Option<ChangeHandler<'_, C>> {
         let own_report = self.diagnosis().own_report();
-        let Replica { cx, phase, members, changes, .. } = self;
-        Some(ChangeHandler { cx, consensus: phase.consensus_mut()?, members, changes, own_report })
+        let Replica { cx, phase, members, changes, machine, calls, .. } = self;
+        Some(ChangeHandler {
+            cx,
+            consensus: phase.consensus_mut()?,
+            members,
+            changes,
+            own_report,
+            configured_index: machine.applying(),
+            has_proposals: calls.pending().0 > 0,
+        })
     }
 
     fn snapshot_handler(&mut self) -> Option<SnapshotHandler<'_, C>> {

@@ -44,20 +44,16 @@ impl<C> Replica<C> {
             Event::Message { peer, envelope } => self.on_message(peer, envelope)?,
 
             // Calls.
-            Event::Propose { proposals, timeout_ticks } => {
-                match self.diagnosis().check_in_service() {
-                    Ok(()) => self.calls.propose(
-                        &self.cx,
-                        proposals,
-                        self.cx.clock.deadline(timeout_ticks),
-                    ),
-                    Err(error) => {
-                        proposals
-                            .into_iter()
-                            .for_each(|(_, call)| self.cx.outbox.fail(call, error.clone()));
-                    }
+            Event::Propose { proposals, timeout_ticks } => match self.check_accepts_proposals() {
+                Ok(()) => {
+                    self.calls.propose(&self.cx, proposals, self.cx.clock.deadline(timeout_ticks))
                 }
-            }
+                Err(error) => {
+                    proposals
+                        .into_iter()
+                        .for_each(|(_, call)| self.cx.outbox.fail(call, error.clone()));
+                }
+            },
             Event::ReadIndex { completion, timeout_ticks } => {
                 if let Some(call) = self.admit(completion, self.diagnosis().check_in_service()) {
                     self.health_handler().restart_quiet_period();
@@ -74,15 +70,10 @@ impl<C> Replica<C> {
                     self.calls.wait_for_room(call, self.cx.clock.deadline(timeout_ticks), wanted);
                 }
             }
-            Event::ChangeMembership { change, asked_by, completion, timeout_ticks } => {
-                if let Some(call) = self.admit(completion, self.diagnosis().check_leading()) {
-                    self.with_changes(|changes| {
-                        changes.request(change, asked_by, call, timeout_ticks)
-                    });
+            Event::ChangeMembership { request, completion } => {
+                if let Some(call) = self.admit(completion, self.check_running()) {
+                    self.with_changes(|changes| changes.request(request, call));
                 }
-            }
-            Event::CancelChanges { is_cancelled } => {
-                self.changes.cancel(&mut self.cx, is_cancelled)
             }
             Event::SkipEntry { index, completion } => self.skip_entry(index, completion),
             Event::TransferLeadership { to, completion, timeout_ticks } => {
@@ -143,7 +134,6 @@ impl<C> Replica<C> {
                 self.on_snapshot_received(peer, from, term, snapshot)?;
             }
             Event::SnapshotSent { to, succeeded } => {
-                self.changes.on_snapshot_sent(to, succeeded);
                 self.with_snapshots(|snapshots| snapshots.on_sent(to, succeeded));
             }
             Event::SnapshotUnsendable { snapshot } => {
@@ -156,9 +146,7 @@ impl<C> Replica<C> {
                 self.snapshots.on_not_stored(index, &error)
             }
             Event::SaveObserved(report) => self.snapshots.on_save_observed(&self.cx, report),
-            Event::SnapshotSending { to, position } => {
-                self.changes.on_snapshot_sending(to, position);
-            }
+            Event::SnapshotSending { .. } => {}
             Event::StreamPreparing => self.snapshots.preparation_mut().begin(self.cx.now()),
             Event::StreamPrepared => self.snapshots.preparation_mut().end(&self.cx.clock),
             Event::StreamWaits(wait) => self.on_stream_waits(wait),
@@ -242,9 +230,9 @@ impl<C> Replica<C> {
             };
             self.calls.expire_waiters(&mut self.cx, &why);
         }
-        if !self.changes.is_empty() {
-            let activity = self.snapshots.activity(&self.cx);
-            self.with_changes(|changes| changes.expire(&activity));
+        if self.changes.are_late(self.cx.now()) {
+            let why = self.diagnosis().delay(Code::Timeout);
+            self.with_reports(|cx, changes, reports, _| changes.expire(cx, reports, &why));
         }
         self.health_handler().expire_transfer();
         for call in self.snapshots.take_expired_calls(&self.cx, self.machine.is_restoring()) {
@@ -267,12 +255,23 @@ impl<C> Replica<C> {
         None
     }
 
+    fn check_accepts_proposals(&self) -> Result<()> {
+        self.diagnosis().check_in_service()?;
+        self.changes.check_not_leaving(self.cx.now())
+    }
+
+    /// Fails unless the replica is a member that takes part in consensus, even if its state machine
+    /// has failed.
+    fn check_running(&self) -> Result<()> {
+        if self.phase.is_running() {
+            return Ok(());
+        }
+        self.diagnosis().check_in_service()?;
+        Err(self.diagnosis().delay(Code::Forming))
+    }
+
     fn request_snapshot(&mut self, call: C) {
-        let diagnosis = self.diagnosis();
-        let checked = diagnosis.check_in_service().and_then(|()| match self.phase.is_running() {
-            true => Ok(()),
-            false => Err(diagnosis.delay(Code::Forming)),
-        });
+        let checked = self.diagnosis().check_in_service().and_then(|()| self.check_running());
         if let Some(call) = self.admit(call, checked) {
             self.snapshots.request(call);
         }
@@ -289,8 +288,13 @@ impl<C> Replica<C> {
             return self.cx.outbox.complete(call, completion);
         }
         let checked = match diagnosis.reports() {
-            Some(reports) if reports.leads() => (self.changes.check_idle(reports.membership()))
-                .and_then(|()| skipping::check_skippable(&self.cx.meta, &reports, index)),
+            Some(reports) if reports.leads() && reports.membership().is_joint() => {
+                let message = "a change of the membership is in progress; wait for it to finish";
+                Err(Error::rejected(Code::MembershipBusy, message))
+            }
+            Some(reports) if reports.leads() => {
+                skipping::check_skippable(&self.cx.meta, &reports, index)
+            }
             reports => {
                 let leader = reports.as_ref().and_then(|reports| reports.leader());
                 let message = match (&leader, reports) {
@@ -606,6 +610,7 @@ impl<C> Replica<C> {
                 | StateWanted { .. }
                 | StateHash { .. }
                 | Introduction { .. }
+                | Change(_)
         );
         if is_for_members
             && self.members.membership().get(from).is_none()
@@ -672,6 +677,7 @@ impl<C> Replica<C> {
             Introduction { text, machine_version } => {
                 self.with_changes(|changes| changes.on_introduction(from, &text, machine_version));
             }
+            Change(message) => self.with_changes(|changes| changes.on_message(from, *message)),
             StateHash { index, hash, answer_wanted } => {
                 let comparisons = self.machine.comparisons_mut();
                 comparisons.on_hash(&mut self.cx, &self.members, from, index, hash);

@@ -7,6 +7,7 @@ use bytes::Bytes;
 use super::entry::Payload;
 use super::snapshot::{InitialState, SnapshotMeta, SnapshotTaken};
 use crate::log::Admission;
+use crate::types::cancellation::Cancellation;
 use crate::types::change::Change;
 use crate::types::charter::Formations;
 use crate::types::error::{Error, Result};
@@ -49,19 +50,10 @@ pub enum Event<C> {
         timeout_ticks: u64,
         wanted: Wanted,
     },
-    /// Changes the membership. A step that adds a node must have the node's incarnation, which the
-    /// caller gets by connecting to the node.
+    /// Changes the membership. Any member may be asked.
     ChangeMembership {
-        change: Vec<Change>,
-        /// The node that has forwarded it. No step is proposed unless that is still a member.
-        asked_by: Option<PeerIdentity>,
+        request: ChangeRequest,
         completion: C,
-        timeout_ticks: u64,
-    },
-    /// Cancels the changes whose completion satisfies `is_cancelled`, unless their last entry is
-    /// already in the log.
-    CancelChanges {
-        is_cancelled: fn(&C) -> bool,
     },
     /// Proposes to skip the entry at `index` on all members. Works even if this replica's state
     /// machine has failed.
@@ -310,4 +302,27 @@ pub struct StreamWait {
     pub multiple: u32,
     /// It has exceeded the timeout of the transfer.
     pub is_late: bool,
+}
+
+/// A change of the members. At its timeout it fails with `MembershipBusy` if a new voter is still
+/// catching up, with `NoLeader` if there is none, and otherwise with `Timeout`.
+pub struct ChangeRequest {
+    /// A step that adds a node has its incarnation, which the caller gets by connecting to the
+    /// node. Without steps, the change succeeds when a majority of the voters has the current
+    /// membership on disk.
+    pub steps: Vec<Change>,
+    pub timeout_ticks: u64,
+    /// If set, the change is made only while this replica leads in that term.
+    pub term: Option<Term>,
+    /// What the voters must have applied. By default, the commit index at the first try.
+    pub ready_index: Option<Index>,
+    /// Ends the tries.
+    pub cancellation: Cancellation,
+}
+
+impl ChangeRequest {
+    pub fn new(steps: Vec<Change>, timeout_ticks: u64) -> ChangeRequest {
+        let cancellation = Cancellation::default();
+        ChangeRequest { steps, timeout_ticks, term: None, ready_index: None, cancellation }
+    }
 }

@@ -128,10 +128,7 @@ impl<C> Diagnosis<'_, C> {
             problems: key.kinds().map(|kind| self.describe(kind)).collect(),
             can_stop: self.can_stop(),
             failures_tolerated: self.quorum().map_or(0, |quorum| quorum.failures_tolerated()),
-            pending_change: self
-                .reports()
-                .map(|all| self.changes.describe(&all))
-                .unwrap_or_default(),
+            pending_change: self.changes.describe(),
             has_lost_state: self.machine.loss().is_some(),
             is_restoring: self.machine.is_restoring() && !self.machine.has_failed(),
             hears_leader: self.roster().is_some_and(|roster| roster.hears_leader()),

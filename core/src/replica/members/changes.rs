@@ -1,392 +1,346 @@
-//! Membership changes, from the request until a majority of the new voters knows of them.
+//! A change of the members stays with the replica that was asked for it, which repeats *read, plan
+//! and try* until its log shows the change, or until the deadline.
 //!
-//! [`Changes`] holds them and follows the log. [`ChangeHandler`] decides when to propose them.
+//! It reads a [`View`] from the leader once per term, plans the next entry from its own membership,
+//! and asks the leader for that step (`step.rs`). The leader keeps nothing of a step that it
+//! refuses. So a change outlasts any leader, and has no effect after it was rejected.
 
-use super::initial_members;
-use super::readiness::{needs_snapshot, Progress, Readiness, SnapshotActivity};
+use super::pause::Pauses;
 use super::removal::Removal;
 use super::roster::{Reports, Roster};
-use super::targets::Targets;
-use super::Members;
-use crate::deliberate::{is_on, Bug};
+use super::{targets, Members};
 use crate::replica::consensus::Consensus;
 use crate::replica::context::Context;
 use crate::replica::data::clock::Tick;
-use crate::replica::data::conf_change::{name_members, plan, ConfChange, Plan};
-use crate::replica::data::event::Position;
-use crate::replica::data::membership::{ConfiguredRole, Member, Membership};
+use crate::replica::data::conf_change::{plan, ConfChange, Plan};
+use crate::replica::data::event::ChangeRequest;
+use crate::replica::data::membership::{ConfiguredRole, Membership};
 use crate::types::change::{Change, ChangeKind};
 use crate::types::error::{Code, Error, Outcome, Result};
-use crate::types::ids::{Index, NodeId, RaftId, Term};
-use crate::types::message::{Completion, PeerIdentity};
+use crate::types::ids::{Index, RaftId, Term};
+use crate::types::message::{ChangeMessage, Completion, PeerMessage, View};
 use crate::types::report::MemberReport;
-
-/// The timeout of an automatic change, in election timeouts.
-const CHANGE_ELECTIONS: u64 = 10;
-
-const UNCONFIRMED: &str =
-    "the change is committed, but a majority of the new voters has not confirmed that yet";
-
-const IN_PROGRESS: &str = "another change of the membership is in progress; wait for it to finish";
-
-const LEARNERS_REMAIN: &str = ". The voters did not change, and new ones remain learners";
 
 pub struct Changes<C> {
     pending: Vec<PendingChange<C>>,
+    /// The last id of a request to the leader. The first is random, so that no answer to an earlier
+    /// run of this replica matches.
+    last_id: u64,
+    /// The id of the last step that each member has asked this replica for.
+    last_steps: Vec<(RaftId, u64)>,
+    /// For the status only: when and why this leader has last refused another member's step.
+    refused: Option<(Tick, String)>,
+    pub(super) pauses: Pauses,
 }
 
 struct PendingChange<C> {
-    /// Empty for an entry that keeps the members, such as a skip.
-    steps: Vec<Change>,
-    targets: Targets,
+    request: ChangeRequest,
     /// `None` for an automatic change.
     call: Option<C>,
-    /// The node that has forwarded it.
-    asked_by: Option<PeerIdentity>,
-    timeout_ticks: u64,
     deadline: Tick,
-    readiness: Readiness,
     stage: Stage,
+    /// Of the last request to the leader.
+    id: u64,
+    retry_at: Tick,
+    /// The steps that the leader may have made, or may still make.
+    unanswered: u64,
+    refusal: Option<Error>,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy)]
 enum Stage {
-    /// No part of it has been proposed yet.
-    Queued,
-    /// Waits until the members are ready: see `readiness.rs`.
-    Waiting,
-    /// An entry of it is in the log. Without `is_last`, that only adds its new voters as learners.
-    Proposed { index: Index, term: Term, is_last: bool },
-    /// The group is in the joint configuration that the change leads to.
-    Joint { is_last: bool },
-    /// The entry that leaves it is committed: see [`Reports::is_confirmed`].
-    Unconfirmed { index: Index, term: Term },
+    Reading,
+    Trying(View),
+    /// This leader has appended an entry that keeps the members.
+    Appended(Place),
+    /// Its last step is committed, and has led to a joint configuration.
+    Joint(Place, Voters),
+    /// The group has left that: see [`Reports::is_confirmed`].
+    Unconfirmed(Place, Voters),
+}
+
+/// The index and term of a configuration entry.
+type Place = (Index, Term);
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Voters {
+    Kept,
+    Changed,
 }
 
 impl<C> PendingChange<C> {
-    fn is_unproposed(&self) -> bool {
-        matches!(self.stage, Stage::Queued | Stage::Waiting)
-    }
-
-    fn adds_voters(&self) -> bool {
-        self.steps.iter().any(|step| step.kind.adds_voter())
-    }
-
-    /// Whether it has added its new voters as learners, and has not promoted them.
-    fn leaves_learners(&self) -> bool {
-        self.stage == Stage::Waiting && self.adds_voters()
-    }
-
-    /// Whether one of its new voters is a learner in `membership`.
-    fn has_learners(&self, membership: &Membership) -> bool {
-        let is_learner = |step: &Change| {
-            membership.of_node(step.node_id).any(|m| m.role() == ConfiguredRole::Learner)
+    /// The steps with their members named, and the next entry for them.
+    fn plan(&self, membership: &Membership) -> Result<(Vec<Change>, Plan)> {
+        let steps = match self.call {
+            Some(_) => targets::resolve(membership, &self.request.steps)?,
+            // An automatic change names members, and ends with the membership that it is for.
+            None => self.request.steps.clone(),
         };
-        self.steps.iter().any(|step| step.kind.adds_voter() && is_learner(step))
+        plan(membership, &steps).map(|plan| (steps, plan))
     }
 
-    fn is_committed(&self) -> bool {
-        matches!(self.stage, Stage::Unconfirmed { .. })
-    }
-
-    /// Only a member may change the group, so a change does not outlast the removal of its sender.
-    fn check_asker(&self, membership: &Membership) -> Result<()> {
-        let is_gone =
-            |peer: &PeerIdentity| membership.members.iter().all(|m| m.identity() != *peer);
-        let Some(PeerIdentity { node_id, .. }) =
-            self.asked_by.filter(|it| is_gone(it) && !is_on(Bug::ObeyAnyNode))
-        else {
-            return Ok(());
+    /// Follows the configuration entry at `place`, which leads from `before` to `next`. If that is
+    /// what this change would do, it does not matter who has asked for it.
+    fn on_configuration(&mut self, place: Place, before: &Membership, next: &Membership) {
+        let voters = if next.changes_voters() { Voters::Changed } else { Voters::Kept };
+        let leads_there = |entry: &ConfChange| {
+            Membership::from_bytes(entry.membership()).is_ok_and(|it| it.members == next.members)
         };
-        let rest =
-            if self.has_learners(membership) { ", and new voters remain learners" } else { "" };
-        let message = format!(
-            "node {node_id}, which has asked for this change, is no longer a member. The voters did \
-             not change{rest}: run raftctl on a member"
-        );
-        Err(Error::rejected(Code::UnknownMember, message))
-    }
-
-    /// The joint membership that it leads to, unless new voters must be added as learners first.
-    fn target(&self, membership: &Membership) -> Option<Membership> {
-        match plan(membership, &self.steps) {
-            Ok(Plan::All(_, next)) => Some(next),
-            _ => None,
+        match self.stage {
+            Stage::Appended(own) if own == place => self.stage = Stage::Joint(place, voters),
+            Stage::Joint(_, voters) => self.stage = Stage::Unconfirmed(place, voters),
+            Stage::Trying(view) if place.0 > view.commit_index => {
+                // The leader refuses every step that was planned before this entry.
+                (self.unanswered, self.refusal, self.retry_at) = (0, None, 0);
+                if before.is_joint() || place.1 != view.term {
+                    return;
+                }
+                match self.plan(before) {
+                    Ok((_, Plan::All(entry, _))) if leads_there(&entry) => {
+                        self.stage = Stage::Joint(place, voters);
+                    }
+                    Ok((_, Plan::AddLearners(entry))) if leads_there(&entry) => {
+                        targets::follow_learners(&mut self.request.steps);
+                    }
+                    _ => {}
+                }
+            }
+            _ => {}
         }
     }
 
-    /// Why the leader appends no entry for it.
-    fn describe_wait(&self, reports: &Reports<'_>, target: Option<&Membership>) -> String {
-        let consensus = reports.consensus;
-        let otherwise = match () {
-            () if consensus.transferee().is_some() => "leadership is being transferred",
-            () if consensus.has_pending_configuration() => "earlier entries are not committed yet",
-            () => "too many entries wait for their commit",
-        };
-        let obstacle = target.and_then(|next| self.readiness.obstacle(reports, next));
-        obstacle.unwrap_or_else(|| otherwise.to_string())
+    fn read_again(&mut self) {
+        (self.stage, self.unanswered, self.refusal, self.retry_at) = (Stage::Reading, 0, None, 0);
     }
 
-    fn timeout_error(&self, reports: &Reports<'_>, target: Option<&Membership>) -> Error {
-        if self.is_committed() {
-            let message = format!(
-                "{UNCONFIRMED}: keep the removed members running until `raftctl health --can-stop` \
-                 passes there"
-            );
-            return Error::unknown(Code::Timeout, message);
+    fn outcome(&self) -> Outcome {
+        match self.stage {
+            Stage::Reading | Stage::Trying(_) if self.unanswered == 0 => Outcome::Rejected,
+            _ => Outcome::Unknown,
         }
-        if !self.is_unproposed() {
-            let voters = reports
-                .membership()
-                .members
-                .iter()
-                .filter(|member| member.outgoing || member.role() == ConfiguredRole::Voter);
+    }
+
+    /// The entry with which it has succeeded. `removal` is that of this replica.
+    fn success(&self, reports: &Reports<'_>, removal: Option<&Removal>) -> Option<Place> {
+        // A removed member may never get the entry that ends the joint configuration. A learner is
+        // released before that entry, so its release says nothing about the voters.
+        let is_listed = reports.own_member().is_some();
+        let is_released = removal == Some(&Removal::Confirmed);
+        let (place, has_succeeded) = match self.stage {
+            Stage::Joint(place, Voters::Kept) => (place, !is_listed || is_released),
+            Stage::Joint(place, Voters::Changed) => (place, is_listed && is_released),
+            Stage::Unconfirmed(place, Voters::Kept) => (place, true),
+            Stage::Unconfirmed(place, _) => (place, reports.is_confirmed(place.0, removal)),
+            Stage::Reading | Stage::Trying(_) | Stage::Appended(_) => return None,
+        };
+        has_succeeded.then_some(place)
+    }
+
+    /// What it waits for; `None` if that is an answer of the leader.
+    fn describe_wait(&self) -> Option<&str> {
+        match (self.stage, self.outcome()) {
+            (Stage::Joint(..), _) => Some("the group has not left the joint configuration yet"),
+            (Stage::Unconfirmed(..), _) => Some(
+                "the change is committed, but a majority of the new voters has not confirmed that \
+                 yet, and may need the removed members",
+            ),
+            (_, Outcome::Unknown) => Some("its entry is not known to be committed"),
+            _ => self.refusal.as_ref().map(|refusal| refusal.message.as_str()),
+        }
+    }
+
+    /// `delay` says what calls wait for on this replica.
+    fn timeout_error(&self, reports: &Reports<'_>, delay: &Error) -> Error {
+        let wait = self.describe_wait().unwrap_or(&delay.message);
+        if self.outcome() == Outcome::Unknown {
+            let voters = reports.membership().members.iter();
+            let voters = voters.filter(|it| it.outgoing || it.role() == ConfiguredRole::Voter);
             let silent = voters.filter(|voter| reports.is_missed(voter.raft_id()));
             let causes: String =
                 silent.map(|voter| format!("; {}", reports.describe_silence(voter))).collect();
-            let message =
-                format!("the change did not come into force in time, but still may{causes}");
+            let message = format!("the change did not end in time, but still may: {wait}{causes}");
             return Error::unknown(Code::Timeout, message);
         }
-        let is_learner = |node: &NodeId| {
-            reports.membership().of_node(*node).any(|m| m.role() == ConfiguredRole::Learner)
+        let (code, cause) = match &self.refusal {
+            _ if !reports.hears_leader() => (Code::NoLeader, delay),
+            Some(refusal) if refusal.code == Code::MembershipBusy => (refusal.code, refusal),
+            refusal => (Code::Timeout, refusal.as_ref().unwrap_or(delay)),
         };
-        let new_voters = self.steps.iter().filter(|step| step.kind == ChangeKind::AddVoter);
-        let added: Vec<NodeId> = new_voters.map(|step| step.node_id).filter(is_learner).collect();
-        let mut why = self.describe_wait(reports, target);
-        let futile =
-            |next| self.readiness.futile_recipient(reports.membership(), next, self.timeout_ticks);
-        if let Some(node) = target.and_then(futile).map(|voter| voter.node_id) {
-            why = format!(
-                "{why}, and the repeated attempts to give node {node} its state get no further (the \
-                 logs of that node and the leader have their errors)"
-            );
-        }
-        let changes_members = self.steps.iter().any(|step| step.kind != ChangeKind::SetAddress);
-        let message = match added.is_empty() {
-            // The catalog repeats the change.
-            _ if reports.is_chartered && changes_members => {
-                format!("the voters have not changed yet: {why}")
-            }
-            true => {
-                format!("the membership did not change: {why}. The change is not pending any more")
-            }
-            false => format!(
-                "the nodes {added:?} are learners now, but not yet voters: {why}; make the change \
-                 again once that has ended"
-            ),
+        let what = match self.request.steps.iter().any(|step| step.kind.adds_voter()) {
+            true => "the voters did not change in time, and new ones may remain learners",
+            false => "the membership did not change in time",
         };
-        Error::rejected(Code::Timeout, message)
+        Error { code, message: format!("{what}: {}", cause.message), ..cause.clone() }
     }
 
-    fn succeed(self, cx: &mut Context<C>, index: Index, term: Term) {
-        if let Some(call) = self.call {
-            cx.outbox.complete(call, Ok(Completion { index, term, ..Completion::default() }));
-        }
-    }
-
+    /// The outcome of `error` is replaced by that of the change.
     fn fail(self, cx: &mut Context<C>, error: Error) {
+        let error = Error { outcome: self.outcome(), ..error };
         match self.call {
             Some(call) => cx.outbox.fail(call, error),
-            // The leader retries as long as the change is needed.
+            // The leader begins it again as long as it is needed.
             None => tracing::info!(group = cx.group_id(), "a member was not replaced yet: {error}"),
         }
     }
 }
 
 impl<C> Changes<C> {
-    pub fn new() -> Changes<C> {
-        Changes { pending: Vec::new() }
+    pub fn new(random: u64) -> Changes<C> {
+        Changes {
+            pending: Vec::new(),
+            last_id: random,
+            last_steps: Vec::new(),
+            refused: None,
+            pauses: Pauses::default(),
+        }
     }
 
+    /// How many changes [`Changes::describe`] knows of.
     pub fn count(&self) -> usize {
-        self.pending.len()
+        self.pending.len() + usize::from(self.refused.is_some())
     }
 
     pub fn is_empty(&self) -> bool {
-        self.pending.is_empty()
+        self.count() == 0 && !self.pauses.owes_answer()
     }
 
-    /// Whether a caller has asked for a change of the node of a `silent` member, and that is not
-    /// complete yet. The promotion of that member does not count, since it would wait in vain. Nor
-    /// does a step that follows the node: the group may need its vote for hours until then.
-    pub(super) fn concerns(&self, silent: &Member) -> bool {
-        let concerns = |change: &PendingChange<C>, step: &Change| {
-            let is_futile =
-                step.kind == ChangeKind::Promote && step.incarnation == silent.incarnation();
-            step.node_id == silent.node_id && !is_futile && !change.targets.allows_return(step)
-        };
-        let mut requested = self.pending.iter().filter(|change| change.call.is_some());
-        requested.any(|change| change.steps.iter().any(|step| concerns(change, step)))
+    /// **Errors**: `Busy` while this member is about to be removed: see `pause.rs`.
+    pub fn check_not_leaving(&self, now: Tick) -> Result<()> {
+        self.pauses.check_not_paused(now)
     }
 
     /// A human-readable list of the incomplete changes and what each waits for.
-    pub fn describe(&self, reports: &Reports<'_>) -> String {
-        let describe = |change: &PendingChange<C>| {
-            let state = match change.stage {
-                Stage::Proposed { index, .. } => format!("entry {index} is not committed yet"),
-                Stage::Joint { .. } => {
-                    "the group has not left the joint configuration yet".to_string()
-                }
-                Stage::Unconfirmed { .. } => UNCONFIRMED.to_string(),
-                Stage::Queued | Stage::Waiting => {
-                    change.describe_wait(reports, change.target(reports.membership()).as_ref())
-                }
-            };
-            format!("{}: {state}", describe_steps(&change.steps))
-        };
-        let changes = self.pending.iter().filter(|change| !change.steps.is_empty());
-        changes.map(describe).collect::<Vec<String>>().join("; ")
+    pub fn describe(&self) -> String {
+        let own = self.pending.iter().filter(|it| !it.request.steps.is_empty()).map(|change| {
+            let wait = change.describe_wait().unwrap_or("the leader has not answered");
+            format!("{}: {wait}", describe_steps(&change.request.steps))
+        });
+        let others = self.refused.iter().map(|(_, refused)| refused.clone());
+        own.chain(others).collect::<Vec<String>>().join("; ")
     }
 
-    /// Fails if another change is being made. One that waits for a member blocks no other, since
-    /// that may take long.
-    pub fn check_idle(&self, membership: &Membership) -> Result<()> {
-        let blocks =
-            |change: &PendingChange<C>| change.stage != Stage::Waiting && !change.is_committed();
-        if self.pending.iter().any(blocks) || membership.is_joint() {
-            return Err(Error::rejected(Code::MembershipBusy, IN_PROGRESS));
-        }
-        Ok(())
+    /// The configuration entry at `place` leads from `before` to `next`.
+    pub fn on_configuration(&mut self, place: Place, before: &Membership, next: &Membership) {
+        // The leader decides anew for the new membership.
+        self.pending.retain(|change| change.call.is_some());
+        self.pending.iter_mut().for_each(|change| change.on_configuration(place, before, next));
+        self.last_steps.retain(|(member, _)| next.get(*member).is_some());
+        self.refused = None;
     }
 
-    pub fn on_snapshot_sending(&mut self, to: RaftId, position: Position) {
+    /// An entry of `term` is committed. Entries of earlier terms that are not committed yet never
+    /// will be.
+    pub fn on_committed(&mut self, cx: &mut Context<C>, term: Term) {
         for change in &mut self.pending {
-            change.readiness.attempts_of(to).on_sending(position);
-        }
-    }
-
-    pub fn on_snapshot_sent(&mut self, to: RaftId, succeeded: bool) {
-        self.pending.iter_mut().for_each(|it| it.readiness.attempts_of(to).on_sent(succeeded));
-    }
-
-    /// The configuration entry at `index` is in force.
-    pub fn on_configuration(&mut self, index: Index, term: Term) {
-        for change in &mut self.pending {
-            if let Stage::Proposed { index: own_index, term: own_term, is_last } = change.stage {
-                if (own_index, own_term) == (index, term) {
-                    change.stage = Stage::Joint { is_last };
-                }
+            if matches!(change.stage, Stage::Trying(view) if view.term < term) {
+                change.read_again();
             }
         }
+        for mut lost in self.take(|it| matches!(it.stage, Stage::Appended((_, own)) if own < term))
+        {
+            lost.read_again();
+            let message = "the leader changed before the entry was committed; it was not made";
+            lost.fail(cx, Error::rejected(Code::Overwritten, message));
+        }
     }
 
-    /// The group has left its joint configuration. `deposed` is the error for what remains to be
-    /// proposed, if this replica no longer leads.
-    pub fn on_joint_left(
-        &mut self,
-        cx: &mut Context<C>,
-        (index, term): (Index, Term),
-        changes_voters: bool,
-        deposed: Option<&Error>,
-    ) {
-        // The leader reevaluates its automatic changes against the new membership.
-        self.pending.retain(|change| change.call.is_some() || change.stage != Stage::Waiting);
+    /// A snapshot with `membership` has replaced the log up to `place`, so this replica will not
+    /// see those entries.
+    pub fn on_log_replaced(&mut self, cx: &mut Context<C>, place: Place, membership: &Membership) {
         for change in &mut self.pending {
-            if change.stage == (Stage::Joint { is_last: false }) {
-                change.stage = Stage::Waiting;
+            match change.stage {
+                Stage::Joint(_, voters) if !membership.is_joint() => {
+                    change.stage = Stage::Unconfirmed(place, voters);
+                }
+                Stage::Trying(_) if change.unanswered == 0 => change.read_again(),
+                _ => {}
             }
         }
-        if let Some(error) = deposed {
-            self.give_up(cx, error);
-        }
-        for mut change in self.take(|change| change.stage == Stage::Joint { is_last: true }) {
-            if changes_voters && change.call.is_some() {
-                change.stage = Stage::Unconfirmed { index, term };
-                self.pending.push(change);
-            } else {
-                change.succeed(cx, index, term);
-            }
+        for lost in self.take(|it| matches!(it.stage, Stage::Trying(_) | Stage::Appended(_))) {
+            let message = "a snapshot replaced the change's entry; the change may be in it";
+            lost.fail(cx, Error::unknown(Code::OutcomeLost, message));
         }
     }
 
-    /// Completes the changes that the new voters have confirmed.
-    pub fn complete_confirmed(
+    /// Completes the changes that have succeeded. `removal` is that of this replica.
+    pub fn complete(
         &mut self,
         cx: &mut Context<C>,
         reports: &Reports<'_>,
         removal: Option<&Removal>,
     ) {
         for position in (0..self.pending.len()).rev() {
-            let Stage::Unconfirmed { index, term } = self.pending[position].stage else { continue };
-            if reports.is_confirmed(index, removal) {
-                self.pending.remove(position).succeed(cx, index, term);
+            let Some((index, term)) = self.pending[position].success(reports, removal) else {
+                continue;
+            };
+            if let Some(call) = self.pending.remove(position).call {
+                cx.outbox.complete(call, Ok(Completion { index, term, ..Completion::default() }));
             }
         }
     }
 
-    /// An entry of `term` is committed. Entries of earlier terms that are not committed yet never
-    /// will be.
-    pub fn on_committed(&mut self, cx: &mut Context<C>, roster: &Roster<'_>, term: Term) {
-        let is_lost = |change: &PendingChange<C>| matches!(change.stage, Stage::Proposed { term: own, .. } if own < term);
-        for change in self.take(is_lost) {
-            let rest = if change.has_learners(roster.membership()) { LEARNERS_REMAIN } else { "" };
-            let message = format!(
-                "the leader changed before the change was committed; it was not made{rest}"
-            );
-            change
-                .fail(cx, Error::rejected(Code::Overwritten, message).with_leader(roster.leader()));
-        }
+    /// Whether a call has reached its deadline.
+    pub fn are_late(&self, now: Tick) -> bool {
+        self.pending.iter().any(|change| change.deadline <= now)
     }
 
-    /// A snapshot has replaced the log up to `index`, so this replica will not see those entries.
-    pub fn on_log_replaced(&mut self, cx: &mut Context<C>, index: Index, deposed: &Error) {
-        let is_replaced = |change: &PendingChange<C>| matches!(change.stage, Stage::Proposed { index: own, .. } if own <= index);
-        for change in self.take(is_replaced) {
-            let message = "a snapshot replaced the change's entry; the change may be in it";
-            let error = match change.stage {
-                // At most its new voters were added as learners.
-                Stage::Proposed { is_last: false, .. } => deposed.clone(),
-                _ => Error::unknown(Code::OutcomeLost, message),
-            };
+    /// Fails the calls that have reached their deadline. `delay` says what calls wait for.
+    pub fn expire(&mut self, cx: &mut Context<C>, reports: &Reports<'_>, delay: &Error) {
+        for change in self.take(|change| change.deadline <= reports.clock.now()) {
+            let error = change.timeout_error(reports, delay);
             change.fail(cx, error);
         }
     }
 
-    /// Fails the changes that are yet to be proposed. No other leader knows of them.
-    pub fn give_up(&mut self, cx: &mut Context<C>, deposed: &Error) {
-        for change in self.take(PendingChange::is_unproposed) {
-            let mut error = deposed.clone();
-            let rest = if change.leaves_learners() { ", and new ones remain learners" } else { "" };
-            error.message = format!(
-                "the leader stepped down while the change waited, so the voters did not \
-                 change{rest}: {}. Make the change again",
-                deposed.message
-            );
-            change.fail(cx, error);
-        }
-    }
-
-    /// Cancels the changes that their callers have abandoned, unless their last entry is in the
-    /// log.
-    pub fn cancel(&mut self, cx: &mut Context<C>, is_cancelled: fn(&C) -> bool) {
-        let can_end = |change: &PendingChange<C>| {
-            let is_made = match change.stage {
-                Stage::Queued | Stage::Waiting => false,
-                Stage::Proposed { is_last, .. } | Stage::Joint { is_last } => is_last,
-                Stage::Unconfirmed { .. } => true,
-            };
-            !is_made && change.call.as_ref().is_some_and(is_cancelled)
+    /// Fails all changes with `error`. If this replica `is_removed`, those remain that the
+    /// confirmation of its removal completes.
+    pub fn fail_all(&mut self, cx: &mut Context<C>, error: &Error, is_removed: bool) {
+        (self.refused, self.pauses) = (None, Pauses::default());
+        let is_own_removal = |step: &Change| {
+            (step.kind, step.node_id) == (ChangeKind::Remove, cx.node_id())
+                && (step.incarnation.is_nil() || step.incarnation == cx.options.incarnation)
         };
-        for cancelled in self.take(can_end) {
-            let (group, change) = (cx.group_id(), describe_steps(&cancelled.steps));
-            let message = "a membership change is abandoned, because its caller is disconnected";
-            tracing::info!(group, change, "{message}");
-            cancelled.fail(cx, Error::cancelled());
+        for change in &mut self.pending {
+            // It may hear of its removal without ever getting the entry.
+            if let (Stage::Trying(view), [step]) = (change.stage, &change.request.steps[..]) {
+                if is_removed && change.unanswered > 0 && is_own_removal(step) {
+                    let place = (view.commit_index, view.term);
+                    change.stage = Stage::Unconfirmed(place, Voters::Changed);
+                }
+            }
+        }
+        let is_made = |stage| matches!(stage, Stage::Joint(..) | Stage::Unconfirmed(..));
+        for change in self.take(|change| !(is_removed && is_made(change.stage))) {
+            change.fail(cx, error.clone());
         }
     }
 
-    /// Fails all changes with `error`. With `keeps_committed`, those remain that only wait for
-    /// their confirmation.
-    pub fn fail_all(&mut self, cx: &mut Context<C>, error: &Error, keeps_committed: bool) {
-        for change in self.take(|change| !(keeps_committed && change.is_committed())) {
-            let outcome = if change.is_unproposed() { Outcome::Rejected } else { Outcome::Unknown };
-            let mut error = Error { outcome, ..error.clone() };
-            if change.leaves_learners() {
-                error.message += LEARNERS_REMAIN;
-            }
-            change.fail(cx, error);
+    /// False for the copy of a step, or one that a later step has overtaken. It must not be made
+    /// after its refusal, nor be refused after it was made.
+    pub(super) fn is_new_step(&mut self, from: RaftId, id: u64) -> bool {
+        let Some((_, last)) = self.last_steps.iter_mut().find(|(member, _)| *member == from) else {
+            self.last_steps.push((from, id));
+            return true;
+        };
+        // The ids of another run of that member are far away.
+        let is_new = last.wrapping_sub(id) > u64::from(u32::MAX);
+        if is_new {
+            *last = id;
         }
+        is_new
+    }
+
+    pub(super) fn note_refusal(&mut self, now: Tick, steps: &[Change], why: &str) {
+        self.refused = Some((now, format!("{}: {why}", describe_steps(steps))));
+    }
+
+    fn next_id(&mut self) -> u64 {
+        self.last_id = self.last_id.wrapping_add(1);
+        self.last_id
+    }
+
+    fn position(&self, id: u64) -> Option<usize> {
+        self.pending.iter().position(|change| change.id == id)
     }
 
     fn take(&mut self, is_wanted: impl Fn(&PendingChange<C>) -> bool) -> Vec<PendingChange<C>> {
@@ -396,13 +350,17 @@ impl<C> Changes<C> {
     }
 }
 
-/// Begins and proposes changes. It exists for one step, and borrows what that needs.
+/// Plans changes, and makes steps as the leader. It borrows what that needs for one event.
 pub struct ChangeHandler<'a, C> {
     pub cx: &'a mut Context<C>,
     pub consensus: &'a mut Consensus,
     pub members: &'a Members,
     pub changes: &'a mut Changes<C>,
     pub own_report: MemberReport,
+    /// The membership is that of this index.
+    pub configured_index: Index,
+    /// Proposals of this node are pending.
+    pub has_proposals: bool,
 }
 
 impl<C> ChangeHandler<'_, C> {
@@ -410,193 +368,165 @@ impl<C> ChangeHandler<'_, C> {
         Roster::new(self.cx, self.consensus, self.members).with_own_report(self.own_report.clone())
     }
 
-    /// Begins a change that this leader was asked for. One without steps completes when a majority
-    /// of the voters has the current membership on disk.
-    pub fn request(
-        &mut self,
-        mut steps: Vec<Change>,
-        asked_by: Option<PeerIdentity>,
-        call: C,
-        timeout_ticks: u64,
-    ) {
-        if steps.is_empty() {
-            return self.confirm(call, timeout_ticks);
-        }
-        let membership = self.members.membership();
-        let mut targets = Targets::of(&steps);
-        targets.follow_directories(membership, &mut steps);
-        targets.name_whole_nodes(membership, &mut steps);
-        let checked = (self.changes.check_idle(membership))
-            .and_then(|()| initial_members::check_change(&self.cx.options.group, &steps))
-            .and_then(|()| name_members(membership, &mut steps));
-        match checked {
-            Ok(()) => {
-                let change = self.begin(steps, Some(call), timeout_ticks, Stage::Queued);
-                (change.targets, change.asked_by) = (targets, asked_by);
-            }
+    /// Begins a change for a caller.
+    pub fn request(&mut self, request: ChangeRequest, call: C) {
+        match targets::check_removals(self.members.membership(), &request.steps) {
+            Ok(()) => self.begin(request, Some(call), Stage::Reading),
             Err(error) => self.cx.outbox.fail(call, error),
         }
     }
 
-    fn confirm(&mut self, call: C, timeout_ticks: u64) {
-        let is_joint = self.members.membership().is_joint();
-        if !self.changes.is_empty() || self.consensus.has_pending_configuration() || is_joint {
-            return self.cx.outbox.fail(call, Error::rejected(Code::MembershipBusy, IN_PROGRESS));
-        }
-        let (index, term) = (self.members.changed_at(), self.consensus.term());
-        self.begin(Vec::new(), Some(call), timeout_ticks, Stage::Unconfirmed { index, term });
-        self.consensus.ping();
-    }
-
-    /// Begins an automatic change. It blocks no other while it waits.
+    /// Begins an automatic change of this leader. It goes on for as long as the leader decides on
+    /// it again, which that does once per election timeout.
     pub(super) fn decide(&mut self, steps: Vec<Change>) {
-        let is_pending = self.changes.pending.iter().any(|change| change.steps == steps);
-        if !is_pending && !self.members.membership().is_joint() {
-            self.begin(steps, None, self.cx.clock.elections(CHANGE_ELECTIONS), Stage::Waiting);
+        let timeout_ticks = self.cx.clock.elections(2);
+        let is_it = |it: &&mut PendingChange<C>| it.call.is_none() && it.request.steps == steps;
+        if let Some(pending) = self.changes.pending.iter_mut().find(is_it) {
+            pending.deadline = self.cx.clock.deadline(timeout_ticks);
+        } else if !self.members.membership().is_joint() {
+            let term = Some(self.consensus.term());
+            let request = ChangeRequest { term, ..ChangeRequest::new(steps, timeout_ticks) };
+            self.begin(request, None, Stage::Reading);
         }
     }
 
     /// Proposes an entry that keeps the members. `call` completes when the group has left the joint
     /// configuration.
     pub fn propose_entry(&mut self, entry: &ConfChange, call: C) {
-        let Some((index, term)) = self.consensus.propose_configuration(entry) else {
+        let Some(place) = self.consensus.propose_configuration(entry) else {
             let message = "the leader accepts no entries at the moment; try again";
             return self.cx.outbox.fail(call, Error::rejected(Code::Busy, message));
         };
-        let stage = Stage::Proposed { index, term, is_last: true };
-        self.begin(Vec::new(), Some(call), self.cx.clock.elections(CHANGE_ELECTIONS), stage);
+        let timeout_ticks = self.cx.clock.ticks(self.cx.options.group.proposal_timeout_ms);
+        let request = ChangeRequest::new(Vec::new(), timeout_ticks);
+        self.begin(request, Some(call), Stage::Appended(place));
     }
 
-    fn begin(
-        &mut self,
-        steps: Vec<Change>,
-        call: Option<C>,
-        timeout_ticks: u64,
-        stage: Stage,
-    ) -> &mut PendingChange<C> {
-        let (deadline, readiness) =
-            (self.cx.clock.deadline(timeout_ticks), Readiness::new(&self.reports()));
-        let (targets, position) = (Targets::default(), self.changes.count());
+    fn begin(&mut self, request: ChangeRequest, call: Option<C>, stage: Stage) {
         let change = PendingChange {
-            steps,
-            targets,
+            deadline: self.cx.clock.deadline(request.timeout_ticks),
+            request,
             call,
-            asked_by: None,
-            timeout_ticks,
-            deadline,
-            readiness,
             stage,
+            id: self.changes.next_id(),
+            retry_at: 0,
+            unanswered: 0,
+            refusal: None,
         };
         self.changes.pending.push(change);
-        &mut self.changes.pending[position]
     }
 
-    /// Proposes the next configuration entry, if one is due, and returns whether it did. The entry
-    /// leaves a joint configuration, even one of an earlier leader, or makes a pending change.
-    pub fn propose_next(&mut self) -> bool {
-        let consensus = &mut *self.consensus;
-        let is_busy = consensus.has_pending_configuration() || consensus.transferee().is_some();
-        if !consensus.leads() || is_busy {
-            return false;
+    /// Does what is due. Called in every drain, while there is a change or a joint configuration.
+    pub fn advance(&mut self) {
+        let clock = self.cx.clock;
+        // A member that still wants its step asks again at its next tick.
+        self.changes.refused.take_if(|(at, _)| clock.since(*at) > 2 * clock.heartbeat_ticks());
+        self.leave_joint_configuration();
+        self.answer_pause();
+        for id in Vec::from_iter(self.changes.pending.iter().map(|change| change.id)) {
+            self.read(id);
+            self.try_step(id);
         }
-        let membership = self.members.membership();
-        if membership.is_joint() && !is_on(Bug::StayInTheJointConfiguration) {
-            return consensus.propose_configuration(&ConfChange::leave(membership)).is_some();
-        }
-        let roster = Roster::new(self.cx, consensus, self.members);
-        // An automatic change may have overtaken even a change that has just been requested.
-        for change in self.changes.pending.iter_mut().filter(|change| change.is_unproposed()) {
-            let PendingChange { targets, steps, stage, .. } = change;
-            targets.follow_directories(membership, steps);
-            targets.follow_members(membership, steps);
-            if *stage == Stage::Waiting && targets.follow_new_voters(&roster, steps) {
-                change.readiness.on_new_voter();
-            }
-        }
-        (0..self.changes.count()).any(|position| self.propose(position))
     }
 
-    /// Proposes a change, or the first part of it, if that is safe now. Returns whether it did.
-    fn propose(&mut self, position: usize) -> bool {
-        // An earlier change may have been removed from the list.
-        let change = self.changes.pending.get(position).filter(|change| change.is_unproposed());
-        let Some(change) = change else { return false };
-        if change.call.is_none() && change.steps.iter().any(|step| self.removes_live_member(step)) {
-            self.changes.pending.remove(position);
-            return false;
-        }
-        if let Err(error) = change.check_asker(self.members.membership()) {
-            tracing::info!(group = self.cx.group_id(), "a membership change is abandoned: {error}");
-            self.changes.pending.remove(position).fail(self.cx, error);
-            return false;
-        }
-        let is_forced = change.steps.iter().any(|step| step.force);
-        let is_ready =
-            |next| is_forced || change.readiness.obstacle(&self.reports(), next).is_none();
-        let planned = plan(self.members.membership(), &change.steps);
-        let (entry, is_last) = match &planned {
-            Ok(Plan::AddLearners(entry)) if change.stage == Stage::Queued => (entry, false),
-            Ok(Plan::All(entry, next)) if is_ready(next) => (entry, true),
-            Ok(Plan::All(..)) => {
-                let stage = &mut self.changes.pending[position].stage;
-                if std::mem::replace(stage, Stage::Waiting) == Stage::Queued {
-                    // The change need not wait for the next heartbeat to learn who is ready.
-                    self.consensus.ping();
-                }
-                return false;
+    /// The position of a change that may ask the leader now. Ends one that must not ask any more.
+    fn due(&mut self, id: u64) -> Option<usize> {
+        let position = self.changes.position(id)?;
+        let PendingChange { request, stage, retry_at, .. } = &self.changes.pending[position];
+        let led_term = self.consensus.leads().then(|| self.consensus.term());
+        let error = match stage {
+            Stage::Appended(_) | Stage::Joint(..) | Stage::Unconfirmed(..) => return None,
+            _ if request.cancellation.is_cancelled() => {
+                Error::rejected(Code::Cancelled, "the change was cancelled")
             }
-            Ok(Plan::AddLearners(_)) | Err(_) => {
-                let message = "a node that was to become a voter has been removed meanwhile";
-                let mut error =
-                    planned.err().unwrap_or(Error::rejected(Code::UnknownMember, message));
-                if change.leaves_learners() && change.has_learners(self.members.membership()) {
-                    error.message += LEARNERS_REMAIN;
-                }
-                self.changes.pending.remove(position).fail(self.cx, error);
-                return false;
+            _ if request.term.is_some() && request.term != led_term => {
+                Error::rejected(Code::NotLeader, "the leadership has moved")
             }
+            // The leader asks itself without a message, so it need not wait.
+            _ => return (led_term.is_some() || *retry_at <= self.cx.now()).then_some(position),
         };
-        // If raft-rs currently accepts no entries, the next drain retries.
-        let Some((index, term)) = self.consensus.propose_configuration(entry) else { return false };
-        self.changes.pending[position].stage = Stage::Proposed { index, term, is_last };
-        true
+        self.changes.pending.remove(position).fail(self.cx, error);
+        None
     }
 
-    /// Whether a step removes or demotes a member that responds. The leader never does that
-    /// automatically: the member may have come back while the change waited.
-    fn removes_live_member(&self, step: &Change) -> bool {
-        let mut named = self.members.membership().of_node(step.node_id);
-        matches!(step.kind, ChangeKind::Remove | ChangeKind::Demote)
-            && named
-                .any(|m| m.incarnation() == step.incarnation && self.reports().answers(m.raft_id()))
+    fn read(&mut self, id: u64) {
+        let Some(position) = self.due(id) else { return };
+        let change = &mut self.changes.pending[position];
+        if matches!(change.stage, Stage::Reading) {
+            change.retry_at = self.cx.now() + 1;
+            self.send(self.consensus.leader(), ChangeMessage::Read { id });
+        }
     }
 
-    /// Fails the changes that have timed out. Called at every tick.
-    pub fn expire(&mut self, snapshots: &SnapshotActivity) {
-        let roster = Roster::new(self.cx, self.consensus, self.members);
-        let reports = roster.with_own_report(self.own_report.clone());
-        for position in (0..self.changes.count()).rev() {
-            let change = &mut self.changes.pending[position];
-            let waits = change.stage == Stage::Waiting;
-            let target = change.target(reports.membership()).filter(|_| waits);
-            let timeout_ticks = change.timeout_ticks;
-            let measure = |next| change.readiness.measure(&reports, snapshots, next, timeout_ticks);
-            match target.as_ref().map(measure) {
-                Some(Progress::Working) => change.deadline = change.deadline.saturating_add(1),
-                Some(Progress::Gained) => change.deadline = roster.clock.deadline(timeout_ticks),
-                Some(Progress::None) | None => {}
+    fn try_step(&mut self, id: u64) {
+        let Some(position) = self.due(id) else { return };
+        let (change, membership) = (&mut self.changes.pending[position], self.members.membership());
+        let Stage::Trying(view) = change.stage else { return };
+        let (leader, planned_at) = (self.consensus.leader(), self.configured_index);
+        let is_current = view.term == self.consensus.term() && planned_at >= view.commit_index;
+        if !is_current || leader == RaftId::NONE || membership.is_joint() {
+            return;
+        }
+        if change.request.steps.is_empty() {
+            let place = (self.members.changed_at(), view.term);
+            change.stage = Stage::Unconfirmed(place, Voters::Changed);
+            return;
+        }
+        let adds_voters = change.request.steps.iter().any(|it| it.kind == ChangeKind::AddVoter);
+        if adds_voters && matches!(change.plan(membership), Ok((_, Plan::All(..)))) {
+            targets::follow_learners(&mut change.request.steps);
+        }
+        let steps = match change.plan(membership) {
+            Ok((steps, _)) => steps,
+            Err(error) => return self.changes.pending.remove(position).fail(self.cx, error),
+        };
+        if change.call.is_none() && steps.iter().any(|step| self.removes_live_member(step)) {
+            self.changes.pending.remove(position);
+            return;
+        }
+        let id = self.changes.next_id();
+        let change = &mut self.changes.pending[position];
+        (change.id, change.retry_at) = (id, self.cx.clock.deadline(self.cx.clock.elections(1)));
+        change.unanswered += 1;
+        let ready_index = *change.request.ready_index.get_or_insert(view.commit_index);
+        self.send(leader, ChangeMessage::Step { id, view, planned_at, ready_index, steps });
+    }
+
+    /// The leader of the current term has answered a read.
+    pub(super) fn on_view(&mut self, id: u64, view: View) {
+        let Some(position) = self.changes.position(id) else { return };
+        let change = &mut self.changes.pending[position];
+        if matches!(change.stage, Stage::Reading) && view.term == self.consensus.term() {
+            (change.stage, change.refusal, change.retry_at) = (Stage::Trying(view), None, 0);
+        }
+    }
+
+    /// A read or a step was refused, and has had no effect.
+    pub(super) fn on_refused(&mut self, id: u64, error: Error) {
+        let Some(position) = self.changes.position(id) else { return };
+        let next_id = self.changes.next_id();
+        let change = &mut self.changes.pending[position];
+        match change.stage {
+            Stage::Reading => {}
+            // A copy of the refusal must not count for another step.
+            Stage::Trying(_) => {
+                (change.id, change.unanswered) = (next_id, change.unanswered.saturating_sub(1));
             }
-            if change.deadline <= self.cx.now() {
-                let mut error = change.timeout_error(&reports, target.as_ref());
-                let is_served = |id| reports.answers(id) && needs_snapshot(&reports, id);
-                let mut voters = target.iter().flat_map(Membership::voters);
-                let needs_state =
-                    waits && change.adds_voters() || voters.any(|it| is_served(it.raft_id()));
-                if let Some(warning) = snapshots.warning.as_ref().filter(|_| needs_state) {
-                    error.message = format!("{}. On the leader: {warning}", error.message);
-                }
-                self.changes.pending.remove(position).fail(self.cx, error);
+            Stage::Appended(_) | Stage::Joint(..) | Stage::Unconfirmed(..) => return,
+        }
+        match error.code {
+            Code::Busy | Code::MembershipBusy => {
+                (change.refusal, change.retry_at) = (Some(error), self.cx.now() + 1);
             }
+            _ => self.changes.pending.remove(position).fail(self.cx, error),
+        }
+    }
+
+    /// A message to this replica itself is handled at once.
+    pub(super) fn send(&mut self, to: RaftId, message: ChangeMessage) {
+        match to == self.cx.raft_id() {
+            true => self.on_message(to, message),
+            false => self.members.send(self.cx, to, PeerMessage::Change(Box::new(message))),
         }
     }
 }

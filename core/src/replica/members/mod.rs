@@ -2,14 +2,14 @@
 //!
 //! [`Members`] holds the current membership and what was heard from each member; [`Roster`] and
 //! [`Reports`] answer questions about them. [`Phase`] tracks this replica's own membership, and
-//! [`Changes`] holds the membership changes that it makes as the leader.
+//! [`Changes`] holds the membership changes that it was asked for.
 
-mod attempts;
 mod changes;
 pub mod eviction;
 pub mod formation;
 pub mod founding;
 pub mod initial_members;
+mod pause;
 mod peers;
 mod phase;
 mod readiness;
@@ -17,6 +17,7 @@ pub mod recovery;
 pub mod removal;
 mod returning;
 mod roster;
+mod step;
 mod targets;
 pub mod tombstone;
 
@@ -27,7 +28,6 @@ use bytes::Bytes;
 pub use self::changes::{ChangeHandler, Changes};
 pub use self::peers::Peers;
 pub use self::phase::Phase;
-pub use self::readiness::SnapshotActivity;
 pub use self::returning::needs_introduction;
 pub use self::roster::{Reports, Roster};
 use super::consensus::Consensus;

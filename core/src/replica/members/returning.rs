@@ -17,7 +17,7 @@ use crate::replica::context::Context;
 use crate::replica::data::clock::Tick;
 use crate::replica::data::conf_change::ConfChange;
 use crate::replica::data::membership::{ConfiguredRole, Member};
-use crate::types::change::Change;
+use crate::types::change::{Change, ChangeKind};
 use crate::types::ids::RaftId;
 use crate::types::message::{PeerIdentity, PeerMessage};
 
@@ -77,7 +77,7 @@ impl<C> ChangeHandler<'_, C> {
                     group,
                     peer = node_id,
                     "its address becomes {address}, where it was found: if {listed} is still \
-                     right, restore that with `raftctl set-address`"
+                     right, set that address again"
                 );
             }
         }
@@ -88,7 +88,7 @@ impl<C> ChangeHandler<'_, C> {
     /// heartbeat, until the leader has acted.
     pub fn on_member_forgotten(&mut self, raft_id: RaftId) {
         let membership = self.members.membership();
-        let Some(member) = membership.get(raft_id).filter(|_| self.may_propose()) else { return };
+        let (Some(member), Ok(())) = (membership.get(raft_id), self.check_idle()) else { return };
         let takes_back = !self.cx.options.group.refuse_emptied_nodes;
         let entry = ConfChange::mark_lost(membership, raft_id, takes_back);
         if self.consensus.propose_configuration(&entry).is_some() {
@@ -99,10 +99,6 @@ impl<C> ChangeHandler<'_, C> {
                 "a member has forgotten the group, and counts as emptied"
             );
         }
-    }
-
-    fn may_propose(&self) -> bool {
-        self.consensus.leads() && self.changes.check_idle(self.members.membership()).is_ok()
     }
 
     /// Completes the return of nodes, and replaces voters that have been away for long. Called once
@@ -118,12 +114,21 @@ impl<C> ChangeHandler<'_, C> {
         }
     }
 
+    /// Whether a step removes or demotes a member that responds. The leader never does that
+    /// automatically: the member may have come back while the change waited.
+    pub(super) fn removes_live_member(&self, step: &Change) -> bool {
+        let mut named = self.members.membership().of_node(step.node_id);
+        matches!(step.kind, ChangeKind::Remove | ChangeKind::Demote)
+            && named
+                .any(|m| m.incarnation() == step.incarnation && self.reports().answers(m.raft_id()))
+    }
+
     /// If a node has two members and only `live` answers, the change that replaces the other one.
     fn succession(&self, live: &Member) -> Option<Vec<Change>> {
         let (node_id, roster) = (live.node_id, self.reports());
         let mut of_node = roster.membership().of_node(node_id);
         let gone = of_node.find(|other| other.raft_id() != live.raft_id())?;
-        let is_manual = self.cx.options.group.refuse_emptied_nodes || self.changes.concerns(gone);
+        let is_manual = self.cx.options.group.refuse_emptied_nodes;
         if is_manual || roster.answers(gone.raft_id()) || !roster.is_up_to_date(live.raft_id()) {
             return None;
         }
@@ -191,7 +196,7 @@ impl<C> ChangeHandler<'_, C> {
     pub fn raise_feature_level(&mut self) {
         let membership = self.members.membership();
         let level = self.reports().common_feature_level(self.cx.options.feature_level);
-        if level > membership.feature_level && self.may_propose() {
+        if level > membership.feature_level && self.check_idle().is_ok() {
             self.consensus.propose_configuration(&ConfChange::raise_level(membership, level));
         }
     }
@@ -208,7 +213,7 @@ impl<C> ChangeHandler<'_, C> {
         let differs =
             |known: &Member| known.text != text || known.machine_version != machine_version;
         let is_due = membership.get(from).is_some_and(differs) || rises;
-        if !is_due || !self.may_propose() {
+        if !is_due || self.check_idle().is_err() {
             return;
         }
         let index = self.consensus.last_index() + 1;

@@ -19,16 +19,13 @@ use crate::types::report::{Impairment, LeaderReport, MemberReport};
 pub struct Roster<'a> {
     pub clock: Clock,
     pub own_id: RaftId,
-    /// A catalog decides on the members, so no operator can repeat or force their change.
-    pub is_chartered: bool,
     pub consensus: &'a Consensus,
     pub members: &'a Members,
 }
 
 impl<'a> Roster<'a> {
     pub fn new<C>(cx: &Context<C>, consensus: &'a Consensus, members: &'a Members) -> Roster<'a> {
-        let is_chartered = cx.options.charter.is_some();
-        Roster { clock: cx.clock, own_id: cx.raft_id(), is_chartered, consensus, members }
+        Roster { clock: cx.clock, own_id: cx.raft_id(), consensus, members }
     }
 
     pub fn membership(&self) -> &'a Membership {

@@ -28,7 +28,6 @@ use super::context::Context;
 use super::data::clock::Tick;
 use super::data::event::{SaveReport, StreamWait, SAVE_WAIT_ELECTIONS_MAX};
 use super::data::snapshot::{SnapshotMeta, SnapshotTaken};
-use super::members::SnapshotActivity;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{Index, RaftId, Term, Uuid};
 use crate::types::report::PauseLength;
@@ -120,16 +119,6 @@ impl<C> Snapshots<C> {
     /// What a transfer is waiting for on this node, if it has done so for long.
     pub fn transfer_wait(&self, cx: &Context<C>) -> Option<&Error> {
         self.transfers.wait(&cx.clock)
-    }
-
-    /// A save or a transfer that hangs never reports its end, and does not count.
-    pub fn activity(&self, cx: &Context<C>) -> SnapshotActivity {
-        let recipients = self.recipients().filter(|to| !self.transfers.hangs(&cx.clock, *to));
-        SnapshotActivity {
-            is_saving: self.schedule.is_saving_for_member(),
-            recipients: recipients.collect(),
-            warning: self.warning().map(|warning| warning.message.clone()),
-        }
     }
 
     /// A save that a member waits for is the first part of its transfer, and waits like one.

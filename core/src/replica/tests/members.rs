@@ -45,8 +45,6 @@ fn a_node_joins_as_a_learner_and_is_promoted_once_it_has_caught_up() {
     let mut world = with_newcomer();
     assert_eq!(world.status(4).role, Role::Forming);
     let added = world.change(1, vec![learner(4)]);
-    let early = world.change(1, vec![Change::promote(4)]);
-    assert_eq!(world.code(early), (Code::MembershipBusy, Outcome::Rejected));
     for _ in 0..5 {
         world.settle();
     }
@@ -132,59 +130,8 @@ fn a_voter_that_never_comes_stays_a_learner_and_the_error_says_what_is_missing()
 }
 
 #[test]
-fn a_change_waits_as_long_as_its_new_voter_catches_up_also_after_a_snapshot() {
-    let mut world = World::default();
-    // Entries are sent one message of 64 KiB at a time.
-    world.add(options_with(1, &[1], |group| group.inflight_bytes_max = 1 << 16)).unwrap();
-    world.quiesce();
-    (0..3_000).for_each(|_| world.tick(1));
-    world.add(options(2, &[])).unwrap();
-    let added = world.change(1, vec![voter(2)]);
-    while world.node(1).sends.is_empty() {
-        world.tick(1);
-        world.sync(1);
-        world.sync(2);
-        world.work(1);
-        while let Some(packet) = world.network.pop_front() {
-            world.deliver(packet);
-        }
-    }
-    for _ in 0..2_000 {
-        world.propose(1, &"x".repeat(1_000));
-    }
-    world.tick(1);
-    world.transfer(1);
-    for round in 0..10 {
-        for _ in 0..4 {
-            for node_id in [1, 2] {
-                world.sync(node_id);
-                world.work(node_id);
-                world.read(node_id);
-            }
-            for packet in std::mem::take(&mut world.network) {
-                world.deliver(packet);
-            }
-        }
-        let under_way = std::mem::take(&mut world.network);
-        (0..10).for_each(|_| world.tick(1));
-        world.network = under_way;
-        assert!(!world.is_done(added), "round {round}: {:?}", world.outcome(added));
-    }
-    for _ in 0..20 {
-        world.settle();
-    }
-    assert!(world.outcome(added).is_ok(), "{:?}", world.outcome(added));
-}
-
-#[test]
-fn a_change_whose_leader_is_replaced_while_it_adds_learners_is_answered_at_once() {
-    // If node 4 runs, it needs a snapshot. The log is compacted then, and node 1 gets one too.
-    for mut world in [World::formed(3), with_newcomer()] {
-        replace_leader_of_change(&mut world);
-    }
-}
-
-fn replace_leader_of_change(world: &mut World) {
+fn a_change_whose_leader_is_replaced_while_it_adds_learners_goes_on() {
+    let mut world = World::formed(3);
     let added = world.change(1, vec![voter(4)]);
     // The entry that adds the learner reaches nodes 2 and 3. Then node 1 is cut off until another
     // one leads.
@@ -198,8 +145,11 @@ fn replace_leader_of_change(world: &mut World) {
     for _ in 0..5 {
         world.settle();
     }
-    assert_eq!(roles(world, 1)[3], (4, 4, MemberRole::Learner), "the new leader committed it");
-    assert_eq!(world.code(added), (Code::NotLeader, Outcome::Rejected));
+    assert_eq!(roles(&world, 1)[3], (4, 4, MemberRole::Learner), "the new leader committed it");
+    world.add(options(4, &[])).unwrap();
+    world.run_until(|world| world.is_done(added));
+    assert!(world.has_succeeded(added), "{:?}", world.outcome(added));
+    assert_eq!(roles(&world, 1)[3], (4, 4, MemberRole::Voter));
 }
 
 #[test]
@@ -424,8 +374,7 @@ fn a_replica_that_missed_its_removal_is_notified() {
     let mut world = World::formed(3);
     world.crash(3);
     let removed = world.change(1, vec![Change::remove(3)]);
-    world.settle();
-    assert!(world.outcome(removed).is_ok());
+    world.run_until(|world| world.has_succeeded(removed));
     world.restart(3).unwrap();
     for _ in 0..30 {
         world.settle();
@@ -505,14 +454,12 @@ fn impossible_changes_are_refused() {
         (vec![Change::set_address(2, String::new())], Code::MembershipInvalid),
     ];
     for (change, code) in cases {
-        let call = world.change(1, change.clone());
-        world.settle();
-        assert_eq!(world.code(call), (code, Outcome::Rejected), "{change:?}");
+        for node_id in [1, 2] {
+            let call = world.change(node_id, change.clone());
+            world.settle();
+            assert_eq!(world.code(call), (code, Outcome::Rejected), "{change:?}");
+        }
     }
-    let follower = world.change(2, vec![learner(4)]);
-    assert_eq!(world.code(follower), (Code::NotLeader, Outcome::Rejected));
-    let leader = world.outcome(follower).as_ref().unwrap_err().leader.clone();
-    assert_eq!(leader.map(|leader| (leader.node_id, leader.address)), Some((1, "host1:1".into())));
 }
 
 #[test]

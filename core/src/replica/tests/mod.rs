@@ -12,6 +12,7 @@ mod log_limits;
 mod members;
 mod messages;
 mod pauses;
+mod planner;
 mod problems;
 mod random;
 mod readiness;

@@ -173,6 +173,7 @@ fn a_change_on_a_node_without_a_leader_is_refused_with_the_cause() {
     for (node_id, cause) in [(2, "node 1 at host1:1 has stopped sending"), (3, "waits to be added")]
     {
         let call = world.change(node_id, vec![learner(4)]);
+        live(&mut world, 50, &[], &[]);
         let message = &world.outcome(call).as_ref().unwrap_err().message;
         assert!(message.contains(cause), "{message}");
     }
@@ -252,24 +253,6 @@ fn a_call_that_times_out_has_the_problem_that_delays_it() {
 }
 
 #[test]
-fn a_change_is_not_made_if_the_removal_of_its_sender_is_what_it_has_waited_for() {
-    let mut world = running(5);
-    world.crash(4);
-    machine_fails(&mut world, 5);
-    live(&mut world, 30, &[], &[]);
-    let members = |world: &World| world.node(1).replica.as_ref().unwrap().members();
-    let asker = members(&world).into_iter().find(|member| member.node_id == 5).unwrap();
-    let asked_by = Some(PeerIdentity { node_id: 5, incarnation: asker.incarnation });
-    let (change, completion) = (vec![Change::remove(3)], world.call(1));
-    world.step(1, Event::ChangeMembership { change, asked_by, completion, timeout_ticks: 50 });
-    live(&mut world, 2, &[], &[]);
-    world.change(1, vec![Change::remove(5)]);
-    live(&mut world, 10, &[], &[]);
-    assert_eq!(Vec::from_iter(members(&world).iter().map(|member| member.node_id)), [1, 2, 3, 4]);
-    assert_eq!(world.code(completion), (Code::UnknownMember, Outcome::Rejected));
-}
-
-#[test]
 fn a_failed_machine_is_not_said_to_be_opening() {
     let mut world = running(3);
     machine_fails(&mut world, 3);
@@ -304,7 +287,9 @@ fn a_snapshot_that_fails_is_a_warning_and_is_repeated_without_new_entries() {
 fn a_change_that_waits_is_shown_with_its_cause_and_has_no_effect_once_it_is_cancelled() {
     let mut world = running(3);
     world.crash(3);
-    let call = world.change(1, vec![Change::remove(2)]);
+    let request = crate::replica::ChangeRequest::new(vec![Change::remove(2)], 50);
+    let (call, cancellation) = (world.call(1), request.cancellation.clone());
+    world.step(1, Event::ChangeMembership { request, completion: call });
     live(&mut world, 15, &[], &[]);
     let pending = condition(&world, 1).pending_change;
     assert!(
@@ -312,9 +297,8 @@ fn a_change_that_waits_is_shown_with_its_cause_and_has_no_effect_once_it_is_canc
             && pending.contains("node 3 at host3:1 does not answer"),
         "{pending}"
     );
-    world.step(1, Event::CancelChanges { is_cancelled: |_| false });
-    assert!(!world.is_done(call), "its caller still waits");
-    world.step(1, Event::CancelChanges { is_cancelled: |_| true });
+    cancellation.cancel();
+    world.tick(1);
     assert_eq!(
         (world.code(call).1, &*condition(&world, 1).pending_change),
         (Outcome::Rejected, "")

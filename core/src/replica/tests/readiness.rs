@@ -1,11 +1,10 @@
 //! When a change of the voters begins, and when it gives up.
 
-use super::problems::stream_waits;
-use super::world::{learner, options, options_with, World};
-use crate::replica::{Event, MachineWork, Position, ReplicaOptions};
+use super::world::{learner, options, World};
+use crate::replica::{ChangeRequest, Event, ReplicaOptions};
 use crate::types::change::{Change, ChangeKind};
 use crate::types::error::{Code, Error, Outcome};
-use crate::types::ids::{NodeId, RaftId, Uuid};
+use crate::types::ids::{NodeId, Uuid};
 use crate::types::message::PeerIdentity;
 use crate::types::status::MemberRole;
 
@@ -16,6 +15,13 @@ fn voters(world: &World) -> Vec<NodeId> {
 
 fn add_voter(node_id: NodeId) -> Change {
     Change { kind: ChangeKind::AddVoter, ..learner(node_id) }
+}
+
+/// A change with a long timeout, on node 1.
+fn patient_change(world: &mut World, steps: Vec<Change>) -> u64 {
+    let (request, completion) = (ChangeRequest::new(steps, 1_000), world.call(1));
+    world.step(1, Event::ChangeMembership { request, completion });
+    completion
 }
 
 /// Ticks all nodes while a client writes. `act` performs a node's work other than syncing and
@@ -55,8 +61,7 @@ fn a_change_of_voters_waits_until_the_new_voter_has_restored_the_state() {
     let mut world = World::formed(3);
     world.propose(1, "kept");
     world.add(options(4, &[])).unwrap();
-    let replaced = world.change(1, vec![add_voter(4), Change::remove(3)]);
-    // That takes longer than the timeout of the call.
+    let replaced = patient_change(&mut world, vec![add_voter(4), Change::remove(3)]);
     run_without_machines(&mut world, 120, &[4]);
     assert_eq!(world.status(4).last_index, world.status(1).last_index, "it has the whole log");
     assert!(!world.is_done(replaced), "{:?}", world.outcome(replaced));
@@ -64,19 +69,6 @@ fn a_change_of_voters_waits_until_the_new_voter_has_restored_the_state() {
     run_without_machines(&mut world, 3, &[]);
     assert!(world.has_succeeded(replaced));
     assert_eq!(world.applied(4)[0], "kept");
-}
-
-#[test]
-fn a_change_that_ends_with_the_removal_of_its_leader_says_that_it_leaves_a_learner() {
-    let mut world = World::formed(3);
-    world.add(options(4, &[])).unwrap();
-    let added = world.change(1, vec![add_voter(4)]);
-    run_without_machines(&mut world, 5, &[4]);
-    world.change(1, vec![Change::remove(1)]);
-    run_without_machines(&mut world, 5, &[4]);
-    let error = world.outcome(added).clone().unwrap_err();
-    assert_eq!((error.code, error.outcome), (Code::Removed, Outcome::Rejected), "{error}");
-    assert!(error.message.ends_with("new ones remain learners"), "{error}");
 }
 
 #[test]
@@ -138,111 +130,6 @@ fn a_member_that_has_just_died_does_not_count_as_ready() {
 }
 
 #[test]
-fn a_change_ends_although_its_new_voter_is_offered_one_snapshot_after_the_other() {
-    let mut world = World::formed(3);
-    world.add(options(4, &[])).unwrap();
-    let added = world.change(1, vec![add_voter(4)]);
-    for _ in 0..80 {
-        // Each transfer takes a tick, and fails.
-        for send in std::mem::take(&mut world.node_mut(1).sends) {
-            world.step(1, Event::SnapshotSent { to: send.to, succeeded: false });
-        }
-        run_with(&mut world, 1, |world, node_id| while world.work(node_id) {});
-    }
-    assert_eq!(world.code(added), (Code::Timeout, Outcome::Rejected));
-}
-
-/// Adds node 4. Each transfer to it takes longer than the timeout of the call, and fails after the
-/// next number of `bytes`, of which the receiver had the second. Returns the call.
-fn add_with_failing_transfers(world: &mut World, bytes: &[(u64, u64)]) -> u64 {
-    world.add(options(4, &[])).unwrap();
-    let added = world.change(1, vec![add_voter(4)]);
-    let tick = |world: &mut World| run_with(world, 1, |world, id| while world.work(id) {});
-    for (bytes, held_bytes) in bytes.iter().copied() {
-        while world.node(1).sends.is_empty() {
-            tick(world);
-        }
-        let to = std::mem::take(&mut world.node_mut(1).sends)[0].to;
-        for part in 1..=70 {
-            let bytes = held_bytes.max(bytes * part / 70);
-            let position = Position { bytes, held_bytes, is_at_end: false };
-            world.step(1, Event::SnapshotSending { to, position });
-            tick(world);
-        }
-        world.step(1, Event::SnapshotSent { to, succeeded: false });
-    }
-    added
-}
-
-#[test]
-fn a_change_outlasts_interrupted_transfers_while_they_get_further() {
-    let interrupted = [(100, 0), (200, 0), (150, 0), (9_000, 0)];
-    // The pauses between these take longer than the timeout.
-    let buffered = Vec::from_iter((0..6).map(|attempt| (100, 10 * attempt)));
-    for transfers in [&interrupted[..], &buffered] {
-        let mut world = World::formed(3);
-        let added = add_with_failing_transfers(&mut world, transfers);
-        run_without_machines(&mut world, 60, &[]);
-        assert!(world.has_succeeded(added), "{:?}", world.outcome(added));
-    }
-}
-
-#[test]
-fn a_gain_restarts_the_timeout_of_a_change_although_the_member_is_away_by_then() {
-    let mut world = World::formed(3);
-    let added = add_with_failing_transfers(&mut world, &[(100, 0)]);
-    let to = RaftId::new(world.status(4).raft_id);
-    for held_bytes in [100, 200, 300] {
-        world.run(&[&[1, 2, 3]], 35);
-        let position = Position { bytes: held_bytes + 100, held_bytes, is_at_end: false };
-        world.step(1, Event::SnapshotSending { to, position });
-        world.step(1, Event::SnapshotSent { to, succeeded: false });
-    }
-    assert!(!world.is_done(added), "{:?}", world.outcome(added));
-}
-
-/// Adds node 4 to a group with this many entries after its snapshot. Its state machine is restored,
-/// and then does not return from `apply` for `ticks`.
-fn add_with_long_apply(entries: usize, ticks: u64) -> (World, u64) {
-    let mut world = World::formed(3);
-    world.traces = false;
-    let completion = world.call(1);
-    world.step(1, Event::TakeSnapshot { completion });
-    world.settle();
-    (0..entries).for_each(|_| _ = world.propose(1, "backlog"));
-    world.settle();
-    world.add(options(4, &[])).unwrap();
-    let added = world.change(1, vec![add_voter(4)]);
-    run_with(&mut world, ticks, |world, node_id| match world.node(node_id).work.front() {
-        Some(MachineWork::Apply { .. }) if node_id == 4 => {}
-        _ => _ = world.work(node_id) | world.read(node_id) | world.transfer(node_id),
-    });
-    run_without_machines(&mut world, 5, &[]);
-    (world, added)
-}
-
-#[test]
-fn a_change_waits_for_a_new_voter_that_needs_long_for_a_large_batch() {
-    let (world, added) = add_with_long_apply(500, 200);
-    assert!(world.has_succeeded(added), "{:?}", world.outcome(added));
-}
-
-#[test]
-fn a_change_ends_if_its_new_voter_needs_as_long_for_a_small_batch() {
-    let (world, added) = add_with_long_apply(20, 200);
-    assert_eq!(world.code(added), (Code::Timeout, Outcome::Rejected));
-}
-
-#[test]
-fn a_change_ends_if_its_transfers_get_no_further() {
-    let mut world = World::formed(3);
-    let added = add_with_failing_transfers(&mut world, &[(100, 20); 3]);
-    assert_eq!(world.code(added), (Code::Timeout, Outcome::Rejected));
-    let message = &world.outcome(added).as_ref().unwrap_err().message;
-    assert!(message.contains("attempts to give node 4 its state get no further"), "{message}");
-}
-
-#[test]
 fn a_change_that_loses_its_majority_names_only_the_members_that_are_away() {
     // Its timeout falls anywhere between two campaigns.
     for ticks in 0..6 {
@@ -261,55 +148,12 @@ fn a_change_with_a_short_timeout_names_the_members_that_are_disconnected() {
     let mut world = World::formed(3);
     world.run(&[&[1, 2, 3]], 2);
     let completion = world.call(1);
-    let change = vec![learner(4)];
-    world
-        .step(1, Event::ChangeMembership { change, asked_by: None, completion, timeout_ticks: 26 });
+    let request = ChangeRequest::new(vec![learner(4)], 26);
+    world.step(1, Event::ChangeMembership { request, completion });
     [2, 3].into_iter().for_each(|node_id| world.step(1, Event::ConnectionLost { node_id }));
     world.run(&[&[1]], 27);
     let message = &world.outcome(completion).as_ref().unwrap_err().message;
     assert!(message.contains("node 2 at") && message.contains("node 3 at"), "{message}");
-}
-
-#[test]
-fn a_waiting_change_names_the_transfer_of_leadership_that_ends_it() {
-    let mut world = World::formed(3);
-    let added = world.change(1, vec![add_voter(4)]);
-    world.run(&[&[1, 2, 3]], 5);
-    let completion = world.call(1);
-    world.step(1, Event::TransferLeadership { to: 2, completion, timeout_ticks: 50 });
-    world.run(&[&[1, 2, 3]], 5);
-    let message = &world.outcome(added).as_ref().unwrap_err().message;
-    assert!(message.contains("node 1 is transferring the leadership to node 2"), "{message}");
-}
-
-#[test]
-fn a_change_ends_if_the_save_for_its_new_voter_hangs() {
-    let hanging = || {
-        let mut world = World::default();
-        let options = |id| options_with(id, &[1, 2], |it| it.snapshot_transfer_timeout_ms = 8_000);
-        [1, 2].into_iter().for_each(|node_id| world.add(options(node_id)).unwrap());
-        world.settle();
-        world.elect(1);
-        world.add(options_with(3, &[], |_| {})).unwrap();
-        let added = world.change(1, vec![add_voter(3)]);
-        (world, added)
-    };
-    let (mut world, added) = hanging();
-    run_without_machines(&mut world, 70, &[1, 2]);
-    assert!(!world.is_done(added), "the timeout is paused: {:?}", world.outcome(added));
-    run_without_machines(&mut world, 70, &[1, 2]);
-    assert_eq!(world.code(added), (Code::Timeout, Outcome::Rejected));
-
-    // The transfer begins, and then waits. Node 2 has the same fault, so node 1 keeps the lead.
-    let (mut world, added) = hanging();
-    run_with(&mut world, 70, |world, node_id| while world.work(node_id) {});
-    assert!(!world.is_done(added), "the timeout is paused: {:?}", world.outcome(added));
-    for node_id in [2; 15].into_iter().chain([1; 70]) {
-        [node_id, 2].into_iter().for_each(|node_id| world.step(node_id, stream_waits(1, true)));
-        run_with(&mut world, 1, |world, node_id| while world.work(node_id) {});
-    }
-    let error = world.outcome(added).as_ref().unwrap_err();
-    assert!(error.code == Code::Timeout && error.message.contains("no data"), "{error}");
 }
 
 #[test]
@@ -373,7 +217,7 @@ fn a_removal_is_not_undone_by_an_earlier_change_that_waits_for_the_node() {
 /// Adds node 4, whose transfer begins and never ends. Returns the call.
 fn add_with_endless_transfer(world: &mut World) -> u64 {
     world.add(options(4, &[])).unwrap();
-    let added = world.change(1, vec![add_voter(4)]);
+    let added = patient_change(world, vec![add_voter(4)]);
     while world.node(1).sends.is_empty() {
         run_with(world, 1, |world, id| while world.work(id) {});
     }
@@ -472,7 +316,7 @@ fn a_change_follows_its_new_voter_however_often_that_is_emptied() {
 fn a_removal_includes_the_member_that_its_node_has_become_meanwhile() {
     let mut world = World::formed(3);
     world.add(options(4, &[])).unwrap();
-    let replaced = world.change(1, vec![add_voter(4), Change::remove(3)]);
+    let replaced = patient_change(&mut world, vec![add_voter(4), Change::remove(3)]);
     run_with(&mut world, 5, |world, id| while world.work(id) {});
     empty(&mut world, 3, 33);
     assert_eq!(members_of(&world, 3).len(), 2);
@@ -490,7 +334,7 @@ fn an_emptied_voter_votes_again_while_a_change_of_its_node_waits() {
     ] {
         let mut world = World::formed(3);
         world.add(options(4, &[])).unwrap();
-        let changed = world.change(1, vec![add_voter(4), step]);
+        let changed = patient_change(&mut world, vec![add_voter(4), step]);
         run_with(&mut world, 5, |world, id| while world.work(id) {});
         let incarnation = empty(&mut world, 3, 33);
         run_without_machines(&mut world, 30, &[4]);
@@ -517,7 +361,8 @@ fn a_step_that_names_its_member_is_not_replaced_by_one_that_names_the_node() {
     let mut world = World::formed(3);
     world.add(options(4, &[])).unwrap();
     let named = Change::set_address(3, "last:3").of(members_of(&world, 3)[0].0);
-    let changed = world.change(1, vec![add_voter(4), Change::set_address(3, "first:3"), named]);
+    let changed =
+        patient_change(&mut world, vec![add_voter(4), Change::set_address(3, "first:3"), named]);
     run_with(&mut world, 5, |world, id| while world.work(id) {});
     run_without_machines(&mut world, 40, &[]);
     assert!(world.has_succeeded(changed), "{:?}", world.outcome(changed));
@@ -529,7 +374,7 @@ fn a_removal_that_names_its_member_is_checked_beside_one_that_names_the_node() {
     let mut world = World::formed(3);
     world.add(options(4, &[])).unwrap();
     let stranger = Change::remove(3).of(Uuid([99; 16]));
-    let changed = world.change(1, vec![add_voter(4), stranger, Change::remove(3)]);
+    let changed = patient_change(&mut world, vec![add_voter(4), stranger, Change::remove(3)]);
     world.run(&[&[1, 2, 3, 4]], 20);
     assert_eq!(world.code(changed).0, Code::UnknownMember);
 }
@@ -539,7 +384,7 @@ fn the_steps_of_a_change_keep_their_order_while_it_waits() {
     for first in [Change::set_address(3, "elsewhere:3"), Change::demote(3)] {
         let mut world = World::formed(3);
         world.add(options(4, &[])).unwrap();
-        let changed = world.change(1, vec![add_voter(4), first, Change::remove(3)]);
+        let changed = patient_change(&mut world, vec![add_voter(4), first, Change::remove(3)]);
         run_with(&mut world, 5, |world, id| while world.work(id) {});
         let incarnation = empty(&mut world, 3, 33);
         run_without_machines(&mut world, 30, &[4]);
@@ -556,7 +401,7 @@ fn a_node_with_two_members_is_replaced_although_it_is_emptied_again() {
     world.add(options(4, &[])).unwrap();
     empty(&mut world, 3, 33);
     assert_eq!(members_of(&world, 3).len(), 2);
-    let replaced = world.change(1, vec![add_voter(4), Change::remove(3)]);
+    let replaced = patient_change(&mut world, vec![add_voter(4), Change::remove(3)]);
     run_with(&mut world, 5, |world, id| while world.work(id) {});
     empty(&mut world, 3, 34);
     run_without_machines(&mut world, 40, &[]);

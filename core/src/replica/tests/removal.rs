@@ -84,7 +84,8 @@ fn the_others_continue_whichever_of_the_last_messages_of_a_removed_leader_are_lo
         let mut world = World::formed(count);
         remove(&mut world, 1, 1);
         while world.status(1).failure.is_none() {
-            world.propose(1, "meanwhile");
+            // The leader itself has paused.
+            world.propose(2, "meanwhile");
             for node_id in 1..=count {
                 world.sync(node_id);
             }
@@ -163,6 +164,7 @@ fn a_node_that_never_heard_of_its_removal_comes_back_when_it_is_added_again() {
         let learns = world.change(1, vec![Change::demote(3)]);
         pass(&mut world, 5);
         assert!(world.outcome(learns).is_ok());
+        world.step(1, Event::ConnectionLost { node_id: 3 });
         remove(&mut world, 1, 3);
         world.settle_without(3);
         assert!(world.status(3).failure.is_none(), "it does not know");
@@ -229,8 +231,8 @@ fn a_node_that_was_removed_and_added_again_while_it_was_away_finds_out() {
     world.propose(1, "before");
     world.settle();
     world.crash(3);
-    remove(&mut world, 1, 3);
-    world.settle();
+    let removed = remove(&mut world, 1, 3);
+    world.run_until(|world| world.has_succeeded(removed));
     let added = world.change(1, vec![learner(3)]);
     world.settle();
     assert!(world.outcome(added).is_ok());

@@ -47,6 +47,22 @@ fn an_emptied_node_is_taken_back_and_the_group_never_has_fewer_voters() {
 }
 
 #[test]
+fn an_emptied_node_is_taken_back_in_whichever_tick_the_leader_hears_of_it() {
+    let election_ticks = options(1, &[]).node.election_ticks;
+    for phase in 0..election_ticks {
+        let mut world = World::formed(3);
+        let peer = empty(&mut world, 33);
+        world.run(&[&[1, 2]], 2 * election_ticks + phase);
+        // The event loop steps both before it drains the replica.
+        let event = Event::NodeReturned { peer, address: "host3:2".to_string() };
+        world.node_mut(1).replica.as_mut().unwrap().step(event);
+        world.tick(1);
+        world.run(&[&[1, 2]], 1);
+        assert_eq!(roles(&world, 1).len(), 4, "phase {phase}");
+    }
+}
+
+#[test]
 fn a_member_that_has_just_died_does_not_displace_its_successor_that_has_yet_to_answer() {
     // The leader looks for such pairs once per election timeout.
     for phase in 0..20 {

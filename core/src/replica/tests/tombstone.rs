@@ -215,3 +215,19 @@ fn a_new_address_leaves_out_the_member_that_the_same_change_removes() {
     world.run(&[&[1, 2, 3]], 20);
     assert!(world.has_succeeded(changed), "{:?}", world.outcome(changed));
 }
+
+#[test]
+fn a_node_that_forgets_the_group_and_is_emptied_on_its_way_back_gets_its_vote_again() {
+    let mut world = World::formed(3);
+    forget_and_restart(&mut world, 3);
+    world.run_until(|world| roles_of(world, 3).len() == 2);
+    world.crash(3);
+    let peer = crate::replica::PeerIdentity { node_id: 3, incarnation: crate::Uuid([33; 16]) };
+    let emptied = super::world::options(3, &[]);
+    world.add(crate::replica::ReplicaOptions { incarnation: peer.incarnation, ..emptied }).unwrap();
+    for _ in 0..30 {
+        world.step(1, crate::replica::Event::NodeReturned { peer, address: "host3:1".into() });
+        world.settle();
+    }
+    assert_eq!(roles_of(&world, 3), [MemberRole::Voter]);
+}

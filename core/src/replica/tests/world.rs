@@ -721,10 +721,8 @@ impl World {
 
     pub fn change_as_started(&mut self, node_id: NodeId, change: Vec<Change>) -> u64 {
         let completion = self.call(node_id);
-        self.step(
-            node_id,
-            Event::ChangeMembership { change, asked_by: None, completion, timeout_ticks: 50 },
-        );
+        let request = crate::replica::ChangeRequest::new(change, 50);
+        self.step(node_id, Event::ChangeMembership { request, completion });
         completion
     }
 

@@ -8,11 +8,9 @@ use std::sync::Arc;
 use super::group_handle::GroupHandle;
 use crate::diagnostics::metrics::GroupMetrics;
 use crate::os::lock::{Condvar, Mutex};
-use crate::types::cancellation::Cancellation;
 use crate::types::error::Result;
 use crate::types::event::GroupEvent;
-use crate::types::ids::Term;
-use crate::types::message::{Completion, PeerIdentity};
+use crate::types::message::Completion;
 
 /// Receives the result of a call, once.
 pub(crate) struct Callback<T = Completion> {
@@ -55,12 +53,6 @@ pub(crate) enum Call {
     Waiting {
         callback: Callback,
     },
-    /// A membership change, which its caller may cancel.
-    Change {
-        callback: Callback,
-        asker: Asker,
-        cancellation: Cancellation,
-    },
     InBatch {
         batch: Arc<Batch>,
         position: usize,
@@ -87,44 +79,11 @@ pub(crate) enum Delivery {
     Batch { callback: BatchCallback, results: Vec<Result<Completion>>, bytes: usize },
 }
 
-/// Who has asked for a membership change.
-#[derive(Clone, Copy)]
-pub(crate) enum Asker {
-    /// The program of this node, or `raftctl` on its host.
-    Program,
-    /// The node that has forwarded it.
-    Peer(PeerIdentity),
-    /// The catalog, which has planned it for the leader of this term. A later leader may have made
-    /// later changes.
-    Catalog(Term),
-}
-
-impl Asker {
-    pub(crate) fn peer(self) -> Option<PeerIdentity> {
-        match self {
-            Asker::Peer(peer) => Some(peer),
-            Asker::Program | Asker::Catalog(_) => None,
-        }
-    }
-}
-
 impl Call {
-    pub(crate) fn is_cancelled(&self) -> bool {
-        matches!(self, Call::Change { cancellation, .. } if cancellation.is_cancelled())
-    }
-
-    pub(crate) fn asker(&self) -> Asker {
-        match self {
-            Call::Change { asker, .. } => *asker,
-            _ => Asker::Program,
-        }
-    }
-
     /// Returns the completion to call now, or `None` while other results of the batch are missing.
     pub(crate) fn finish(self, result: Result<Completion>) -> Option<Delivery> {
         match self {
             Call::One { callback, bytes } => Some(Delivery::One { callback, result, bytes }),
-            Call::Change { callback, .. } => Some(Delivery::One { callback, result, bytes: 0 }),
             Call::Waiting { callback } => Some(Delivery::Waiting { callback, result }),
             Call::InBatch { batch, position } => batch.put(position, result),
         }

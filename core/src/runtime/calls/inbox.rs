@@ -15,11 +15,10 @@ use super::{closed, Done, GroupKey};
 use crate::machine::{Machine, MachineKind, MachineResult, Opened, RequestHandler, ThreadPool};
 use crate::os::lock::Mutex;
 use crate::replica::{
-    Event, InitialState, Payload, Replica, SnapshotTaken, StateHash, BLOCK_BYTES,
+    ChangeRequest, Event, InitialState, Payload, Replica, SnapshotTaken, StateHash, BLOCK_BYTES,
 };
 use crate::snapshot::Audit;
 use crate::transport::{CallId, DialRequest, SuppliedSocket};
-use crate::types::change::Change;
 use crate::types::charter::{Evicted, Generation};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{GroupId, Index, NodeId, RaftId, Uuid};
@@ -66,8 +65,7 @@ pub(crate) enum Command {
     },
     ChangeMembership {
         key: GroupKey,
-        changes: Vec<Change>,
-        timeout_ticks: u64,
+        request: ChangeRequest,
         call: Call,
     },
     /// The nodes that a membership change adds have been identified, or one of them could not be

@@ -9,8 +9,8 @@ use serde::Serialize;
 use super::in_range;
 use crate::options::MEMBER_TEXT_BYTES_MAX;
 use crate::types::error::Code;
-use crate::types::ids::{RaftId, Uuid};
-use crate::types::message::{NodeHeartbeat, PeerMessage, DIGEST_BUCKETS};
+use crate::types::ids::{RaftId, Uuid, ADDRESS_BYTES_MAX};
+use crate::types::message::{ChangeMessage, NodeHeartbeat, PeerMessage, DIGEST_BUCKETS};
 use crate::types::report::{LeaderReport, MemberReport};
 use crate::wire::{sentence, WireError};
 
@@ -37,6 +37,7 @@ const BODY_HEARTBEAT: u8 = 15;
 const BODY_HEARTBEAT_RESPONSE: u8 = 16;
 const BODY_PROMPT: u8 = 17;
 const BODY_OFFER: u8 = 18;
+const BODY_CHANGE: u8 = 19;
 
 #[derive(Clone, PartialEq, prost::Message)]
 struct WireRaft {
@@ -147,6 +148,7 @@ pub fn kind(body: &PeerMessage) -> u8 {
         PeerMessage::NoState => BODY_NO_STATE,
         PeerMessage::StateHash { .. } => BODY_STATE_HASH,
         PeerMessage::Introduction { .. } => BODY_INTRODUCTION,
+        PeerMessage::Change(_) => BODY_CHANGE,
         PeerMessage::NodeHeartbeat(_) => BODY_NODE_HEARTBEAT,
         // Proposals are encoded in `message.rs`, which never asks for their kind here.
         PeerMessage::Propose { .. } => 0,
@@ -168,6 +170,7 @@ pub fn bytes_max(body: &PeerMessage) -> usize {
         PeerMessage::Formation { stored, .. } => 6 * FIELD + 32 + stored.len() * (3 * FIELD + 16),
         PeerMessage::Refused { .. } => 2 * FIELD + REFUSED_BYTES_MAX,
         PeerMessage::Introduction { text, .. } => 2 * FIELD + text.len(),
+        PeerMessage::Change(message) => postcard::to_allocvec(message).map_or(0, |it| it.len()),
         PeerMessage::NodeHeartbeat(_) => 6 * FIELD + 4 * DIGEST_BUCKETS,
         _ => 5 * FIELD,
     }
@@ -199,6 +202,10 @@ pub fn encode(body: &PeerMessage, out: &mut Vec<u8>) -> Result<(), WireError> {
             put(&WireCall { index: *index, ..WireCall::default() }, out);
         }
         PeerMessage::NoState => {}
+        PeerMessage::Change(_) if bytes_max(body) > CONTROL_BYTES_MAX => {
+            return Err(WireError::new("a change with too many steps"));
+        }
+        PeerMessage::Change(message) => put_postcard(message, out)?,
         PeerMessage::NodeHeartbeat(heartbeat) => {
             let NodeHeartbeat {
                 boot_counter,
@@ -356,6 +363,7 @@ pub fn decode(kind: u8, bytes: Bytes) -> Result<PeerMessage, WireError> {
                 hears_receiver,
             })))
         }
+        BODY_CHANGE => Ok(PeerMessage::Change(printable_change(parse_postcard(&bytes)?))),
         BODY_FORMATION => decode_formation(parse(bytes)?),
         BODY_REFUSED => {
             let (refusal, message): (_, String) = parse_postcard(&bytes)?;
@@ -372,6 +380,18 @@ fn parse<M: prost::Message + Default>(bytes: Bytes) -> Result<M, WireError> {
 /// Ignores what follows the fields: a higher feature level may add some.
 fn parse_postcard<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, WireError> {
     postcard::from_bytes(bytes).map_err(|error| format!("a malformed message: {error}").into())
+}
+
+/// Its texts appear in errors and in the status.
+fn printable_change(mut change: Box<ChangeMessage>) -> Box<ChangeMessage> {
+    match &mut *change {
+        ChangeMessage::Refused { message, .. } => *message = sentence(message, REFUSED_BYTES_MAX),
+        ChangeMessage::Step { steps, .. } => {
+            steps.iter_mut().for_each(|it| it.address = sentence(&it.address, ADDRESS_BYTES_MAX));
+        }
+        _ => {}
+    }
+    change
 }
 
 fn of_leader(report: Box<LeaderReport>) -> Result<Box<LeaderReport>, WireError> {

@@ -396,8 +396,8 @@ impl EventLoop {
                 self.stopped.snapshots_deleted(group_id, result);
                 self.deliver_deletions();
             }
-            Command::ChangeMembership { key, changes, timeout_ticks, call } => {
-                self.groups.change_membership(key, changes, timeout_ticks, call);
+            Command::ChangeMembership { key, request, call } => {
+                self.groups.change_membership(key, request, call);
             }
             Command::Identified { targets, found } => self.groups.on_identified(targets, found),
             Command::Audited(audit) => {

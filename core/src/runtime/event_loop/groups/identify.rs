@@ -85,7 +85,7 @@ pub(super) fn targets_of(steps: &[Change]) -> Targets {
 }
 
 /// Fills in the incarnation of each node that a step adds.
-pub(super) fn with_incarnations(mut steps: Vec<Change>, found: &[Uuid]) -> Result<Vec<Change>> {
+pub(super) fn add_incarnations(steps: &mut [Change], found: &[Uuid]) -> Result<()> {
     for (step, &found) in steps.iter_mut().filter(|step| step.kind.adds()).zip(found) {
         if !step.incarnation.is_nil() && step.incarnation != found {
             let message = format!(
@@ -96,7 +96,7 @@ pub(super) fn with_incarnations(mut steps: Vec<Change>, found: &[Uuid]) -> Resul
         }
         step.incarnation = found;
     }
-    Ok(steps)
+    Ok(())
 }
 
 fn ask_incarnation(job: &Job, node: &NodeHandle, node_id: NodeId, address: &str) -> Result<Uuid> {

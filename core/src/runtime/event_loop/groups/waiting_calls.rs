@@ -5,13 +5,13 @@
 use raft::eraftpb::MessageType;
 
 use super::hosted::{HostedGroup, Stage};
-use super::identify::{targets_of, with_incarnations, Targets};
+use super::identify::{add_incarnations, targets_of, Targets};
 use super::Groups;
-use crate::replica::Event;
-use crate::runtime::calls::completions::{Asker, Call};
+use crate::replica::{ChangeRequest, Event};
+use crate::runtime::calls::completions::Call;
 use crate::runtime::calls::inbox::stopped;
 use crate::runtime::calls::GroupKey;
-use crate::types::change::{Change, ChangeKind};
+use crate::types::change::ChangeKind;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::Uuid;
 
@@ -33,7 +33,7 @@ pub(super) struct WaitingCalls {
 struct MembershipCall {
     number: u64,
     deadline: u64,
-    changes: Vec<Change>,
+    request: ChangeRequest,
     call: Call,
 }
 
@@ -81,13 +81,7 @@ impl Groups {
             if let Some(ticks) = timeout_of(&mut event) {
                 *ticks = deadline.saturating_sub(self.ticks.count()).max(1);
             }
-            match event {
-                // It may have been cancelled meanwhile.
-                Event::ChangeMembership { change, completion, timeout_ticks, .. } => {
-                    self.propose_change(key, Ok(change), timeout_ticks, completion);
-                }
-                event => self.step(key, event),
-            }
+            self.step(key, event);
         }
     }
 
@@ -124,7 +118,8 @@ impl Groups {
         }
         for waiting in silent {
             let describe = |(node_id, address)| format!("node {node_id} at {address}");
-            let nodes: Vec<_> = targets_of(&waiting.changes).into_iter().map(describe).collect();
+            let nodes: Vec<_> =
+                targets_of(&waiting.request.steps).into_iter().map(describe).collect();
             let message = format!("{} did not answer in time", nodes.join(" or "));
             self.complete(key, waiting.call, Err(Error::rejected(Code::Timeout, message)));
         }
@@ -132,23 +127,17 @@ impl Groups {
 
     /// Changes the membership. If the change adds nodes, a background thread first queries their
     /// identities.
-    pub fn change_membership(
-        &mut self,
-        key: GroupKey,
-        changes: Vec<Change>,
-        timeout_ticks: u64,
-        call: Call,
-    ) {
-        let targets = targets_of(&changes);
+    pub fn change_membership(&mut self, key: GroupKey, request: ChangeRequest, call: Call) {
+        let targets = targets_of(&request.steps);
         if targets.is_empty() {
-            return self.propose_change(key, Ok(changes), timeout_ticks, call);
+            return self.request_change(key, Ok(request), call);
         }
-        let deadline = self.ticks.count().saturating_add(timeout_ticks);
+        let deadline = self.ticks.count().saturating_add(request.timeout_ticks);
         let number = self.random.next();
         self.wake(key);
         match self.hosted.get_mut(&key) {
             Some(hosted) if !matches!(hosted.stage, Stage::Failed) => {
-                let waiting = MembershipCall { number, deadline, changes, call };
+                let waiting = MembershipCall { number, deadline, request, call };
                 hosted.waiting_calls.for_identities.push(waiting);
                 self.sleepers.keep_awake(key);
             }
@@ -174,55 +163,27 @@ impl Groups {
         // It may have timed out meanwhile.
         let Some(found) = found.map(|at| waiting.swap_remove(at)) else { return };
         let timeout_ticks = found.deadline.saturating_sub(self.ticks.count()).max(1);
-        let change = asked.clone().and_then(|asked| with_incarnations(found.changes, &asked));
-        self.propose_change(key, change, timeout_ticks, found.call);
+        let mut request = ChangeRequest { timeout_ticks, ..found.request };
+        let named = asked.clone().and_then(|asked| add_incarnations(&mut request.steps, &asked));
+        self.request_change(key, named.map(|()| request), found.call);
     }
 
-    fn propose_change(
-        &mut self,
-        key: GroupKey,
-        change: Result<Vec<Change>>,
-        timeout_ticks: u64,
-        completion: Call,
-    ) {
-        match change.and_then(|steps| self.check_asker(key, completion.asker(), steps)) {
-            _ if completion.is_cancelled() => {
-                self.complete(key, completion, Err(Error::cancelled()))
-            }
-            Ok(change) => {
-                let asked_by = completion.asker().peer();
-                self.step(
-                    key,
-                    Event::ChangeMembership { change, asked_by, completion, timeout_ticks },
-                )
-            }
+    fn request_change(&mut self, key: GroupKey, request: Result<ChangeRequest>, completion: Call) {
+        match request.and_then(|request| self.check_change(key, &request).map(|()| request)) {
+            Ok(request) => self.step(key, Event::ChangeMembership { request, completion }),
             Err(error) => self.complete(key, completion, Err(error)),
         }
     }
 
-    /// The catalog deletes the replicas that it has removed. So nobody else may add or remove
-    /// members of its groups.
-    fn check_asker(&self, key: GroupKey, asker: Asker, steps: Vec<Change>) -> Result<Vec<Change>> {
-        let Some(hosted) = self.hosted.get(&key) else { return Ok(steps) };
-        let keeps_members = steps.iter().all(|step| step.kind == ChangeKind::SetAddress);
-        match (asker, &hosted.stage) {
-            (Asker::Catalog(term), Stage::Running(replica)) if replica.status().term == term => {}
-            (Asker::Catalog(_), _) => {
-                return Err(Error::rejected(Code::NotLeader, "a later term has begun"))
-            }
-            _ if hosted.group.charter.is_none() || keeps_members => {
-                self.node.handlers().check_change(hosted.queue.group_id, &steps)?;
-            }
-            _ => {
-                let message = format!(
-                    "the catalog decides on the members of group {}: use `move_replica` or \
-                     `set_members` of the catalog, or `raftctl move`",
-                    hosted.queue.group_id
-                );
-                return Err(Error::rejected(Code::MembershipInvalid, message));
-            }
+    /// The catalog deletes the replicas that it has removed, so only it may add or remove members
+    /// of its groups. Its requests are those with a term.
+    fn check_change(&self, key: GroupKey, request: &ChangeRequest) -> Result<()> {
+        let (Some(hosted), None) = (self.hosted.get(&key), request.term) else { return Ok(()) };
+        let keeps_members = request.steps.iter().all(|step| step.kind == ChangeKind::SetAddress);
+        if hosted.group.charter.is_some() && !keeps_members {
+            return Err(Error::decided_by_catalog(hosted.queue.group_id));
         }
-        Ok(steps)
+        self.node.handlers().check_change(hosted.queue.group_id, &request.steps)
     }
 
     /// Completes the calls of an event that no replica will see.
@@ -270,7 +231,7 @@ fn timeout_of(event: &mut Event<Call>) -> Option<&mut u64> {
         | Event::ReadIndex { timeout_ticks, .. }
         | Event::CheckFitness { timeout_ticks, .. }
         | Event::WaitForRoom { timeout_ticks, .. }
-        | Event::ChangeMembership { timeout_ticks, .. }
+        | Event::ChangeMembership { request: ChangeRequest { timeout_ticks, .. }, .. }
         | Event::TransferLeadership { timeout_ticks, .. } => Some(timeout_ticks),
         _ => None,
     }

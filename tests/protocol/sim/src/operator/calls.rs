@@ -27,7 +27,7 @@ impl World {
     }
 
     pub(super) fn change_members(&mut self, group: usize, node: usize, force: bool) {
-        let Some(asked) = self.addressee(group, node) else { return };
+        let Some(asked) = self.ask(node, self.groups[group].options.group_id) else { return };
         let (what, steps) = match self.groups[group].one_voter {
             true => self.drawn_change_of_learners(&asked.members),
             false => self.drawn_change(&asked.members, self.groups[group].voters_min),
@@ -120,9 +120,7 @@ impl World {
                 Err(_) => {}
             }
         });
-        // The timeout does not run while a joining member makes progress.
-        let joins = |step: &Change| step.kind.adds() || step.kind == libraft::ChangeKind::Promote;
-        let timeout = (!steps.iter().any(joins)).then_some(plan.options.proposal_timeout_ms * MS);
+        let timeout = Some(plan.options.proposal_timeout_ms * MS);
         let make =
             |group: &Group, finish| self.caller.submit(group.change_membership(steps), finish);
         self.caller.other(&at.run, group_id, Call { what: "change", timeout, done }, make);

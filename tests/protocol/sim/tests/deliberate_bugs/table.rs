@@ -145,7 +145,6 @@ pub const TABLE: &[Row] = &[
     row(Bug::RestoreAnOldOffer, &[core("replica::tests::snapshots", "an_offered_state_is_dropped_when_a_newer_snapshot_replaces_the_log"), worlds(1000)]),
     row(Bug::TrustTheRecordedCommitIndex, &[core("replica::tests::torn", "entries_without_their_commit_index_elect_no_second_leader"), worlds(1000)]),
     row(Bug::PromoteAVoterWithoutState, &[core("replica::tests::readiness", "a_change_of_voters_waits_until_the_new_voter_has_restored_the_state"), worlds(40)]),
-    row(Bug::ExtendTheTimeoutOfAnyChange, &[core("replica::tests::readiness", "a_refused_removal_ends_although_clients_write_and_never_happens"), worlds(400)]),
     row(Bug::IgnoreTheOlderMemberOfANode, &[core("replica::tests::returning", "a_voter_that_was_started_once_without_its_volume_helps_to_elect_a_leader"), worlds(200)]),
     row(Bug::ForgetWithoutATombstone, &[core("replica::tests::tombstone", "a_removed_member_that_has_forgotten_the_group_does_not_vote_under_its_old_raft_id"), worlds(200)]),
     row(Bug::TakeAnyPastLeaderForLife, &[core("replica::tests::recovery", "a_member_that_ran_without_a_leader_stops_for_good_when_it_meets_the_recovered_node"), worlds(570)]),
