@@ -174,7 +174,7 @@ impl<C> Handover<C> {
 }
 
 fn drained_target(node_id: NodeId) -> Error {
-    let message = format!("node {node_id} is drained: run `raftctl undrain` there first");
+    let message = format!("node {node_id} is drained: undrain it first");
     Error::rejected(Code::MembershipInvalid, message)
 }
 
