@@ -1517,10 +1517,10 @@ int32_t libraft_group_backup(struct libraft_group *group, const struct libraft_s
 // Changes the membership, from any member. All steps take effect together. Returns the index
 // of the change. A node that is added must run the group, started without `initial_members`.
 //
-// The leader waits until the change is safe: until the new voters have caught up, and a
-// majority of the future voters responds. If that makes no progress for `proposal_timeout_ms`,
-// the call fails with LIBRAFT_ERR_TIMEOUT; by default it has no other timeout. It also fails
-// with LIBRAFT_ERR_MEMBERSHIP_INVALID, LIBRAFT_ERR_UNREACHABLE or LIBRAFT_ERR_NOT_LEADER.
+// The call waits until the change is safe: until the new voters have caught up, and a majority
+// of the future voters responds. To add a voter with a large state, set a long timeout, or
+// repeat the call after LIBRAFT_ERR_TIMEOUT: the node stays a learner, and keeps what it has
+// received. It also fails with LIBRAFT_ERR_MEMBERSHIP_INVALID or LIBRAFT_ERR_UNREACHABLE.
 // Result: libraft_call_get_number.
 int32_t libraft_group_change_membership(struct libraft_group *group,
                                         const struct libraft_member_change *changes,

@@ -222,10 +222,10 @@ export abstract class GroupCalls extends Handle {
    * Changes the membership, from any member. All steps take effect together. Returns the index of
    * the change. A node that is added must run the group, started without `initialMembers`.
    *
-   * The leader waits until the change is safe: until the new voters have caught up, and a majority
-   * of the future voters responds. If that makes no progress for `proposalTimeoutMs`, the call
-   * fails with `TIMEOUT`; by default it has no other timeout. It also fails with
-   * `MEMBERSHIP_INVALID`, `UNREACHABLE` or `NOT_LEADER`.
+   * The call waits until the change is safe: until the new voters have caught up, and a majority of
+   * the future voters responds. To add a voter with a large state, set a long timeout, or repeat
+   * the call after `TIMEOUT`: the node stays a learner, and keeps what it has received. It also
+   * fails with `MEMBERSHIP_INVALID` or `UNREACHABLE`.
    */
   changeMembership(changes: readonly Change[], options?: CallOptions): Promise<bigint> {
     return submit('Group.change_membership', [this, changes], options);

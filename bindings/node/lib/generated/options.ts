@@ -203,8 +203,8 @@ export interface GroupOptions {
    */
   retainedEntries?: number | undefined;
   /**
-   * The default timeout of proposals, reads and the calls of a store. A membership change fails if
-   * it makes no progress for this long. By default 10 s; from 1 ms to 1 day.
+   * The default timeout of proposals, reads, membership changes and the calls of a store. By
+   * default 10 s; from 1 ms to 1 day.
    */
   proposalTimeoutMs?: number | undefined;
   /**

@@ -246,9 +246,8 @@ class Node(idioms.NodeIdioms):
             retained_entries: How many entries stay in the log after a snapshot covers them, so that
                 a slightly lagging follower needs no snapshot. Their size is limited to
                 `snapshot_log_bytes`. By default 10,000.
-            proposal_timeout_ms: The default timeout of proposals, reads and the calls of a store. A
-                membership change fails if it makes no progress for this long. By default 10 s; from
-                1 ms to 1 day.
+            proposal_timeout_ms: The default timeout of proposals, reads, membership changes and the
+                calls of a store. By default 10 s; from 1 ms to 1 day.
             snapshot_transfer_timeout_ms: How long the state machine or the storage may keep a
                 snapshot transfer waiting. After that, the transfer is retried, and resumes where it
                 stopped. A transfer that makes progress has no time limit. A snapshot into the
@@ -414,9 +413,8 @@ class Node(idioms.NodeIdioms):
             retained_entries: How many entries stay in the log after a snapshot covers them, so that
                 a slightly lagging follower needs no snapshot. Their size is limited to
                 `snapshot_log_bytes`. By default 10,000.
-            proposal_timeout_ms: The default timeout of proposals, reads and the calls of a store. A
-                membership change fails if it makes no progress for this long. By default 10 s; from
-                1 ms to 1 day.
+            proposal_timeout_ms: The default timeout of proposals, reads, membership changes and the
+                calls of a store. By default 10 s; from 1 ms to 1 day.
             snapshot_transfer_timeout_ms: How long the state machine or the storage may keep a
                 snapshot transfer waiting. After that, the transfer is retried, and resumes where it
                 stopped. A transfer that makes progress has no time limit. A snapshot into the
@@ -578,9 +576,8 @@ class Node(idioms.NodeIdioms):
             retained_entries: How many entries stay in the log after a snapshot covers them, so that
                 a slightly lagging follower needs no snapshot. Their size is limited to
                 `snapshot_log_bytes`. By default 10,000.
-            proposal_timeout_ms: The default timeout of proposals, reads and the calls of a store. A
-                membership change fails if it makes no progress for this long. By default 10 s; from
-                1 ms to 1 day.
+            proposal_timeout_ms: The default timeout of proposals, reads, membership changes and the
+                calls of a store. By default 10 s; from 1 ms to 1 day.
             snapshot_transfer_timeout_ms: How long the state machine or the storage may keep a
                 snapshot transfer waiting. After that, the transfer is retried, and resumes where it
                 stopped. A transfer that makes progress has no time limit. A snapshot into the
@@ -801,10 +798,10 @@ class Group(idioms.GroupIdioms):
         index of the change. A node that is added must run the group, started without
         `initial_members`.
 
-        The leader waits until the change is safe: until the new voters have caught up, and a
-        majority of the future voters responds. If that makes no progress for
-        `proposal_timeout_ms`, the call fails with Code.TIMEOUT; by default it has no other
-        timeout. It also fails with Code.MEMBERSHIP_INVALID, Code.UNREACHABLE or Code.NOT_LEADER.
+        The call waits until the change is safe: until the new voters have caught up, and a
+        majority of the future voters responds. To add a voter with a large state, set a long
+        timeout, or repeat the call after Code.TIMEOUT: the node stays a learner, and keeps what
+        it has received. It also fails with Code.MEMBERSHIP_INVALID or Code.UNREACHABLE.
         """
         return submit("Group.change_membership", timeout, self, changes)
 

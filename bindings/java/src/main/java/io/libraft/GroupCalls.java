@@ -78,11 +78,11 @@ abstract class GroupCalls extends NativeObject {
      * index of the change. A node that is added must run the group, started without {@code
      * initialMembers}.
      *
-     * <p>The leader waits until the change is safe: until the new voters have caught up, and a
-     * majority of the future voters responds. If that makes no progress for {@code
-     * proposalTimeout}, the call fails with {@link ErrorCode#TIMEOUT}; by default it has no
-     * other timeout. It also fails with {@link ErrorCode#MEMBERSHIP_INVALID}, {@link
-     * ErrorCode#UNREACHABLE} or {@link ErrorCode#NOT_LEADER}.
+     * <p>The call waits until the change is safe: until the new voters have caught up, and a
+     * majority of the future voters responds. To add a voter with a large state, set a long
+     * timeout, or repeat the call after {@link ErrorCode#TIMEOUT}: the node stays a learner,
+     * and keeps what it has received. It also fails with {@link ErrorCode#MEMBERSHIP_INVALID}
+     * or {@link ErrorCode#UNREACHABLE}.
      *
      * @param changes the changes
      * @return the call, which has begun

@@ -145,8 +145,7 @@ public final class GroupOptions extends Options {
     }
 
     /**
-     * The default timeout of proposals, reads and the calls of a store. A membership change
-     * fails if it makes no progress for this long.
+     * The default timeout of proposals, reads, membership changes and the calls of a store.
      *
      * @param proposalTimeout By default 10 s; from 1 ms to 1 day.
      * @return this
