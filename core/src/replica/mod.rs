@@ -120,8 +120,7 @@ pub use self::data::conf_change::ConfChange;
 pub use self::data::effect::{Effects, MachineWork, SendSnapshot};
 pub use self::data::entry::{Payload, ProposalId, BLOCK_BYTES};
 pub use self::data::event::{
-    ChangeRequest, DialFailures, Event, Position, SaveReport, SilentNodes, StateHash, StreamWait,
-    Wanted, SAVE_WAIT_ELECTIONS_MAX,
+    ChangeRequest, DialFailures, Event, SaveReport, SilentNodes, StateHash, Wanted,
 };
 pub use self::data::membership::{ConfiguredRole, Member, Membership};
 pub use self::data::memory::{Memory, MemoryShares, OversizedEntry, GROUP_BYTES_MIN};

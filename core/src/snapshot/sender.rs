@@ -9,7 +9,6 @@ use super::manifest::BLOCKS_MAX;
 use super::writer::{BlockSink, BlockWriter};
 use crate::machine::lent::save_to;
 use crate::machine::SnapshotSaver;
-use crate::replica::Position;
 use crate::types::error::{Code, Error, Result};
 
 /// The source of the snapshot to send.
@@ -24,7 +23,8 @@ pub enum Source {
 /// Sends a snapshot. On success, the peer has the whole snapshot, verified and durable. Nothing is
 /// read from `source` before the peer has accepted it, and only the blocks that it lacks are sent.
 ///
-/// `progress` is called after each block, and at the end.
+/// `progress` is called after each block with the number of stream bytes that the peer has, or that
+/// are in flight.
 ///
 /// **Threads**: blocks until the transfer ends. The writes of a live source fail from then on, but
 /// the state machine itself cannot be interrupted.
@@ -35,7 +35,7 @@ pub fn send_snapshot(
     framed: FramedStream,
     begin: &Begin,
     source: Source,
-    progress: impl FnMut(Position) + Send + 'static,
+    progress: impl FnMut(u64) + Send + 'static,
 ) -> Result<()> {
     if let Source::Stored(reader) = &source {
         check_stored(begin, reader)?;
@@ -50,7 +50,7 @@ pub fn send_snapshot(
         progress,
         wants_all: false,
         blocks: 0,
-        sent: Position::default(),
+        stream_bytes: 0,
         digest: BlocksDigest::default(),
     };
     sender.send_message(&Message::Begin(begin.clone()))?;
@@ -100,12 +100,12 @@ struct Sender<P> {
     /// The peer wants all blocks, so it does not answer offers.
     wants_all: bool,
     blocks: usize,
-    sent: Position,
+    stream_bytes: u64,
     digest: BlocksDigest,
     chunk_bytes: u32,
 }
 
-impl<P: FnMut(Position) + Send> Sender<P> {
+impl<P: FnMut(u64) + Send> Sender<P> {
     fn send_stored(&mut self, mut reader: BlockReader) -> Result<()> {
         let manifest = reader.manifest().clone();
         for offer in manifest.blocks.chunks(OFFER_BLOCKS_MAX) {
@@ -121,15 +121,13 @@ impl<P: FnMut(Position) + Send> Sender<P> {
             let mut wanted = self.ask_for_chunks(chunks.concat())?;
             reader.seek(first as usize);
             for (position, (block, chunks)) in offer.iter().zip(&chunks).enumerate() {
-                let mut sent_bytes = 0;
                 if want.includes(position) {
                     let content = reader.next_block().map_err(unreadable)?.unwrap_or_default();
-                    sent_bytes =
-                        self.data(first + position as u64, content, chunks, &mut wanted)?;
+                    self.data(first + position as u64, content, chunks, &mut wanted)?;
                 } else {
                     reader.skip_block();
                 }
-                self.moved(block, sent_bytes);
+                self.moved(block);
             }
         }
         Ok(())
@@ -167,15 +165,14 @@ impl<P: FnMut(Position) + Send> Sender<P> {
         }
     }
 
-    /// Sends the wanted chunks of a block, or all of it if it has no `chunks`. Returns their
-    /// length.
+    /// Sends the wanted chunks of a block, or all of it if it has no `chunks`.
     fn data(
         &mut self,
         number: u64,
         content: &[u8],
         chunks: &[Chunk],
         wanted: &mut ChunkBits,
-    ) -> Result<usize> {
+    ) -> Result<()> {
         // A peer that cannot continue reports that immediately. Stop then instead of
         // sending the rest.
         if self.framed.has_message()? {
@@ -185,21 +182,18 @@ impl<P: FnMut(Position) + Send> Sender<P> {
         let selected = (!chunks.is_empty()).then(|| wanted.select(content, chunks));
         let content = selected.as_deref().unwrap_or(content);
         let head = Message::Data { number, content }.encode();
-        let sent = self.framed.send(&head, content).map(|()| content.len());
+        let sent = self.framed.send(&head, content);
         sent.map_err(|error| self.underlying_refusal(error))
     }
 
-    /// Counts a block as done. The peer had what was not sent.
-    fn moved(&mut self, block: &Block, sent_bytes: usize) {
-        self.sent.bytes += u64::from(block.bytes);
-        self.sent.held_bytes += u64::from(block.bytes) - sent_bytes as u64;
-        (self.progress)(self.sent);
+    fn moved(&mut self, block: &Block) {
+        self.stream_bytes += u64::from(block.bytes);
+        (self.progress)(self.stream_bytes);
     }
 
     fn end(&mut self) -> Result<()> {
-        (self.progress)(Position { is_at_end: true, ..self.sent });
         let digest = self.digest.finish();
-        self.send_message(&Message::End { stream_bytes: self.sent.bytes, digest })?;
+        self.send_message(&Message::End { stream_bytes: self.stream_bytes, digest })?;
         match self.answer()? {
             Message::Done => Ok(()),
             _ => Err(broken("the peer did not acknowledge the snapshot")),
@@ -234,16 +228,17 @@ impl<P: FnMut(Position) + Send> Sender<P> {
 }
 
 /// Sends each block of a live state machine as soon as its boundary is known.
-impl<P: FnMut(Position) + Send> BlockSink for Sender<P> {
+impl<P: FnMut(u64) + Send> BlockSink for Sender<P> {
     fn take(&mut self, content: &[u8]) -> Result<()> {
         let (number, block) = (self.blocks as u64, Block::of(content));
         let want = self.offer(&[block])?;
         let is_changed = want.is_changed(0);
         let chunks = if is_changed { chunks::cut(content, self.chunk_bytes) } else { Vec::new() };
         let mut wanted = self.ask_for_chunks(chunks.clone())?;
-        let sent_bytes =
-            if want.includes(0) { self.data(number, content, &chunks, &mut wanted)? } else { 0 };
-        self.moved(&block, sent_bytes);
+        if want.includes(0) {
+            self.data(number, content, &chunks, &mut wanted)?;
+        }
+        self.moved(&block);
         Ok(())
     }
 

@@ -257,7 +257,7 @@ fn a_leader_whose_storage_loses_every_block_lets_another_member_send_a_snapshot(
 }
 
 #[test]
-fn a_transfer_that_hangs_on_the_leader_is_a_warning_if_the_group_needs_its_recipient() {
+fn a_transfer_that_hangs_on_the_leader_is_a_warning_and_is_repeated_afterwards() {
     let folder = Folder::new();
     let storages = [(); 3].map(|()| Gate::new(&folder));
     let members = without_node_3(&folder, &storages);
@@ -265,8 +265,12 @@ fn a_transfer_that_hangs_on_the_leader_is_a_warning_if_the_group_needs_its_recip
     // The follower stays away, so nothing commits without node 3.
     [1 - ahead, ahead].into_iter().for_each(|at| members[at].node.close().wait().unwrap());
     folder.expect_elections();
-    let run =
-        |at: usize| start(open(&folder, at as u64 + 1, &storages[at]), &[], MachineKind::InMemory);
+    let run = |at: usize| {
+        let options = keeping_nothing(group_options(&[]));
+        let options = GroupOptions { snapshot_transfer_timeout_ms: 1_000, ..options };
+        let node = open(&folder, at as u64 + 1, &storages[at]);
+        crate::support::start(node, options, Behaviour::default())
+    };
     let sender = run(ahead);
     same_texts(&sender.probe, &members[ahead].probe);
     storages[ahead].set_shut(true);

@@ -10,7 +10,7 @@ use crate::replica::calls::overload;
 use crate::replica::consensus::Consensus;
 use crate::replica::data::conf_change::ConfChange;
 use crate::replica::data::entry::ProposalId;
-use crate::replica::data::event::{Event, StreamWait};
+use crate::replica::data::event::Event;
 use crate::replica::data::membership::Membership;
 use crate::replica::data::snapshot::{InitialState, SnapshotMeta};
 use crate::replica::health::Rivalry;
@@ -146,10 +146,8 @@ impl<C> Replica<C> {
                 self.snapshots.on_not_stored(index, &error)
             }
             Event::SaveObserved(report) => self.snapshots.on_save_observed(&self.cx, report),
-            Event::SnapshotSending { .. } => {}
             Event::StreamPreparing => self.snapshots.preparation_mut().begin(self.cx.now()),
             Event::StreamPrepared => self.snapshots.preparation_mut().end(&self.cx.clock),
-            Event::StreamWaits(wait) => self.on_stream_waits(wait),
             Event::StreamFailed { error } => self.snapshots.on_stream_failed(&self.cx, &error),
             Event::BackupFetched { result } => self.on_backup_fetched(result)?,
 
@@ -186,9 +184,6 @@ impl<C> Replica<C> {
         }
         self.machine.comparisons_mut().ask_for_hashes(&mut self.cx, &self.members);
         self.with_snapshots(|snapshots| snapshots.tick());
-        if let Some(wait) = self.snapshots.save_wait(&self.cx) {
-            self.on_stream_waits(wait);
-        }
         self.health_handler().check();
         self.health_handler().tick_contest();
         self.health_handler().ask_as_volunteer();
@@ -239,13 +234,6 @@ impl<C> Replica<C> {
             let delay = self.diagnosis().delay(Code::Timeout);
             self.cx.outbox.fail(call, delay.prefixed("no snapshot could be started in time"));
         }
-    }
-
-    fn on_stream_waits(&mut self, wait: StreamWait) {
-        let is_stalled = self.diagnosis().leads_without_commits();
-        let stalled = self.phase.consensus().filter(|_| is_stalled);
-        let stall = stalled.map(|raft| (raft.commit_index(), raft.term()));
-        self.snapshots.on_stream_waits(&self.cx, wait, stall);
     }
 
     /// Returns the call if it has passed the check, and else fails it.

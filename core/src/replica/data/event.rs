@@ -160,24 +160,16 @@ pub enum Event<C> {
         snapshot: Uuid,
     },
     /// `MachineWork::Stream` failed in the state machine, rather than in the connection or the
-    /// receiver. `SnapshotSent` follows.
+    /// receiver. `SnapshotSent` follows. While the transfer hangs, it is repeated at every tick.
     StreamFailed {
         error: Error,
     },
     /// The snapshot that is being taken has a job. Repeated at every tick while it does.
     SaveObserved(SaveReport),
-    /// The transfer to a member is running. Repeated at every tick, except while it waits for a
-    /// thread, and before it is reported as failed.
-    SnapshotSending {
-        to: RaftId,
-        position: Position,
-    },
     /// An on-disk state machine has begun `prepare_snapshot` for a transfer, and applies nothing
     /// until `StreamPrepared`.
     StreamPreparing,
     StreamPrepared,
-    /// Repeated at every tick while the wait lasts.
-    StreamWaits(StreamWait),
     /// The transfer that `Effects::send_snapshots` asked for has ended.
     SnapshotSent {
         to: RaftId,
@@ -266,22 +258,6 @@ pub type DialFailures = Arc<[(NodeId, String)]>;
 /// shows here long before a dial fails.
 pub type SilentNodes = Arc<[PeerIdentity]>;
 
-/// A save may write nothing for this many election timeouts before that is a [`StreamWait`]. A
-/// healthy database may need seconds before its first byte.
-pub const SAVE_WAIT_ELECTIONS_MAX: u32 = 5;
-
-/// How far the transfer of a snapshot has got.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct Position {
-    /// The bytes of the stream that the receiver has or that are in flight. The sockets may buffer
-    /// tens of MiB.
-    pub bytes: u64,
-    /// Of these, the bytes that it had before, for example from an earlier transfer.
-    pub held_bytes: u64,
-    /// `bytes` is the length of the snapshot.
-    pub is_at_end: bool,
-}
-
 /// What the node's supervisor knows of a snapshot that is being saved.
 #[derive(Clone, Debug)]
 pub struct SaveReport {
@@ -289,19 +265,6 @@ pub struct SaveReport {
     pub idle_ms: u64,
     /// While it waits for a saving thread, the work that occupies them.
     pub behind: Option<Arc<str>>,
-}
-
-/// A transfer has waited long for this node's storage or state machine. That counts as a failure
-/// only if the group commits nothing meanwhile, or if it is late.
-#[derive(Debug)]
-pub struct StreamWait {
-    /// `RaftId::NONE` while the snapshot is still being saved.
-    pub to: RaftId,
-    pub error: Error,
-    /// Its length, as a multiple of the shortest wait that is reported.
-    pub multiple: u32,
-    /// It has exceeded the timeout of the transfer.
-    pub is_late: bool,
 }
 
 /// A change of the members. At its timeout it fails with `MembershipBusy` if a new voter is still

@@ -529,8 +529,6 @@ impl<C> Diagnosis<'_, C> {
         let mut causes: Vec<String> = voters.filter_map(cause).collect();
         if !causes.is_empty() {
             causes.extend(self.snapshots.describe_save_for_member().map(str::to_string));
-            let wait = self.snapshots.transfer_wait(self.cx);
-            causes.extend(wait.map(|wait| format!("this node is slow to send: {}", wait.message)));
         }
         causes.extend(overload(self.cx, self.machine).map(|overload| overload.message));
         match causes.is_empty() {

@@ -197,7 +197,7 @@ impl<C> SnapshotHandler<'_, C> {
 
     pub fn tick(&mut self) {
         self.snapshots.schedule.check_progress(self.cx, self.machine.applied());
-        self.snapshots.transfers.expire_stream_failures(&self.cx.clock, self.consensus.leads());
+        self.snapshots.transfers.expire_stream_failures(&self.cx.clock);
         if self.machine.has_failed() && !self.machine.is_state_given_up() {
             self.check_log_of_failed_machine();
         }

@@ -22,14 +22,14 @@ use self::pause::Pause;
 use self::preparation::Preparation;
 use self::schedule::Schedule;
 pub use self::schedule::{Need, Taken};
-use self::transfers::{Failure, Transfers};
+use self::transfers::Transfers;
 use super::consensus::ReplicaStorage;
 use super::context::Context;
 use super::data::clock::Tick;
-use super::data::event::{SaveReport, StreamWait, SAVE_WAIT_ELECTIONS_MAX};
+use super::data::event::SaveReport;
 use super::data::snapshot::{SnapshotMeta, SnapshotTaken};
-use crate::types::error::{Code, Error, Result};
-use crate::types::ids::{Index, RaftId, Term, Uuid};
+use crate::types::error::{Error, Result};
+use crate::types::ids::{Index, RaftId, Uuid};
 use crate::types::report::PauseLength;
 
 /// The pause after a failed snapshot, and the longest one after a failed transfer, in election
@@ -114,21 +114,6 @@ impl<C> Snapshots<C> {
 
     pub fn recipients(&self) -> impl Iterator<Item = RaftId> + '_ {
         self.transfers.recipients()
-    }
-
-    /// What a transfer is waiting for on this node, if it has done so for long.
-    pub fn transfer_wait(&self, cx: &Context<C>) -> Option<&Error> {
-        self.transfers.wait(&cx.clock)
-    }
-
-    /// A save that a member waits for is the first part of its transfer, and waits like one.
-    pub fn save_wait(&self, cx: &Context<C>) -> Option<StreamWait> {
-        let limit_ticks = cx.clock.elections(SAVE_WAIT_ELECTIONS_MAX.into());
-        let progress = self.schedule.progress().filter(|_| self.is_saving_for_member())?;
-        let idle_ticks = Some(progress.idle_ticks(&cx.clock)).filter(|it| *it >= limit_ticks)?;
-        let error = Error::rejected(Code::Timeout, progress.describe_wait(&cx.clock));
-        let multiple = u32::try_from(idle_ticks / limit_ticks).unwrap_or(u32::MAX);
-        Some(StreamWait { to: RaftId::NONE, error, multiple, is_late: false })
     }
 
     /// How the snapshot that a member needs is getting on, if one is being taken.
@@ -257,17 +242,7 @@ impl<C> Snapshots<C> {
         self.refused = Some((index, error.clone()));
     }
 
-    /// See [`Transfers::on_wait`].
-    pub fn on_stream_waits(
-        &mut self,
-        cx: &Context<C>,
-        wait: StreamWait,
-        stall: Option<(Index, Term)>,
-    ) {
-        self.transfers.on_wait(&cx.clock, wait, stall);
-    }
-
     pub fn on_stream_failed(&mut self, cx: &Context<C>, error: &Error) {
-        self.transfers.on_stream_failed(&cx.clock, error, Failure::Error);
+        self.transfers.on_stream_failed(&cx.clock, error);
     }
 }

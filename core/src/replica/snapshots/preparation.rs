@@ -6,8 +6,8 @@
 //! one that hangs, so a leader whose transfer has not succeeded bears twice as long as its last one
 //! took.
 
+use super::RETRY_ELECTIONS;
 use crate::replica::data::clock::{Clock, Tick};
-use crate::replica::data::event::SAVE_WAIT_ELECTIONS_MAX;
 
 /// The last preparation is forgotten after this many times the patience that it has earned.
 const MEMORY: u64 = 16;
@@ -43,6 +43,6 @@ impl Preparation {
         let earned_ticks = if is_remembered { 2 * last_ticks } else { 0 };
         // Several preparations may follow each other.
         let since = stuck_since.max(ended_at);
-        clock.since(since) < clock.elections(SAVE_WAIT_ELECTIONS_MAX.into()).max(earned_ticks)
+        clock.since(since) < clock.elections(RETRY_ELECTIONS).max(earned_ticks)
     }
 }

@@ -25,8 +25,8 @@ impl SaveProgress {
         self.queued = behind.map(|holders| (since, holders));
     }
 
-    /// For how long it has got no further. That matters to a member that waits for it.
-    pub fn idle_ticks(&self, clock: &Clock) -> u64 {
+    /// For how long it has got no further.
+    fn idle_ticks(&self, clock: &Clock) -> u64 {
         clock.since(self.queued.as_ref().map_or(self.moved_at, |(since, _)| *since))
     }
 

@@ -3,11 +3,11 @@
 use super::handover::{live, live_losing, machine_fails};
 use super::world::{learner, options, options_with, space, World};
 use crate::log::Admission;
-use crate::replica::{Condition, Event, MachineWork, ReplicaOptions, SaveReport, StreamWait};
+use crate::replica::{Condition, Event, MachineWork, ReplicaOptions, SaveReport};
 use crate::types::change::Change;
 use crate::types::error::{Code, Error, Outcome};
 use crate::types::ids::{NodeId, Uuid};
-use crate::types::message::{PeerIdentity, PeerMessage};
+use crate::types::message::PeerIdentity;
 use crate::types::problem::ProblemKind;
 use crate::types::status::Role;
 
@@ -567,72 +567,6 @@ fn saves_for_a_member_are_a_warning_only_while_they_keep_failing() {
     assert_eq!(problems(&world, 1), "");
 }
 
-pub fn stream_waits(multiple: u32, is_late: bool) -> Event<u64> {
-    let error = Error::rejected(Code::Timeout, "no data");
-    Event::StreamWaits(StreamWait {
-        to: crate::types::ids::RaftId::new(3),
-        error,
-        multiple,
-        is_late,
-    })
-}
-
-#[test]
-fn a_transfer_that_waits_for_the_leader_moves_the_leadership_only_if_nothing_commits() {
-    let mut world = needing_a_read(&[]);
-    let wait = |world: &mut World, hung_disks: &[NodeId]| {
-        for _ in 0..40 {
-            world.step(1, stream_waits(1, false));
-            live(world, 1, hung_disks, &[]);
-        }
-    };
-    wait(&mut world, &[]);
-    assert_eq!((world.status(1).role, problems(&world, 1).as_str()), (Role::Leader, ""));
-    world.propose(1, "stalled");
-    wait(&mut world, &[3, 4]);
-    assert_says(&world, 1, "cannot send its state to a member that needs it: no data");
-    assert_ne!(world.status(1).role, Role::Leader);
-    let to = crate::types::ids::RaftId::new(3);
-    world.step(1, Event::SnapshotSent { to, succeeded: true });
-    live(&mut world, 30, &[], &[]);
-    assert_says(&world, 1, "no data");
-}
-
-#[test]
-fn members_whose_transfers_keep_pausing_let_one_finish_unless_it_hangs() {
-    let mut world = needing_a_read(&[]);
-    let term = world.status(1).term;
-    world.propose(1, "stalled");
-    let wait = |world: &mut World, multiple: Option<u32>| {
-        let leader = (1..=4).find(|node_id| world.status(*node_id).role == Role::Leader);
-        if let Some((leader, multiple)) = leader.zip(multiple) {
-            world.step(leader, stream_waits(multiple, false));
-        }
-        // Nodes 3 and 4 vote, but get no entries.
-        live_losing(world, 1, &[], &[], &mut |packet| {
-            matches!(&packet.envelope.body, PeerMessage::Raft(message)
-                if packet.to > 2 && !message.entries.is_empty())
-        });
-    };
-    (0..1_460).for_each(|tick| wait(&mut world, (tick % 80 < 30).then_some(3)));
-    assert_eq!((world.status(1).role, world.status(1).term - term), (Role::Leader, 2));
-    assert_says(&world, 1, "this node is slow to send: no data");
-    (0..30).for_each(|_| wait(&mut world, Some(4)));
-    assert_eq!(world.status(2).role, Role::Leader);
-}
-
-#[test]
-fn the_warning_of_a_leader_whose_transfer_has_waited_ends_when_it_moves() {
-    let mut world = running(1);
-    for _ in 0..15 {
-        world.step(1, stream_waits(1, true));
-        live(&mut world, 1, &[], &[]);
-    }
-    assert_says(&world, 1, "no data");
-    live(&mut world, 12, &[], &[]);
-    assert_eq!(problems(&world, 1), "");
-}
-
 #[test]
 fn a_node_that_has_forgotten_its_group_says_so() {
     let mut world = running(3);
@@ -797,7 +731,6 @@ fn a_save_that_a_member_needs_is_reported_soon_if_nothing_commits() {
     world.propose(1, "stalled");
     live(&mut world, 30, &[2], &[1, 2]);
     assert_says(&world, 1, "this node is still saving a snapshot that a member needs");
-    assert_says(&world, 1, "a member that needs it: the save of a snapshot has made no progress");
 }
 
 #[test]
@@ -816,7 +749,6 @@ fn a_save_that_a_member_needs_is_reported_behind_steady_ones_if_nothing_commits(
     world.propose(1, "stalled");
     wait(&mut world, 30, &[2]);
     assert_says(&world, 1, "a member needs waits for one of this node's saving threads");
-    assert_says(&world, 1, "a member that needs it: a snapshot has waited");
 }
 
 /// One tick in which no message reaches node 3.

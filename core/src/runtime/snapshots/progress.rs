@@ -11,11 +11,9 @@ use super::super::supervisor::Job;
 use super::super::system::System;
 use super::rate_limit::RateLimit;
 use crate::os::lock::Mutex;
-use crate::replica::{Event, Position};
 use crate::snapshot::{broken, Begin, Link, Pace};
 use crate::types::error::{Code, Error, Result};
 use crate::types::event::GroupEvent;
-use crate::types::ids::RaftId;
 use crate::types::message::PeerIdentity;
 
 /// An event is emitted each time this many bytes have been transferred.
@@ -67,8 +65,6 @@ struct State {
     moved: Option<Moved>,
     /// The byte count at which the next event is emitted.
     next_event_bytes: u64,
-    /// Of an outgoing transfer.
-    sent: Position,
 }
 
 impl Progress {
@@ -85,7 +81,6 @@ impl Progress {
             moved_at: None,
             moved: None,
             next_event_bytes: 0,
-            sent: Position::default(),
         });
         let (subject, job, link, cancellation) = Default::default();
         Progress { events, system, limit, peer, direction, subject, job, link, cancellation, state }
@@ -175,18 +170,6 @@ impl Progress {
             "the transfer of a snapshot makes no progress"
         );
         self.events.emit(group, GroupEvent::SnapshotStalled { node_id, index, bytes, total_bytes });
-    }
-
-    /// Tells the replica how far the transfer to a member has got.
-    pub(in crate::runtime) fn event<C>(&self, to: RaftId) -> Event<C> {
-        Event::SnapshotSending { to, position: self.state.lock().sent }
-    }
-
-    pub(super) fn on_sent(&self, sent: Position) {
-        self.state.lock().sent = sent;
-        if !sent.is_at_end {
-            self.moved(sent.bytes);
-        }
     }
 
     /// Starts reporting at once: on a slow link the first block takes seconds.

@@ -136,7 +136,7 @@ impl SnapshotTransfer {
         let framed = transfers.connect(&progress, stream)?;
         // The source may be one of the program's callbacks.
         catch_panic("sending a snapshot", || {
-            send_snapshot(framed, begin, source, move |sent| progress.on_sent(sent))
+            send_snapshot(framed, begin, source, move |bytes| progress.moved(bytes))
         })
     }
 
@@ -155,9 +155,6 @@ impl SnapshotTransfer {
             return;
         }
         if let Err(error) = &result {
-            // It may have got further since the last tick.
-            let event = self.progress.event(to);
-            let _ = self.transfers.inbox.command(Command::Event { key: self.key, event });
             // A failure of the connection or the receiver is not blamed on this replica.
             if matches!(error.code, Code::SaveFailed | Code::Panicked | Code::ResourceExhausted) {
                 let answer = MachineAnswer::StreamFailed(error.clone());

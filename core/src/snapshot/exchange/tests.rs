@@ -14,7 +14,6 @@ use super::*;
 use crate::disk::{Disk, MemoryDisk};
 use crate::machine::{MachineError, MachineResult, PreparedSnapshot, SnapshotWriter};
 use crate::os::stream::Stream;
-use crate::replica::Position;
 use crate::snapshot::{
     self, BlockSizes, DirectoryStorage, FramedStream, Link, Manifest, Pace, SnapshotStore, Source,
     Unlimited,
@@ -43,7 +42,7 @@ fn send_snapshot(
     begin: &Begin,
     source: Source,
     silence_max: Duration,
-    progress: impl FnMut(Position) + Send + 'static,
+    progress: impl FnMut(u64) + Send + 'static,
 ) -> Result<()> {
     snapshot::send_snapshot(framed(stream, silence_max), begin, source, progress)
 }
@@ -215,7 +214,7 @@ fn both_ends_see_progress_up_to_the_whole() {
         seen
     });
     let (sender, seen) = mpsc::channel();
-    let progress = move |sent: Position| sender.send(sent.bytes).unwrap();
+    let progress = move |bytes| sender.send(bytes).unwrap();
     send_snapshot(ours, &begin(), stored(&from), STALL_MAX, progress).unwrap();
     for seen in [seen.iter().collect::<Vec<u64>>(), receiver.join().unwrap()] {
         assert!(seen.len() > 3 && seen.is_sorted(), "{seen:?}");
@@ -265,7 +264,7 @@ fn a_full_disk_at_the_receiver_breaks_off_and_the_sender_stops_and_learns_why() 
     let source = live(&content(total), false);
     let (sent, received) = against_receiver(&to, |stream| {
         let (sender, moved) = mpsc::channel();
-        let progress = move |sent: Position| sender.send(sent.bytes).unwrap();
+        let progress = move |bytes| sender.send(bytes).unwrap();
         let result = send_snapshot(stream, &begin(), source, STALL_MAX, progress);
         (result, moved.iter().last().unwrap_or(0))
     });
@@ -496,12 +495,7 @@ fn only_what_the_receiver_does_not_have_is_sent() {
             receive_snapshot(theirs, &receiving, |_| Ok(()), 1 << 30, STALL_MAX, |_| {})
         });
         let counter: Box<dyn Stream> = Box::new(counter);
-        let (sender, reports) = mpsc::channel();
-        let progress = move |sent| sender.send(sent).unwrap();
-        send_snapshot(counter, &begin(), source, STALL_MAX, progress).unwrap();
-        let Position { bytes, held_bytes, is_at_end } = reports.iter().last().unwrap();
-        assert!(is_at_end);
-        assert!((bytes * 9 / 10..bytes).contains(&held_bytes), "{held_bytes} of {bytes}");
+        send_snapshot(counter, &begin(), source, STALL_MAX, drop).unwrap();
         receiver.join().unwrap().unwrap();
         assert!(read(&to) == changed);
         // All block hashes are sent, which matters because the blocks are small here.

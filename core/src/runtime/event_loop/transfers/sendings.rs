@@ -7,13 +7,13 @@ use std::time::{Duration, Instant};
 use super::super::groups::Groups;
 use super::Transfers;
 use crate::machine::MachineKind;
-use crate::replica::{Event, SendSnapshot, StreamWait, SAVE_WAIT_ELECTIONS_MAX};
+use crate::replica::{Event, SendSnapshot};
 use crate::runtime::calls::GroupKey;
 use crate::runtime::machine::queue::Work;
 use crate::runtime::snapshots::progress::{Direction, Progress, TransferStage};
 use crate::runtime::snapshots::send::SnapshotTransfer;
 use crate::runtime::snapshots::turns::Urgency;
-use crate::runtime::supervisor::{Lane, POLL_INTERVAL};
+use crate::runtime::supervisor::Lane;
 use crate::snapshot::SnapshotPoint;
 use crate::types::error::{Code, Error};
 use crate::types::ids::{NodeId, RaftId};
@@ -25,8 +25,8 @@ pub(super) struct Sending {
     peer: PeerIdentity,
     to: RaftId,
     progress: Weak<Progress>,
+    /// It counts as failed while it has been idle for this long.
     stall_max: Duration,
-    local_wait_max: Duration,
     is_replaced: Arc<AtomicBool>,
     /// As of the last tick.
     urgency: Urgency,
@@ -58,15 +58,20 @@ impl Transfers {
             if matches!(sending.turn, Turn::Awaited(_)) {
                 sending.urgency = urgency(groups, sending.key, sending.to);
             }
-            let (mut idle, is_queued) =
-                (progress.idle(), progress.stage() == TransferStage::Queued);
-            match is_queued {
-                // A transfer that is queued behind others is as stuck as they are.
-                true => idle = idle.min(least_idle.unwrap_or(idle)),
-                false => groups.step(sending.key, progress.event(sending.to)),
+            // A transfer that is queued behind others is as stuck as they are.
+            let idle = match (progress.stage(), least_idle) {
+                (TransferStage::Queued, Some(of_others)) => progress.idle().min(of_others),
+                _ => progress.idle(),
+            };
+            // Its job cannot report that while it hangs.
+            if idle >= sending.stall_max {
+                let message = format!(
+                    "a state machine or the snapshot storage has supplied no data for {} s",
+                    idle.as_secs()
+                );
+                let error = Error::rejected(Code::Timeout, message);
+                groups.step(sending.key, Event::StreamFailed { error });
             }
-            // A job that waits for its peer reports progress only once in each interval.
-            report_local_wait(groups, sending, idle.saturating_sub(POLL_INTERVAL), is_queued);
             true
         });
         self.sendings.append(&mut sendings);
@@ -196,8 +201,6 @@ impl Transfers {
         let progress = self.node.transfers().add(order.peer, Direction::Out);
         let is_replaced = Arc::<AtomicBool>::default();
         let stall_max = Duration::from_millis(hosted.handle().options.snapshot_transfer_timeout_ms);
-        let elections = if is_live(groups, key) { SAVE_WAIT_ELECTIONS_MAX } else { 1 };
-        let election = self.node.options().election_timeout();
         let (peer, to, weak) = (order.peer, order.to, Arc::downgrade(&progress));
         let transfer = SnapshotTransfer {
             transfers: self.node.transfers().clone(),
@@ -216,7 +219,6 @@ impl Transfers {
             to,
             progress: weak,
             stall_max,
-            local_wait_max: elections * election,
             is_replaced,
             urgency: urgency(groups, key, to),
             turn: Turn::Awaited(Box::new(transfer)),
@@ -240,26 +242,4 @@ fn urgency(groups: &Groups, key: GroupKey, to: RaftId) -> Urgency {
 fn addresses_of(groups: &Groups, key: GroupKey, peer: PeerIdentity) -> Vec<String> {
     let listed = groups.get(key).into_iter().flat_map(|hosted| hosted.peers().iter());
     listed.filter(|(it, _)| *it == peer).map(|(_, address)| address.clone()).collect()
-}
-
-fn report_local_wait(groups: &mut Groups, sending: &Sending, waited: Duration, is_queued: bool) {
-    if waited < sending.stall_max.min(sending.local_wait_max) {
-        return;
-    }
-    let seconds = waited.as_secs();
-    let source = if is_live(groups, sending.key) { "state machine" } else { "snapshot storage" };
-    let message = match is_queued {
-        true => format!(
-            "the transfers ahead of this one have had no data for {seconds} s: they wait for a \
-                 state machine or the snapshot storage of this node"
-        ),
-        false => format!("its {source} has supplied no data for {seconds} s"),
-    };
-    let wait = StreamWait {
-        to: sending.to,
-        error: Error::rejected(Code::Timeout, message),
-        multiple: waited.div_duration_f64(sending.local_wait_max) as u32,
-        is_late: waited >= sending.stall_max,
-    };
-    groups.step(sending.key, Event::StreamWaits(wait));
 }
