@@ -6,12 +6,12 @@ use std::path::Path;
 use std::time::Duration;
 
 use libraft::control::{GroupCommand, Request};
-use libraft::{Change, Code, Uuid};
+use libraft::{Change, Uuid};
 use serde_json::Value;
 
 use crate::all_groups;
 use crate::arguments::GroupTarget;
-use crate::ask::{ask, ask_leader, group_id, runs_several_groups, NodeError};
+use crate::ask::{ask, ask_leader, group_id, runs_several_groups};
 use crate::catalog::Catalog;
 use crate::text::{confirm, explain, number, print_table, size, text};
 use crate::Outcome;
@@ -173,19 +173,9 @@ pub fn pending_upgrades(group: &Value) -> Vec<String> {
     lines
 }
 
-/// Makes a membership change, and waits until it is in effect. Repeats it for as long as a new
-/// voter is catching up at its timeout.
+/// Makes a membership change, and waits until it is in effect.
 pub fn submit(directory: &Path, group_id: u64, steps: &[Change]) -> Outcome<Value> {
-    loop {
-        match ask(directory, Request::Change { group_id, steps: steps.to_vec() }) {
-            Err(error) if has_code(&*error, Code::MembershipBusy) => {}
-            answer => return answer,
-        }
-    }
-}
-
-pub fn has_code(error: &(dyn std::error::Error + 'static), code: Code) -> bool {
-    error.downcast_ref().is_some_and(|NodeError(cause)| cause.code == code)
+    ask(directory, Request::Change { group_id, steps: steps.to_vec() })
 }
 
 /// The incarnation of a member in an answer.

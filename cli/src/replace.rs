@@ -17,9 +17,9 @@ use libraft::{Change, Code};
 use serde_json::{json, Value};
 
 use crate::arguments::{GroupTarget, Replacement};
-use crate::ask::{ask_leader, each_group, runs_several_groups};
+use crate::ask::{ask_leader, each_group, runs_several_groups, NodeError};
 use crate::catalog::{is_on, Catalog};
-use crate::members::{self, has_code, incarnation_of, members_of, replacement, submit};
+use crate::members::{self, incarnation_of, members_of, replacement, submit};
 use crate::text::{number, some_of, text};
 use crate::Outcome;
 
@@ -249,7 +249,8 @@ impl<'a> Plan<'a> {
             let failed_at = *first_failed_at.get_or_insert(Instant::now());
             // A node cannot replace the member that it is. Either it is back already, or it has
             // forgotten the group, which its leader is about to notice.
-            let may_be_back = self.old == self.new && has_code(&*error, Code::MembershipInvalid);
+            let code = error.downcast_ref().map(|NodeError(cause)| cause.code);
+            let may_be_back = self.old == self.new && code == Some(Code::MembershipInvalid);
             if !may_be_back || failed_at.elapsed() > PATIENCE {
                 return Err(error);
             }

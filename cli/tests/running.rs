@@ -377,7 +377,7 @@ fn a_promotion_outlasts_its_timeout_while_the_learner_catches_up() {
     let asked = leader % 3 + 1;
     let (own, group) = &mut cluster.members[asked as usize - 1];
     group.stop().wait().expect("it stops");
-    let options = GroupOptions { proposal_timeout_ms: 200, ..GroupOptions::new(7) };
+    let options = GroupOptions { proposal_timeout_ms: 4_000, ..GroupOptions::new(7) };
     *group = own.start_group(options, Machine).expect("the group starts");
     let group = group.clone();
     group.wait_ready(TIMEOUT).wait().expect("the group is ready");
@@ -390,7 +390,7 @@ fn a_promotion_outlasts_its_timeout_while_the_learner_catches_up() {
     cluster.until(asked, &["status"], "pending: promote node 4: ");
     // This call begins later, and has a longer timeout.
     let later = group.change_membership([libraft::Change::promote(4)]);
-    let error = later.timeout(Duration::from_millis(500)).wait().expect_err("it is not ready");
+    let error = later.timeout(Duration::from_secs(5)).wait().expect_err("it is not ready");
     assert_eq!(error.code, libraft::Code::Timeout);
     drop::<std::sync::mpsc::Sender<()>>(restoring);
     assert!(promotion.wait().expect("it is a child").success());

@@ -190,10 +190,11 @@ impl Group {
     }
 
     /// Like [`Group::change_membership`], but it also works if this node's state machine has
-    /// failed. If a new voter is still catching up at the timeout, it fails with `MembershipBusy`.
+    /// failed, and goes on for as long as a new voter is catching up.
     pub(crate) fn change_for_operator(&self, steps: Vec<Change>) -> Pending<'_, Completion> {
         let change = Pending::timed(move |limits, callback| {
-            self.submit_change(self.change_request(steps, &limits)?, callback)
+            let request = self.change_request(steps, &limits)?;
+            self.submit_change(ChangeRequest { is_patient: true, ..request }, callback)
         });
         change.completing_on(self.timers())
     }

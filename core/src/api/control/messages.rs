@@ -58,8 +58,7 @@ pub enum Request {
         group_id: GroupId,
         directory: String,
     },
-    /// `Entry`: the one that has changed the members. It fails with `MembershipBusy` if a new voter
-    /// is still catching up after `proposal_timeout_ms`.
+    /// `Entry`: the one that has changed the members. It goes on while a new voter catches up.
     Change {
         group_id: GroupId,
         steps: Vec<Change>,

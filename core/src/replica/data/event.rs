@@ -275,6 +275,8 @@ pub struct ChangeRequest {
     /// membership on disk.
     pub steps: Vec<Change>,
     pub timeout_ticks: u64,
+    /// The timeout begins anew whenever the leader says that a new voter is catching up.
+    pub is_patient: bool,
     /// If set, the change is made only while this replica leads in that term.
     pub term: Option<Term>,
     /// What the voters must have applied. By default, the commit index at the first try.
@@ -286,6 +288,13 @@ pub struct ChangeRequest {
 impl ChangeRequest {
     pub fn new(steps: Vec<Change>, timeout_ticks: u64) -> ChangeRequest {
         let cancellation = Cancellation::default();
-        ChangeRequest { steps, timeout_ticks, term: None, ready_index: None, cancellation }
+        ChangeRequest {
+            steps,
+            timeout_ticks,
+            is_patient: false,
+            term: None,
+            ready_index: None,
+            cancellation,
+        }
     }
 }

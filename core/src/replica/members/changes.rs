@@ -514,6 +514,9 @@ impl<C> ChangeHandler<'_, C> {
             }
             Stage::Appended(_) | Stage::Joint(..) | Stage::Unconfirmed(..) => return,
         }
+        if error.code == Code::MembershipBusy && change.request.is_patient {
+            change.deadline = self.cx.clock.deadline(change.request.timeout_ticks);
+        }
         match error.code {
             Code::Busy | Code::MembershipBusy => {
                 (change.refusal, change.retry_at) = (Some(error), self.cx.now() + 1);
