@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::machine::{MachineResult, Reply};
+use crate::machine::{MachineError, MachineResult, Reply};
 use crate::{Bytes, GroupId, GroupOptions, Machine, NodeId};
 
 /// The longest `data` of a group.
@@ -50,7 +50,7 @@ impl<F: GroupFactory> DeferredFactory for F {
     }
 
     fn request_delete(&self, group: CatalogGroup, reply: Reply<()>) {
-        reply.send(self.delete(&group));
+        reply.send(self.delete(&group).map_err(MachineError::synchronous));
     }
 }
 
