@@ -236,7 +236,7 @@ pub const DIGEST_BUCKETS: usize = 32;
 
 /// What a node tells each of its peers once per heartbeat, in place of the heartbeats of the groups
 /// that sleep.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeHeartbeat {
     pub boot_counter: u64,
     /// Its log has failed, or its disk hangs.

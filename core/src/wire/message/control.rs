@@ -1,4 +1,7 @@
-//! Encodes and decodes the small messages, which are all but entries and proposals.
+//! Encodes and decodes the small messages, which are all but entries and proposals. Each is its
+//! fields in order, as postcard. Only the messages of raft-rs are Protobuf.
+
+use std::fmt::Display;
 
 use bytes::Bytes;
 use prost::Message as _;
@@ -10,7 +13,7 @@ use super::in_range;
 use crate::options::MEMBER_TEXT_BYTES_MAX;
 use crate::types::error::Code;
 use crate::types::ids::{RaftId, Uuid, ADDRESS_BYTES_MAX};
-use crate::types::message::{ChangeMessage, NodeHeartbeat, PeerMessage, DIGEST_BUCKETS};
+use crate::types::message::{ChangeMessage, PeerMessage, DIGEST_BUCKETS};
 use crate::types::report::{LeaderReport, MemberReport};
 use crate::wire::{sentence, WireError};
 
@@ -61,75 +64,6 @@ struct WireRaft {
     context: Bytes,
 }
 
-/// A read, or the answer to a read or to proposals. Unused fields are 0.
-#[derive(Clone, PartialEq, prost::Message)]
-struct WireCall {
-    #[prost(uint64, tag = "1")]
-    boot: u64,
-    #[prost(uint64, repeated, tag = "2")]
-    sequences: Vec<u64>,
-    #[prost(uint64, tag = "3")]
-    index: u64,
-    #[prost(int32, tag = "4")]
-    code: i32,
-}
-
-#[derive(Clone, PartialEq, prost::Message)]
-struct WireFormation {
-    #[prost(bytes = "bytes", tag = "1")]
-    members: Bytes,
-    #[prost(bytes = "bytes", tag = "2")]
-    incarnation: Bytes,
-    #[prost(message, repeated, tag = "3")]
-    stored: Vec<WireStored>,
-    #[prost(bool, tag = "4")]
-    answer_wanted: bool,
-    #[prost(uint64, tag = "5")]
-    machine_version: u64,
-}
-
-#[derive(Clone, PartialEq, prost::Message)]
-struct WireStored {
-    #[prost(uint64, tag = "1")]
-    raft_id: u64,
-    #[prost(bytes = "bytes", tag = "2")]
-    incarnation: Bytes,
-}
-
-#[derive(Clone, PartialEq, prost::Message)]
-struct WireStateHash {
-    #[prost(uint64, tag = "1")]
-    index: u64,
-    #[prost(bytes = "bytes", tag = "2")]
-    hash: Bytes,
-    #[prost(bool, tag = "3")]
-    answer_wanted: bool,
-}
-
-#[derive(Clone, PartialEq, prost::Message)]
-struct WireIntroduction {
-    #[prost(string, tag = "1")]
-    text: String,
-    #[prost(uint64, tag = "2")]
-    machine_version: u64,
-}
-
-#[derive(Clone, PartialEq, prost::Message)]
-struct WireNodeHeartbeat {
-    #[prost(uint64, tag = "1")]
-    boot_counter: u64,
-    #[prost(bool, tag = "2")]
-    is_sick: bool,
-    #[prost(fixed32, repeated, tag = "3")]
-    digest: Vec<u32>,
-    #[prost(uint64, optional, tag = "4")]
-    led_groups: Option<u64>,
-    #[prost(bool, tag = "5")]
-    is_full: bool,
-    #[prost(bool, tag = "6")]
-    hears_receiver: bool,
-}
-
 /// The byte that identifies the type of a small message.
 pub fn kind(body: &PeerMessage) -> u8 {
     match body {
@@ -171,107 +105,53 @@ pub fn bytes_max(body: &PeerMessage) -> usize {
         PeerMessage::Refused { .. } => 2 * FIELD + REFUSED_BYTES_MAX,
         PeerMessage::Introduction { text, .. } => 2 * FIELD + text.len(),
         PeerMessage::Change(message) => postcard::to_allocvec(message).map_or(0, |it| it.len()),
-        PeerMessage::NodeHeartbeat(_) => 6 * FIELD + 4 * DIGEST_BUCKETS,
+        PeerMessage::NodeHeartbeat(_) => 6 * FIELD + 5 * DIGEST_BUCKETS,
         _ => 5 * FIELD,
     }
 }
 
 pub fn encode(body: &PeerMessage, out: &mut Vec<u8>) -> Result<(), WireError> {
     match body {
-        PeerMessage::Raft(message) => return encode_raft(message, out),
+        PeerMessage::Raft(message) => encode_raft(message, out),
         PeerMessage::Heartbeat { term, commit, read_context, report } => {
-            put_postcard(&(term, commit, read_context, report), out)?;
+            put(&(term, commit, read_context, report), out)
         }
         PeerMessage::HeartbeatResponse { term, read_context, report } => {
-            put_postcard(&(term, read_context, report), out)?;
+            put(&(term, read_context, report), out)
         }
-        PeerMessage::Prompt { term, report } => put_postcard(&(term, report), out)?,
-        PeerMessage::Offer { term, is_requested } => put_postcard(&(term, is_requested), out)?,
+        PeerMessage::Prompt { term, report } => put(&(term, report), out),
+        PeerMessage::Offer { term, is_requested } => put(&(term, is_requested), out),
         PeerMessage::ProposeRefused { boot, sequences, code } => {
-            let sequences = vec![*sequences.start(), *sequences.end()];
-            put(&WireCall { boot: *boot, sequences, index: 0, code: code.number() }, out);
+            put(&(boot, sequences.start(), sequences.end(), code.number()), out)
         }
-        PeerMessage::Read { boot, sequence } => put(&call(*boot, *sequence), out),
-        PeerMessage::ReadIndex { boot, sequence, index } => {
-            put(&WireCall { index: *index, ..call(*boot, *sequence) }, out);
-        }
+        PeerMessage::Read { boot, sequence } => put(&(boot, sequence), out),
+        PeerMessage::ReadIndex { boot, sequence, index } => put(&(boot, sequence, index), out),
         PeerMessage::ReadRefused { boot, sequence, code } => {
-            put(&WireCall { code: code.number(), ..call(*boot, *sequence) }, out);
+            put(&(boot, sequence, code.number()), out)
         }
-        PeerMessage::StateWanted { index } => {
-            put(&WireCall { index: *index, ..WireCall::default() }, out);
-        }
-        PeerMessage::NoState => {}
+        PeerMessage::StateWanted { index } => put(index, out),
+        PeerMessage::NoState => Ok(()),
         PeerMessage::Change(_) if bytes_max(body) > CONTROL_BYTES_MAX => {
-            return Err(WireError::new("a change with too many steps"));
+            Err(WireError::new("a change with too many steps"))
         }
-        PeerMessage::Change(message) => put_postcard(message, out)?,
-        PeerMessage::NodeHeartbeat(heartbeat) => {
-            let NodeHeartbeat {
-                boot_counter,
-                is_sick,
-                is_full,
-                digest,
-                led_groups,
-                hears_receiver,
-            } = **heartbeat;
-            put(
-                &WireNodeHeartbeat {
-                    boot_counter,
-                    is_sick,
-                    is_full,
-                    digest: digest.to_vec(),
-                    led_groups,
-                    hears_receiver,
-                },
-                out,
-            );
-        }
-        PeerMessage::Introduction { text, machine_version } => {
-            let (text, machine_version) = (text.clone(), *machine_version);
-            put(&WireIntroduction { text, machine_version }, out);
-        }
+        PeerMessage::Change(message) => put(message, out),
+        PeerMessage::NodeHeartbeat(heartbeat) => put(heartbeat, out),
+        PeerMessage::Introduction { text, machine_version } => put(&(text, machine_version), out),
         PeerMessage::StateHash { index, hash, answer_wanted } => {
-            let (index, hash) = (*index, Bytes::copy_from_slice(hash));
-            put(&WireStateHash { index, hash, answer_wanted: *answer_wanted }, out);
+            put(&(index, hash, answer_wanted), out)
         }
         PeerMessage::Formation { members, incarnation, stored, answer_wanted, machine_version } => {
-            if stored.len() > MEMBERS_MAX {
-                return Err(WireError::new("a formation with too many members"));
-            }
-            let uuid = |uuid: &Uuid| Bytes::copy_from_slice(&uuid.0);
-            let stored = stored.iter().map(|(raft_id, incarnation)| WireStored {
-                raft_id: raft_id.raw(),
-                incarnation: uuid(incarnation),
-            });
-            let message = WireFormation {
-                members: uuid(members),
-                incarnation: uuid(incarnation),
-                stored: stored.collect(),
-                answer_wanted: *answer_wanted,
-                machine_version: *machine_version,
-            };
-            put(&message, out);
+            check_formation(stored)?;
+            put(&(members, incarnation, stored, answer_wanted, machine_version), out)
         }
         PeerMessage::Refused { refusal, message } => {
-            put_postcard(&(refusal, sentence(message, REFUSED_BYTES_MAX)), out)?;
+            put(&(refusal, sentence(message, REFUSED_BYTES_MAX)), out)
         }
-        PeerMessage::Propose { .. } => {
-            return Err(WireError::new("proposals are not a small message"));
-        }
+        PeerMessage::Propose { .. } => Err(WireError::new("proposals are not a small message")),
     }
-    Ok(())
 }
 
-fn call(boot: u64, sequence: u64) -> WireCall {
-    WireCall { boot, sequences: vec![sequence], index: 0, code: 0 }
-}
-
-fn put(message: &impl prost::Message, out: &mut Vec<u8>) {
-    message.encode_raw(out);
-}
-
-fn put_postcard(fields: &impl Serialize, out: &mut Vec<u8>) -> Result<(), WireError> {
+fn put(fields: &impl Serialize, out: &mut Vec<u8>) -> Result<(), WireError> {
     let encoded = postcard::to_allocvec(fields).map_err(|error| error.to_string())?;
     out.extend_from_slice(&encoded);
     Ok(())
@@ -282,104 +162,85 @@ pub fn decode(kind: u8, bytes: Bytes) -> Result<PeerMessage, WireError> {
         return Err(WireError::new("a message is too long for its type"));
     }
     match kind {
-        BODY_RAFT => decode_raft(parse(bytes)?).map(PeerMessage::Raft),
+        BODY_RAFT => decode_raft(bytes).map(PeerMessage::Raft),
         BODY_HEARTBEAT => {
-            let (term, commit, read_context, report) = parse_postcard(&bytes)?;
+            let (term, commit, read_context, report) = parse(&bytes)?;
             let (term, commit) = (in_range(term)?, in_range(commit)?);
             Ok(PeerMessage::Heartbeat { term, commit, read_context, report: of_leader(report)? })
         }
         BODY_HEARTBEAT_RESPONSE => {
-            let (term, read_context, report) = parse_postcard(&bytes)?;
+            let (term, read_context, report) = parse(&bytes)?;
             let (term, report) = (in_range(term)?, of_member(report)?);
             Ok(PeerMessage::HeartbeatResponse { term, read_context, report })
         }
         BODY_PROMPT => {
-            let (term, report) = parse_postcard(&bytes)?;
+            let (term, report) = parse(&bytes)?;
             Ok(PeerMessage::Prompt { term: in_range(term)?, report: of_member(report)? })
         }
         BODY_OFFER => {
-            let (term, is_requested) = parse_postcard(&bytes)?;
+            let (term, is_requested) = parse(&bytes)?;
             Ok(PeerMessage::Offer { term: in_range(term)?, is_requested })
         }
         BODY_PROPOSE_REFUSED => {
-            let call: WireCall = parse(bytes)?;
-            let [first, last] = call.sequences[..] else {
-                return Err(WireError::new("a refusal with other than two sequences"));
-            };
-            let (boot, code) = (call.boot, code(call.code)?);
-            Ok(PeerMessage::ProposeRefused { boot, sequences: first..=last, code })
+            let (boot, first, last, number) = parse(&bytes)?;
+            Ok(PeerMessage::ProposeRefused { boot, sequences: first..=last, code: code(number)? })
         }
-        BODY_READ => {
-            let call: WireCall = parse(bytes)?;
-            Ok(PeerMessage::Read { boot: call.boot, sequence: only(&call)? })
-        }
+        BODY_READ => parse(&bytes).map(|(boot, sequence)| PeerMessage::Read { boot, sequence }),
         BODY_READ_INDEX => {
-            let call: WireCall = parse(bytes)?;
-            let (sequence, index) = (only(&call)?, in_range(call.index)?);
-            Ok(PeerMessage::ReadIndex { boot: call.boot, sequence, index })
+            let (boot, sequence, index) = parse(&bytes)?;
+            Ok(PeerMessage::ReadIndex { boot, sequence, index: in_range(index)? })
         }
         BODY_READ_REFUSED => {
-            let call: WireCall = parse(bytes)?;
-            let (sequence, code) = (only(&call)?, code(call.code)?);
-            Ok(PeerMessage::ReadRefused { boot: call.boot, sequence, code })
+            let (boot, sequence, number) = parse(&bytes)?;
+            Ok(PeerMessage::ReadRefused { boot, sequence, code: code(number)? })
         }
-        BODY_STATE_WANTED => {
-            let call: WireCall = parse(bytes)?;
-            Ok(PeerMessage::StateWanted { index: in_range(call.index)? })
-        }
+        BODY_STATE_WANTED => Ok(PeerMessage::StateWanted { index: in_range(parse(&bytes)?)? }),
         BODY_NO_STATE => Ok(PeerMessage::NoState),
         BODY_INTRODUCTION => {
-            let WireIntroduction { text, machine_version } = parse(bytes)?;
+            let (text, machine_version): (String, _) = parse(&bytes)?;
             if text.len() > MEMBER_TEXT_BYTES_MAX {
                 return Err(WireError::new("the text of a member is too long"));
             }
             Ok(PeerMessage::Introduction { text, machine_version })
         }
         BODY_STATE_HASH => {
-            let told: WireStateHash = parse(bytes)?;
-            let hash = told.hash[..]
-                .try_into()
-                .map_err(|_| WireError::new("a hash of the wrong length"))?;
-            let (index, answer_wanted) = (in_range(told.index)?, told.answer_wanted);
-            Ok(PeerMessage::StateHash { index, hash, answer_wanted })
+            let (index, hash, answer_wanted) = parse(&bytes)?;
+            Ok(PeerMessage::StateHash { index: in_range(index)?, hash, answer_wanted })
         }
-        BODY_NODE_HEARTBEAT => {
-            let WireNodeHeartbeat {
-                boot_counter,
-                is_sick,
-                is_full,
-                digest,
-                led_groups,
-                hears_receiver,
-            } = parse(bytes)?;
-            let digest =
-                digest.try_into().map_err(|_| WireError::new("a digest of the wrong length"))?;
-            Ok(PeerMessage::NodeHeartbeat(Box::new(NodeHeartbeat {
-                boot_counter,
-                is_sick,
-                is_full,
-                digest,
-                led_groups,
-                hears_receiver,
-            })))
+        BODY_NODE_HEARTBEAT => parse(&bytes).map(PeerMessage::NodeHeartbeat),
+        BODY_CHANGE => Ok(PeerMessage::Change(printable_change(parse(&bytes)?))),
+        BODY_FORMATION => {
+            let (members, incarnation, stored, answer_wanted, machine_version): (
+                _,
+                _,
+                Vec<_>,
+                _,
+                _,
+            ) = parse(&bytes)?;
+            check_formation(&stored)?;
+            Ok(PeerMessage::Formation {
+                members,
+                incarnation,
+                stored,
+                answer_wanted,
+                machine_version,
+            })
         }
-        BODY_CHANGE => Ok(PeerMessage::Change(printable_change(parse_postcard(&bytes)?))),
-        BODY_FORMATION => decode_formation(parse(bytes)?),
         BODY_REFUSED => {
-            let (refusal, message): (_, String) = parse_postcard(&bytes)?;
+            let (refusal, message): (_, String) = parse(&bytes)?;
             Ok(PeerMessage::Refused { refusal, message: sentence(&message, REFUSED_BYTES_MAX) })
         }
         other => Err(format!("a message of unknown type {other}").into()),
     }
 }
 
-fn parse<M: prost::Message + Default>(bytes: Bytes) -> Result<M, WireError> {
-    M::decode(bytes).map_err(|error| format!("a malformed message: {error}").into())
+fn malformed(error: impl Display) -> WireError {
+    format!("a malformed message: {error}").into()
 }
 
 /// Ignores what follows the fields: a higher feature level may add some.
-fn parse_postcard<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, WireError> {
-    postcard::from_bytes(bytes).map_err(|error| format!("a malformed message: {error}").into())
+fn parse<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, WireError> {
+    postcard::from_bytes(bytes).map_err(malformed)
 }
 
 /// Its texts appear in errors and in the status.
@@ -412,36 +273,16 @@ fn check_report(indexes: &[u64], members: &[RaftId]) -> Result<(), WireError> {
     indexes.iter().try_for_each(|index| in_range(*index).map(drop))
 }
 
-fn code(number: i32) -> Result<Code, WireError> {
-    Code::from_number(number).ok_or_else(|| format!("an unknown error code {number}").into())
-}
-
-fn only(call: &WireCall) -> Result<u64, WireError> {
-    match call.sequences[..] {
-        [sequence] => Ok(sequence),
-        _ => Err(WireError::new("a read with other than one sequence")),
-    }
-}
-
-fn uuid(bytes: &[u8]) -> Result<Uuid, WireError> {
-    Uuid::from_slice(bytes).ok_or(WireError::new("a UUID that is not 16 bytes long"))
-}
-
-fn decode_formation(wire: WireFormation) -> Result<PeerMessage, WireError> {
-    if wire.stored.len() > MEMBERS_MAX {
+fn check_formation(stored: &[(RaftId, Uuid)]) -> Result<(), WireError> {
+    if stored.len() > MEMBERS_MAX {
         return Err(WireError::new("a formation with too many members"));
     }
-    let mut stored = Vec::with_capacity(wire.stored.len());
-    for member in &wire.stored {
-        stored.push((RaftId::new(member.raft_id), uuid(&member.incarnation)?));
-    }
-    Ok(PeerMessage::Formation {
-        members: uuid(&wire.members)?,
-        incarnation: uuid(&wire.incarnation)?,
-        stored,
-        answer_wanted: wire.answer_wanted,
-        machine_version: wire.machine_version,
-    })
+    Ok(())
+}
+
+/// `Code`'s own `Deserialize` would take an unknown number for `Internal`.
+fn code(number: i32) -> Result<Code, WireError> {
+    Code::from_number(number).ok_or_else(|| format!("an unknown error code {number}").into())
 }
 
 /// The Raft messages that are sent as small messages. Other types have no number here, so no node
@@ -477,11 +318,12 @@ fn encode_raft(message: &Message, out: &mut Vec<u8>) -> Result<(), WireError> {
     if wire.encoded_len() > CONTROL_BYTES_MAX {
         return Err(WireError::new("a message with too long a context"));
     }
-    put(&wire, out);
+    wire.encode_raw(out);
     Ok(())
 }
 
-fn decode_raft(wire: WireRaft) -> Result<Message, WireError> {
+fn decode_raft(bytes: Bytes) -> Result<Message, WireError> {
+    let wire = WireRaft::decode(bytes).map_err(malformed)?;
     let known = RAFT_TYPES.iter().find(|(number, _)| *number == wire.message_type);
     let Some((_, message_type)) = known else {
         return Err(format!("a Raft message of unknown type {}", wire.message_type).into());

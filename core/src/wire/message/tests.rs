@@ -517,24 +517,34 @@ fn small_messages_beyond_their_caps_are_refused() {
     put_varint(&mut context, 100_000);
     context.resize(context.len() + 100_000, 0);
     assert!(refusal(forged_control(3, &context)).contains("too long"));
-    // Field 3 of a formation message: 513 empty members.
-    assert!(refusal(forged_control(8, &[3 << 3 | 2, 0].repeat(513))).contains("too many members"));
-    // Field 2 of a refusal of proposals: packed sequences, one more than allowed.
-    assert!(refusal(forged_control(4, &[2 << 3 | 2, 3, 1, 1, 1])).contains("two sequences"));
+    let formation = |count| {
+        let stored = vec![(RaftId::new(1), Uuid::NIL); count];
+        forged_fields(8, (Uuid::NIL, Uuid::NIL, stored, true, 0u64))
+    };
+    assert!(decoded(formation(512)).is_ok());
+    assert!(refusal(formation(513)).contains("too many members"));
+    assert!(decoded(forged_fields(13, ("x".repeat(256), 0u64))).is_ok());
+    assert!(refusal(forged_fields(13, ("x".repeat(257), 0u64))).contains("too long"));
+}
+
+fn forged_fields(kind: u8, fields: impl serde::Serialize) -> Bytes {
+    forged_control(kind, &postcard::to_allocvec(&fields).unwrap())
 }
 
 #[test]
 fn small_messages_that_make_no_sense_are_refused() {
-    let sequence = [2 << 3, 5];
-    assert!(decoded(forged_control(5, &sequence)).is_ok());
-    assert!(refusal(forged_control(5, &[])).contains("other than one sequence"));
-    assert!(refusal(forged_control(5, &sequence.repeat(2))).contains("other than one sequence"));
-    let unknown_code = [&sequence[..], &[4 << 3, 1]].concat();
-    assert!(refusal(forged_control(7, &unknown_code)).contains("unknown error code 1"));
-    assert!(refusal(forged_control(8, &[1 << 3 | 2, 1, 0])).contains("16 bytes"));
-    assert!(refusal(forged_control(9, &[2 << 3 | 2, 1, 0xff])).contains("malformed"));
-    let huge = [&[2 << 3, 5, 3 << 3][..], &[0xff; 9], &[1]].concat();
-    assert!(refusal(forged_control(6, &huge)).contains("out of range"));
+    assert!(decoded(forged_control(5, &[1, 5])).is_ok());
+    assert!(decoded(forged_control(5, &[1, 5, 7])).is_ok(), "a later level may add a field");
+    // Each lacks a field, or the end of a UUID, a hash or a digest.
+    for (kind, length) in [(4, 3), (5, 1), (8, 31), (12, 32), (14, 34)] {
+        assert!(refusal(forged_control(kind, &vec![0; length])).contains("malformed"), "{kind}");
+    }
+    assert!(refusal(forged_fields(4, (1u64, 5u64, 6u64, 1i32))).contains("unknown error code 1"));
+    assert!(refusal(forged_fields(7, (1u64, 5u64, 1i32))).contains("unknown error code 1"));
+    assert!(refusal(forged_control(9, &[0, 1, 0xff])).contains("malformed"));
+    assert!(refusal(forged_fields(6, (1u64, 5u64, NUMBER_LIMIT))).contains("out of range"));
+    assert!(refusal(forged_fields(10, NUMBER_LIMIT)).contains("out of range"));
+    assert!(refusal(forged_fields(12, (NUMBER_LIMIT, [0u8; 32], true))).contains("out of range"));
 }
 
 #[test]
