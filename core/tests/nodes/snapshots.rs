@@ -529,7 +529,7 @@ fn a_save_behind_comparisons_fails_the_health_only_while_they_hang() {
         propose(&queued, "saved").unwrap();
         take_snapshot(&queued).err()
     });
-    assert!(error.message.contains("the state comparison of group 4"), "{error}");
+    assert_eq!(error.code, Code::Timeout, "{error}");
     assert!(!node.health().unwrap().healthy);
     *machine.0.lock().unwrap() = Some(true);
     eventually("good health", || node.health().unwrap().healthy.then_some(()));

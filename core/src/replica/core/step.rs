@@ -145,7 +145,7 @@ impl<C> Replica<C> {
             Event::SnapshotNotStored { index, error } => {
                 self.snapshots.on_not_stored(index, &error)
             }
-            Event::SaveObserved(report) => self.snapshots.on_save_observed(&self.cx, report),
+            Event::SaveObserved { idle_ms } => self.snapshots.on_save_observed(&self.cx, idle_ms),
             Event::StreamPreparing => self.snapshots.preparation_mut().begin(self.cx.now()),
             Event::StreamPrepared => self.snapshots.preparation_mut().end(&self.cx.clock),
             Event::StreamFailed { error } => self.snapshots.on_stream_failed(&self.cx, &error),

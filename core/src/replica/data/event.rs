@@ -165,7 +165,10 @@ pub enum Event<C> {
         error: Error,
     },
     /// The snapshot that is being taken has a job. Repeated at every tick while it does.
-    SaveObserved(SaveReport),
+    SaveObserved {
+        /// For how long neither the job nor the work that it waits for has made progress.
+        idle_ms: u64,
+    },
     /// An on-disk state machine has begun `prepare_snapshot` for a transfer, and applies nothing
     /// until `StreamPrepared`.
     StreamPreparing,
@@ -257,15 +260,6 @@ pub type DialFailures = Arc<[(NodeId, String)]>;
 /// The nodes with which this one has not exchanged heartbeats for an election timeout. A cut link
 /// shows here long before a dial fails.
 pub type SilentNodes = Arc<[PeerIdentity]>;
-
-/// What the node's supervisor knows of a snapshot that is being saved.
-#[derive(Clone, Debug)]
-pub struct SaveReport {
-    /// For how long neither the save nor the work that it waits for has made progress.
-    pub idle_ms: u64,
-    /// While it waits for a saving thread, the work that occupies them.
-    pub behind: Option<Arc<str>>,
-}
 
 /// A change of the members. At its timeout it fails with `MembershipBusy` if a new voter is still
 /// catching up, with `NoLeader` if there is none, and otherwise with `Timeout`.

@@ -527,9 +527,6 @@ impl<C> Diagnosis<'_, C> {
         let members = roster.membership().members.iter();
         let voters = members.filter(|member| votes(member) || member.outgoing);
         let mut causes: Vec<String> = voters.filter_map(cause).collect();
-        if !causes.is_empty() {
-            causes.extend(self.snapshots.describe_save_for_member().map(str::to_string));
-        }
         causes.extend(overload(self.cx, self.machine).map(|overload| overload.message));
         match causes.is_empty() {
             true => "this node leads the group, and a majority has not answered yet".to_string(),

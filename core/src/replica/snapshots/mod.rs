@@ -9,7 +9,6 @@ mod handler;
 mod log_size;
 mod pause;
 mod preparation;
-mod save_progress;
 mod schedule;
 mod transfers;
 
@@ -26,7 +25,6 @@ use self::transfers::Transfers;
 use super::consensus::ReplicaStorage;
 use super::context::Context;
 use super::data::clock::Tick;
-use super::data::event::SaveReport;
 use super::data::snapshot::{SnapshotMeta, SnapshotTaken};
 use crate::types::error::{Error, Result};
 use crate::types::ids::{Index, RaftId, Uuid};
@@ -116,19 +114,6 @@ impl<C> Snapshots<C> {
         self.transfers.recipients()
     }
 
-    /// How the snapshot that a member needs is getting on, if one is being taken.
-    pub fn describe_save_for_member(&self) -> Option<&'static str> {
-        let progress = self.schedule.progress().filter(|_| self.is_saving_for_member())?;
-        Some(match progress.is_queued() {
-            true => "a snapshot that a member needs waits for one of this node's saving threads",
-            false => "this node is still saving a snapshot that a member needs",
-        })
-    }
-
-    fn is_saving_for_member(&self) -> bool {
-        self.schedule.is_saving_for_member()
-    }
-
     pub fn is_taking(&self) -> bool {
         self.schedule.is_taking()
     }
@@ -143,8 +128,8 @@ impl<C> Snapshots<C> {
         self.schedule.next_timer(cx, index)
     }
 
-    pub fn on_save_observed(&mut self, cx: &Context<C>, report: SaveReport) {
-        self.schedule.on_observed(&cx.clock, report);
+    pub fn on_save_observed(&mut self, cx: &Context<C>, idle_ms: u64) {
+        self.schedule.on_observed(&cx.clock, idle_ms);
     }
 
     pub fn preparation(&self) -> &Preparation {

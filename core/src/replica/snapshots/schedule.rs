@@ -5,14 +5,12 @@
 use std::ops::Range;
 
 use super::log_size::LogSize;
-use super::save_progress::SaveProgress;
 use super::RETRY_ELECTIONS;
 use crate::log::Admission;
 use crate::machine::MachineKind;
 use crate::replica::context::Context;
 use crate::replica::data::clock::{Clock, Tick};
 use crate::replica::data::effect::MachineWork;
-use crate::replica::data::event::SaveReport;
 use crate::replica::data::meta::snapshot_id;
 use crate::replica::data::snapshot::{SnapshotMeta, SnapshotTaken};
 use crate::types::error::{Code, Error, Result};
@@ -72,7 +70,9 @@ struct Taking<C> {
     meta: SnapshotMeta,
     calls: Vec<C>,
     begun_at: Tick,
-    progress: SaveProgress,
+    /// When it began, or its job last made progress. It has no job while it waits for `apply`,
+    /// `prepare_snapshot` or `sync`, so the limit is applied here.
+    moved_at: Tick,
     /// It has been stuck for `snapshot_transfer_timeout_ms`.
     warning: Option<Error>,
     /// It was due, and not only requested.
@@ -148,21 +148,11 @@ impl<C> Schedule<C> {
         self.taking.is_some()
     }
 
-    /// Whether a snapshot is under way, and a member waits for it or for the next one.
-    pub fn is_saving_for_member(&self) -> bool {
-        self.taking.as_ref().is_some_and(|taking| {
-            taking.warning.is_none() && taking.wanted.or(self.wanted).is_some()
-        })
-    }
-
-    /// Of the snapshot that is being taken.
-    pub fn progress(&self) -> Option<&SaveProgress> {
-        self.taking.as_ref().map(|taking| &taking.progress)
-    }
-
-    pub fn on_observed(&mut self, clock: &Clock, report: SaveReport) {
+    pub fn on_observed(&mut self, clock: &Clock, idle_ms: u64) {
         if let Some(taking) = &mut self.taking {
-            taking.progress.on_observed(clock, report);
+            // It never moves back, so the time for which the process was paused does not count.
+            let moved_at = clock.now().saturating_sub(idle_ms / clock.milliseconds(1));
+            taking.moved_at = taking.moved_at.max(moved_at);
         }
     }
 
@@ -170,12 +160,13 @@ impl<C> Schedule<C> {
     /// Called at every tick.
     pub fn check_progress(&mut self, cx: &mut Context<C>, applied: Index) {
         let Some(taking) = &mut self.taking else { return };
-        let stuck_ms = cx.clock.milliseconds(taking.progress.stuck_ticks(&cx.clock));
+        let stuck_ms = cx.clock.milliseconds(cx.clock.since(taking.moved_at));
         if stuck_ms < cx.options.group.snapshot_transfer_timeout_ms {
             taking.warning = None;
             return;
         }
-        let mut message = taking.progress.describe_wait(&cx.clock);
+        let mut message =
+            format!("the save of a snapshot has made no progress for {} s", stuck_ms / 1000);
         if applied < taking.meta.index {
             message.push_str(", because earlier entries are not applied yet");
         }
@@ -330,7 +321,7 @@ impl<C> Schedule<C> {
             meta,
             calls,
             begun_at: cx.now(),
-            progress: SaveProgress::at(cx.now()),
+            moved_at: cx.now(),
             warning: None,
             was_due,
             wanted,

@@ -3,7 +3,7 @@
 use super::handover::{live, live_losing, machine_fails};
 use super::world::{learner, options, options_with, space, World};
 use crate::log::Admission;
-use crate::replica::{Condition, Event, MachineWork, ReplicaOptions, SaveReport};
+use crate::replica::{Condition, Event, MachineWork, ReplicaOptions};
 use crate::types::change::Change;
 use crate::types::error::{Code, Error, Outcome};
 use crate::types::ids::{NodeId, Uuid};
@@ -672,39 +672,17 @@ fn a_save_is_reported_only_while_it_makes_no_progress() {
     let (mut world, completion) = begin_save();
     for _ in 0..5 {
         live(&mut world, 20, &[], &[1]);
-        world.step(1, Event::SaveObserved(SaveReport { idle_ms: 0, behind: None }));
+        world.step(1, Event::SaveObserved { idle_ms: 0 });
     }
+    // The process was paused, and the replica has not ticked meanwhile.
+    world.step(1, Event::SaveObserved { idle_ms: 60_000 });
+    live(&mut world, 1, &[], &[1]);
     assert!(!world.is_done(completion));
-    live(&mut world, 35, &[], &[1]);
+    live(&mut world, 34, &[], &[1]);
     assert_says(&world, 1, "the save of a snapshot has made no progress for 3 s");
     assert_eq!(world.code(completion), (Code::Timeout, Outcome::Unknown));
     live(&mut world, 2, &[], &[]);
     assert_eq!(problems(&world, 1), "");
-}
-
-fn save_queued(has_moved: bool) -> Event<u64> {
-    let idle_ms = if has_moved { 0 } else { u64::MAX };
-    Event::SaveObserved(SaveReport { idle_ms, behind: Some("the snapshot of group 9".into()) })
-}
-
-#[test]
-fn a_queued_save_is_reported_only_while_the_work_ahead_of_it_makes_no_progress() {
-    let (mut world, completion) = begin_save();
-    let wait = |world: &mut World, ticks, has_moved| {
-        for _ in 0..ticks {
-            world.step(1, save_queued(has_moved));
-            live(world, 1, &[], &[1]);
-        }
-    };
-    wait(&mut world, 100, true);
-    assert!(!world.is_done(completion));
-    wait(&mut world, 35, false);
-    let cause = "waited 13 s for a saving thread, behind the snapshot of group 9; that work has \
-                 made no progress for 3 s";
-    assert_says(&world, 1, cause);
-    assert_eq!(world.code(completion), (Code::Timeout, Outcome::Unknown));
-    wait(&mut world, 2, true);
-    assert!(!problems(&world, 1).contains("saving thread"), "{}", problems(&world, 1));
 }
 
 #[test]
@@ -719,36 +697,6 @@ fn an_entry_that_does_not_fit_does_not_cause_a_snapshot_after_every_small_one() 
         live(&mut world, 1, &[], &[]);
     }
     assert_eq!(world.node(1).store.len(), 2);
-}
-
-#[test]
-fn a_save_that_a_member_needs_is_reported_soon_if_nothing_commits() {
-    let mut world = running(2);
-    world.add(options(3, &[])).unwrap();
-    world.change(1, vec![learner(3)]);
-    live(&mut world, 70, &[], &[1, 2]);
-    assert!(!problems(&world, 1).contains("cannot send"), "{}", problems(&world, 1));
-    world.propose(1, "stalled");
-    live(&mut world, 30, &[2], &[1, 2]);
-    assert_says(&world, 1, "this node is still saving a snapshot that a member needs");
-}
-
-#[test]
-fn a_save_that_a_member_needs_is_reported_behind_steady_ones_if_nothing_commits() {
-    let mut world = running(2);
-    world.add(options(3, &[])).unwrap();
-    world.change(1, vec![learner(3)]);
-    let wait = |world: &mut World, ticks, disks: &[NodeId]| {
-        for _ in 0..ticks {
-            world.step(1, save_queued(true));
-            live(world, 1, disks, &[1, 2]);
-        }
-    };
-    wait(&mut world, 70, &[]);
-    assert!(!problems(&world, 1).contains("cannot send"), "{}", problems(&world, 1));
-    world.propose(1, "stalled");
-    wait(&mut world, 30, &[2]);
-    assert_says(&world, 1, "a member needs waits for one of this node's saving threads");
 }
 
 /// One tick in which no message reaches node 3.

@@ -9,11 +9,10 @@ use std::sync::Arc;
 
 use super::calls::inbox::MachineAnswer;
 use super::machine::queue::{describe, MachineQueue};
-use super::supervisor::{Job, Lane, Supervisor, POLL_INTERVAL};
+use super::supervisor::{Lane, Supervisor, POLL_INTERVAL};
 use super::system::{Signal, System};
 use crate::machine::{MachineError, MachineResult, Reply, Request, SnapshotSaver};
 use crate::os::lock::Mutex;
-use crate::replica::SaveReport;
 use crate::snapshot::SnapshotStore;
 use crate::types::error::{Code, Error, Result};
 use opening::Opening;
@@ -73,22 +72,6 @@ impl MachineSnapshots {
         store.wait_with(move |signal| for_store.wait(signal, POLL_INTERVAL));
         let (opening, opened) = Default::default();
         MachineSnapshots { store, supervisor, system, is_storage_of_program, opening, opened }
-    }
-
-    /// How the snapshot that a state machine is taking gets on, once it has begun. `holders` caches
-    /// what occupies the saving threads.
-    pub(super) fn observe_save(
-        &self,
-        queue: &MachineQueue,
-        holders: &mut Option<Arc<str>>,
-    ) -> Option<SaveReport> {
-        let job = queue.save.get()?;
-        let describe = || {
-            let running = self.supervisor.running(Lane::Save);
-            running.iter().map(Job::label).collect::<Vec<_>>().join(", ").into()
-        };
-        let behind = job.is_queued().then(|| holders.get_or_insert_with(describe).clone());
-        Some(SaveReport { idle_ms: job.idle().as_millis() as u64, behind })
     }
 }
 

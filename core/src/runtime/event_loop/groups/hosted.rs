@@ -205,12 +205,11 @@ impl HostedGroup {
         }
     }
 
-    /// `holders` of the saving threads are described once for all groups of a tick.
-    pub(super) fn tick(&mut self, node: &NodeHandle, jitter: u64, holders: &mut Option<Arc<str>>) {
+    pub(super) fn tick(&mut self, jitter: u64) {
         let Stage::Running(replica) = &mut self.stage else { return };
         if replica.is_taking_snapshot() {
-            if let Some(report) = node.machine_snapshots().observe_save(&self.queue, holders) {
-                replica.step(Event::SaveObserved(report));
+            if let Some(job) = self.queue.save.get() {
+                replica.step(Event::SaveObserved { idle_ms: job.idle().as_millis() as u64 });
             }
         }
         replica.step(Event::Tick { jitter });

@@ -329,7 +329,6 @@ impl Groups {
         });
         let (mut effects, mut with_effects) = (Effects::new(), Vec::new());
         let (mut stalled, mut late, mut falling_asleep) = (Vec::new(), Vec::new(), Vec::new());
-        let mut holders = None;
         for &key in self.sleepers.awake() {
             let Some(hosted) = self.hosted.get_mut(&key) else { continue };
             if hosted.waiting_calls.is_late(ticks) {
@@ -340,7 +339,7 @@ impl Groups {
                 continue;
             }
             stalled.extend(hosted.check_restore().err().map(|it| (key, it)));
-            hosted.tick(&self.node, self.random.next(), &mut holders);
+            hosted.tick(self.random.next());
             if !hosted.dirty
                 && hosted.drain(&mut effects)
                 && (!effects.is_empty() || !hosted.is_published(ticks, election_ticks))
