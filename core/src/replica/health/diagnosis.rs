@@ -83,11 +83,7 @@ impl<'a, C> Diagnosis<'a, C> {
     /// The error for leader-only work that is pending when this replica loses leadership.
     pub fn deposed(&self) -> Error {
         let error = self.check_leading().err();
-        let error = error.unwrap_or(Error::rejected(Code::NotLeader, "leadership moved"));
-        match self.health.handover.describe_transfer(&self.cx.clock) {
-            Some(why) if error.code == Code::NoLeader => Error { message: why.into(), ..error },
-            _ => error,
-        }
+        error.unwrap_or(Error::rejected(Code::NotLeader, "leadership moved"))
     }
 
     pub(super) fn machine_has_work(&self) -> bool {

@@ -57,8 +57,6 @@ struct Cooldown {
 struct Transfer {
     to: RaftId,
     since: Tick,
-    /// It may be read on another node.
-    description: String,
 }
 
 /// A transfer that a caller has asked for.
@@ -128,19 +126,12 @@ impl<C> Handover<C> {
         self.cooldown = Cooldown::default();
     }
 
-    fn running(&self, clock: &Clock) -> Option<&Transfer> {
-        self.running.as_ref().filter(|transfer| !clock.has_lasted(transfer.since))
-    }
-
-    /// The transfer for which this replica has just stepped down, if any.
-    pub fn describe_transfer(&self, clock: &Clock) -> Option<&str> {
-        self.running(clock).map(|transfer| &transfer.description[..])
-    }
-
     /// Whether the last offer is open. It is until this replica knows the new leader, or loses the
     /// connection to the successor.
     pub fn is_under_way(&self, roster: &Roster<'_>) -> bool {
-        self.running(&roster.clock).is_some_and(|transfer| roster.peers().is_connected(transfer.to))
+        self.running.as_ref().is_some_and(|transfer| {
+            !roster.clock.has_lasted(transfer.since) && roster.peers().is_connected(transfer.to)
+        })
     }
 
     /// The voter that is to follow this leader, if the change in progress takes its vote.
@@ -214,28 +205,6 @@ impl<C> Diagnosis<'_, C> {
         (is_calm && rank::of_successor(&roster, voter) == Some(own)).then_some(voter)
     }
 
-    /// Why this leader yields to a voter of a higher rank, and whether that is worth a warning.
-    fn describe_rank(&self, own: Rank, theirs: Rank) -> (String, bool) {
-        let routine = |why: &str| (why.to_string(), false);
-        if own.fitness == theirs.fitness {
-            return match own.reached_voters < theirs.reached_voters {
-                true => ("that node reaches more voters".to_string(), true),
-                false => routine("that node has a higher priority"),
-            };
-        }
-        if self.health.handover.is_stopping || self.phase.is_removed() {
-            return routine("this node stops, or leaves the group");
-        }
-        match (self.failure().or_else(|| self.warning()), self.impairment()) {
-            _ if own.fitness == Fitness::Drained => routine("this node is drained"),
-            (Some(problem), _) => (problem.to_string(), true),
-            (None, Some(it)) if !self.health.pauses.is_long_one_due() => {
-                (format!("this node {}", it.description()), true)
-            }
-            (None, _) => routine("this node is about to save a snapshot"),
-        }
-    }
-
     /// Whether a caller has asked for this successor.
     pub fn is_requested(&self, successor: RaftId) -> bool {
         let to = self.members.node_of(successor);
@@ -253,7 +222,13 @@ impl<C> HealthHandler<'_, C> {
 
     pub fn on_balance(&mut self, to: NodeId) {
         if let Some(equal) = self.diagnosis().equal_on(to) {
-            self.offer(equal, "that node leads fewer groups", false);
+            let group = self.cx.group_id();
+            tracing::info!(
+                group,
+                peer = to,
+                "leadership is offered to a node that leads fewer groups"
+            );
+            self.offer(equal);
         }
     }
 
@@ -286,32 +261,25 @@ impl<C> HealthHandler<'_, C> {
         let may_offer = handover.cooldown.is_over(&roster.clock, own.fitness)
             && (handover.is_stopping || !is_on(Bug::KeepASickLeader));
         if let (true, Some((successor, rank))) = (may_offer, handover.successor(&roster, to_beat)) {
-            let (why, is_trouble) = self.diagnosis().describe_rank(own, rank);
-            self.offer(successor, &why, is_trouble);
+            // A node that closes would say it for each of its groups.
+            if !handover.is_stopping {
+                let (group, peer) = (self.cx.group_id(), self.members.node_of(successor));
+                tracing::info!(group, peer, ?own, ?rank, "leadership is offered to a higher rank");
+            }
+            self.offer(successor);
         }
     }
 
-    fn offer(&mut self, successor: RaftId, why: &str, is_trouble: bool) {
-        let (group, node) = (self.cx.group_id(), self.members.node_of(successor));
-        let what = "leadership is being transferred to another node";
-        match is_trouble {
-            true => tracing::warn!(group, peer = node, "{what}: {why}"),
-            // A node that closes would say it for each of its groups.
-            false if self.health.handover.is_stopping => {}
-            false => tracing::info!(group, peer = node, "{what}: {why}"),
-        }
+    fn offer(&mut self, successor: RaftId) {
         let Handover { cooldown, offered, .. } = &mut self.health.handover;
         cooldown.begin(&self.cx.clock);
         offered.retain(|voter| *voter != successor && self.members.membership().is_voter(*voter));
         offered.push(successor);
-        self.transfer(successor, &format!(", and says: \"{why}\""));
+        self.transfer(successor);
     }
 
-    /// `why` ends the description.
-    fn transfer(&mut self, to: RaftId, why: &str) {
-        let (from, node) = (self.cx.node_id(), self.members.node_of(to).unwrap_or_default());
-        let description = format!("node {from} is transferring the leadership to node {node}{why}");
-        self.health.handover.running = Some(Transfer { to, since: self.cx.now(), description });
+    fn transfer(&mut self, to: RaftId) {
+        self.health.handover.running = Some(Transfer { to, since: self.cx.now() });
         self.phase.consensus_mut().into_iter().for_each(|raft| raft.transfer_to(to));
     }
 
@@ -387,7 +355,7 @@ impl<C> HealthHandler<'_, C> {
             consensus.ping();
         }
         if let Some(target) = target {
-            self.transfer(target, " on request");
+            self.transfer(target);
         }
         if let Some(Requested { to, call, .. }) = refused {
             self.cx.outbox.fail(call, drained_target(to));
