@@ -52,13 +52,8 @@ pub fn remove(archive: &Path, group_id: u64, formation: Option<Uuid>, index: u64
             (it.backup.group_id, it.backup.index) == (group_id, index)
                 && formation.is_none_or(|formation| formation == it.formation)
         }
-        // The error names the damaged manifest: group, generation, index and formation.
-        Err(error) => {
-            let formation = formation.map_or(String::new(), |it| it.to_string().replace('-', ""));
-            let name = error.message.rsplit_once("backups/").map_or("", |(_, name)| name);
-            matches!(name.splitn(4, '-').collect::<Vec<_>>()[..], [group, _, at, rest]
-                if (group.parse(), at.parse()) == (Ok(group_id), Ok(index)) && rest.contains(&formation))
-        }
+        // A damaged manifest does not say whose it is.
+        Err(_) => true,
     };
     if !backup::list(archive)?.into_iter().any(may_be_meant) {
         return Err("there is no such backup: see `raftctl snapshot list`".into());
