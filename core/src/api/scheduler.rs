@@ -20,7 +20,7 @@ use crate::runtime::{is_library_thread, Callback, Lane, TimerId, Timers};
 use crate::types::error::{Code, Error, Result};
 
 /// Long enough to mean forever, and short enough that a deadline never overflows the clock.
-const SLEEP_MAX: Duration = Duration::from_secs(100 * 365 * 86_400);
+pub(crate) const FOREVER: Duration = Duration::from_secs(100 * 365 * 86_400);
 
 /// A clock, timers and an executor for short tasks: see
 /// [`Node::scheduler`](crate::Node::scheduler). Code that takes its time and its threads only from
@@ -116,7 +116,7 @@ impl Scheduler {
     ///
     /// **Errors**: `Closed`, as soon as the node or the scheduler closes; `Forked`.
     pub fn sleep(&self, length: Duration) -> Sleep {
-        Sleep { timers: self.0.clone(), deadline: self.now() + length.min(SLEEP_MAX), id: None }
+        Sleep { timers: self.0.clone(), deadline: self.now() + length.min(FOREVER), id: None }
     }
 
     /// Runs `future` as a task, once the call is submitted.

@@ -11,12 +11,11 @@ use super::calls::inbox::Inbox;
 use super::system::{System, Wake};
 use crate::os::lock::Mutex;
 use crate::os::stream::Watch;
+use crate::transport::POLL_AGAIN;
 use crate::types::error::{Error, Result};
 
 /// The ids of sources begin at 1.
 const WAKER: mio::Token = mio::Token(0);
-/// The pause after a poll has failed, so that the thread does not spin.
-const POLL_AGAIN: Duration = Duration::from_millis(10);
 
 /// A connection or a listener.
 pub(crate) trait Source: Send + 'static {

@@ -75,6 +75,7 @@ pub(crate) use rollback::RollbackDetector;
 pub use sockets::{Ready, Resolved, Socket, Sockets};
 pub use supplied::SuppliedSocket;
 pub use tcp::TcpSockets;
+pub(crate) use tcp::POLL_AGAIN;
 
 use connection::{Connection, Phase};
 use connector::{Dial, DialId, Failure, RunningCall};

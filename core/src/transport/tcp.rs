@@ -35,7 +35,7 @@ const BUSY: Duration = Duration::from_millis(1);
 /// If yielding took this long, other threads need the processor: stop spinning.
 const CROWDED: Duration = Duration::from_micros(20);
 /// How long to sleep after a poll has failed, so that the loop does not spin.
-const POLL_AGAIN: Duration = Duration::from_millis(10);
+pub(crate) const POLL_AGAIN: Duration = Duration::from_millis(10);
 
 /// Limit on unsent bytes in the kernel's socket buffer. More would delay heartbeats on a slow link,
 /// because they cannot overtake data in that buffer.

@@ -13,11 +13,10 @@ use std::time::{Duration, Instant};
 
 use super::super::calls::inbox::Inbox;
 use super::super::node::NodeHandle;
+use super::super::supervisor::HANGS_AFTER;
 use super::{EventLoop, Turn};
 use crate::types::error::{Code, Error, Result};
 
-/// `close` waits this long for a disk that hangs.
-const CLOSE_WAIT: Duration = Duration::from_secs(5);
 /// A barrier of this size takes so long that waking the standby thread costs little in comparison.
 const LARGE_BARRIER_BYTES: u64 = 256 << 10;
 
@@ -149,7 +148,7 @@ impl LoopLock {
         drop(event_loop);
         let begun = Instant::now();
         while self.barriers.load(Ordering::SeqCst) == seen {
-            if begun.elapsed() >= CLOSE_WAIT && machines.is_open() {
+            if begun.elapsed() >= HANGS_AFTER && machines.is_open() {
                 let description = self.lock().describe_disk();
                 let message = format!(
                     "{description}: the node is closed, but its directory stays in use until the disk answers or this \
