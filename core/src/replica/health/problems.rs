@@ -371,7 +371,6 @@ impl<C> Diagnosis<'_, C> {
             ProblemKind::Unlinked => {
                 return links::describe_missing(roster, &self.cx.options.node.advertised_address)
             }
-            ProblemKind::LostState => cause.map(|loss| loss + &self.describe_refuser()),
             ProblemKind::LogUnreadable if cause.is_none() => {
                 Some(String::from(match self.health.symptoms.does_read_hang {
                     true => "reads of the log hang or keep failing",
@@ -394,16 +393,6 @@ impl<C> Diagnosis<'_, C> {
 
     fn seconds_since(&self, then: Tick) -> f64 {
         self.cx.clock.seconds(self.cx.clock.since(then))
-    }
-
-    fn describe_refuser(&self) -> String {
-        match self.machine.state_refuser().and_then(|id| self.members.node_of(id)) {
-            // A member also declines after a transfer that has failed on this side.
-            Some(node_id) if !self.has(ProblemKind::SnapshotNotStored) => {
-                format!("; node {node_id} was asked, and has not delivered its state")
-            }
-            _ => String::new(),
-        }
     }
 
     fn describe_waiting(&self) -> String {

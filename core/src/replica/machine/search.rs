@@ -29,8 +29,6 @@ pub struct StateSearch {
     asked_since: Tick,
     /// That member has said that it has no state to give.
     is_refused: bool,
-    /// The last member that has said so, unless a state has arrived since.
-    refuser: Option<RaftId>,
     /// How many members were given up because they were silent.
     silent_count: u32,
     ask_at: Tick,
@@ -46,11 +44,7 @@ impl StateSearch {
     }
 
     pub fn on_offer(&mut self, state: SnapshotMeta) {
-        (self.offer, self.refuser) = (Some(state), None);
-    }
-
-    pub fn refuser(&self) -> Option<RaftId> {
-        self.refuser
+        self.offer = Some(state);
     }
 
     pub fn take_offer(&mut self, commit_index: Index) -> Option<SnapshotMeta> {
@@ -73,13 +67,13 @@ impl StateSearch {
     }
 
     pub fn on_restored(&mut self) {
-        (self.unusable, self.refuser) = (None, None);
+        self.unusable = None;
     }
 
     /// The member that was asked has no state either. The next one is asked at the next tick.
     pub fn on_refused(&mut self, now: Tick, from: RaftId) {
         if self.asked == from {
-            (self.is_refused, self.refuser, self.ask_at) = (true, Some(from), now + 1);
+            (self.is_refused, self.ask_at) = (true, now + 1);
         }
     }
 

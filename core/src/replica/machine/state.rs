@@ -44,11 +44,6 @@ impl Machine {
         self.restore.loss()
     }
 
-    /// The member that has last declined to send its state.
-    pub fn state_refuser(&self) -> Option<RaftId> {
-        self.search.refuser()
-    }
-
     pub fn restore_delay(&self) -> Option<&Error> {
         self.restore_delay.as_ref()
     }
