@@ -58,7 +58,6 @@ pub(in crate::runtime) struct Progress {
 
 struct State {
     stage: TransferStage,
-    entered_at: Instant,
     /// When it last sent or received a part of a message; `None` once it is reported as stalled.
     moved_at: Option<Instant>,
     /// `Some` while its progress is reported.
@@ -77,7 +76,6 @@ impl Progress {
     ) -> Progress {
         let state = Mutex::new(State {
             stage: TransferStage::Queued,
-            entered_at: system.now(),
             moved_at: None,
             moved: None,
             next_event_bytes: 0,
@@ -98,17 +96,9 @@ impl Progress {
         self.state.lock().stage
     }
 
-    /// For how long its job has made no progress, or it has waited in its stage for one.
-    pub(in crate::runtime) fn idle(&self) -> Duration {
-        match self.job.get() {
-            Some(job) => job.idle(),
-            None => self.system.now().saturating_duration_since(self.state.lock().entered_at),
-        }
-    }
-
-    /// Valid once it has a subject, whose group sets the limit.
-    pub(super) fn hangs(&self) -> bool {
-        self.job.get().is_some_and(Job::hangs)
+    /// Never before it has a subject, whose group sets the limit.
+    pub(in crate::runtime) fn hangs(&self) -> bool {
+        self.subject().is_some() && self.job.get().is_some_and(Job::hangs)
     }
 
     pub(super) fn run_as(&self, job: &Job) {
@@ -117,8 +107,7 @@ impl Progress {
     }
 
     pub(super) fn enter(&self, stage: TransferStage) {
-        let mut state = self.state.lock();
-        (state.stage, state.entered_at) = (stage, self.system.now());
+        self.state.lock().stage = stage;
     }
 
     pub(super) fn subject(&self) -> Option<&Subject> {

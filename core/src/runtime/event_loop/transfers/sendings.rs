@@ -2,7 +2,7 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use super::super::groups::Groups;
 use super::Transfers;
@@ -25,8 +25,6 @@ pub(super) struct Sending {
     peer: PeerIdentity,
     to: RaftId,
     progress: Weak<Progress>,
-    /// It counts as failed while it has been idle for this long.
-    stall_max: Duration,
     is_replaced: Arc<AtomicBool>,
     /// As of the last tick.
     urgency: Urgency,
@@ -43,9 +41,9 @@ impl Transfers {
     /// Looks after the outgoing transfers that make no progress. Called at every tick.
     pub(super) fn check_sendings(&mut self, groups: &mut Groups) {
         let mut sendings = std::mem::take(&mut self.sendings);
-        let running = sendings.iter().filter_map(|sending| sending.progress.upgrade());
-        let begun = running.filter(|progress| progress.stage() != TransferStage::Queued);
-        let least_idle = begun.map(|progress| progress.idle()).min();
+        let all = sendings.iter().filter_map(|sending| sending.progress.upgrade());
+        let running: Vec<_> = all.filter(|it| it.stage() == TransferStage::Running).collect();
+        let do_all_hang = !running.is_empty() && running.iter().all(|it| it.hangs());
         sendings.retain_mut(|sending| {
             let Some(progress) = sending.progress.upgrade() else { return false };
             // It is cancelled, but keeps its slot until its callback returns.
@@ -55,20 +53,14 @@ impl Transfers {
             if groups.replica(sending.key).is_some_and(|it| it.has_removed(sending.to)) {
                 progress.cancel("the peer is no longer a member");
             }
-            if matches!(sending.turn, Turn::Awaited(_)) {
+            let waits = matches!(sending.turn, Turn::Awaited(_));
+            if waits {
                 sending.urgency = urgency(groups, sending.key, sending.to);
             }
-            // A transfer that is queued behind others is as stuck as they are.
-            let idle = match (progress.stage(), least_idle) {
-                (TransferStage::Queued, Some(of_others)) => progress.idle().min(of_others),
-                _ => progress.idle(),
-            };
-            // Its job cannot report that while it hangs.
-            if idle >= sending.stall_max {
-                let message = format!(
-                    "a state machine or the snapshot storage has supplied no data for {} s",
-                    idle.as_secs()
-                );
+            // A job cannot report that it hangs. Who waits for a turn is as stuck as all others.
+            if progress.hangs() || waits && do_all_hang {
+                let message = "a state machine or the snapshot storage has supplied no data for \
+                               `snapshot_transfer_timeout_ms`";
                 let error = Error::rejected(Code::Timeout, message);
                 groups.step(sending.key, Event::StreamFailed { error });
             }
@@ -200,7 +192,6 @@ impl Transfers {
         let status = hosted.handle().status();
         let progress = self.node.transfers().add(order.peer, Direction::Out);
         let is_replaced = Arc::<AtomicBool>::default();
-        let stall_max = Duration::from_millis(hosted.handle().options.snapshot_transfer_timeout_ms);
         let (peer, to, weak) = (order.peer, order.to, Arc::downgrade(&progress));
         let transfer = SnapshotTransfer {
             transfers: self.node.transfers().clone(),
@@ -218,7 +209,6 @@ impl Transfers {
             peer,
             to,
             progress: weak,
-            stall_max,
             is_replaced,
             urgency: urgency(groups, key, to),
             turn: Turn::Awaited(Box::new(transfer)),
