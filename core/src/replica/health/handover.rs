@@ -253,7 +253,10 @@ impl<C> HealthHandler<'_, C> {
                 return;
             }
             consensus.abort_transfer();
-            handover.end_cooldown();
+            // A member whose fitness flaps would otherwise block proposals again and again.
+            if handover.is_stopping {
+                handover.end_cooldown();
+            }
         }
         handover.running = None;
         let roster = Roster::new(self.cx, consensus, self.members);

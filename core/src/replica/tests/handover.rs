@@ -719,3 +719,37 @@ fn led_by_preferred_third() -> World {
     assert_eq!(leader(&world), Some(3));
     world
 }
+
+#[test]
+fn offers_to_a_preferred_member_with_a_slow_disk_back_off() {
+    let mut world = World::default();
+    for id in 1..=3 {
+        let set = |it: &mut crate::GroupOptions| it.priority = if id == 3 { 5 } else { 0 };
+        world.add(options_with(id, &[1, 2, 3], set)).unwrap();
+    }
+    world.settle();
+    live(&mut world, 30, &[], &[]);
+    world.crash(3);
+    world.run(&[&[1, 2]], 40);
+    world.restart(3).unwrap();
+    let is_offering = |world: &mut World, id| {
+        let replica = world.node_mut(id).replica.as_mut().unwrap();
+        replica.consensus_mut().is_some_and(|it| it.leads() && it.transferee().is_some())
+    };
+    // Each sync of node 3 takes three ticks, so it is fit after one, and unfit during the next.
+    let (mut syncing, mut blocked_ticks) = (0, 0);
+    for now in 0..2000 {
+        world.propose(1, "x");
+        live(&mut world, 1, &[3], &[]);
+        if now % 3 == 0 {
+            let node = world.node_mut(3);
+            let done: Vec<_> = node.unsynced.drain(..syncing).collect();
+            done.iter().flat_map(|it| &it.1).for_each(|record| node.durable.apply(record));
+            done.last().into_iter().for_each(|it| world.step(3, Event::Persisted { number: it.0 }));
+            syncing = world.node(3).unsynced.len();
+        }
+        let is_blocked = is_offering(&mut world, 1) || is_offering(&mut world, 2);
+        blocked_ticks += u64::from(is_blocked || leader(&world).is_none());
+    }
+    assert!(blocked_ticks < 200, "no proposal was accepted for {blocked_ticks} of 2000 ticks");
+}
