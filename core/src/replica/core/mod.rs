@@ -541,8 +541,9 @@ impl<C> Replica<C> {
 impl<C> Replica<C> {
     fn change_handler(&mut self) -> Option<ChangeHandler<'_, C>> {
         let own_report = self.diagnosis().own_report();
-        let Replica { cx, phase, members, changes, machine, calls, .. } = self;
+        let Replica { cx, phase, members, changes, machine, snapshots, calls, .. } = self;
         Some(ChangeHandler {
+            failing_recipients: snapshots.failing_recipients(cx),
             cx,
             consensus: phase.consensus_mut()?,
             members,

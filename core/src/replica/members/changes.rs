@@ -361,6 +361,8 @@ pub struct ChangeHandler<'a, C> {
     pub configured_index: Index,
     /// Proposals of this node are pending.
     pub has_proposals: bool,
+    /// The members to which the transfers of a snapshot keep failing.
+    pub failing_recipients: Vec<RaftId>,
 }
 
 impl<C> ChangeHandler<'_, C> {

@@ -23,26 +23,47 @@ pub struct Readiness {
 }
 
 impl Readiness {
-    /// A change that keeps the voters needs none of them to be ready.
+    /// A change that keeps the voters needs none of them to be ready. `failing` has the members to
+    /// which the transfers of a snapshot keep failing.
     ///
     /// **Errors**: why the change to `next` may not begin yet: `MembershipBusy` if a new voter is
     /// catching up, and otherwise `Busy`.
-    pub fn check(&self, reports: &Reports<'_>, next: &Membership) -> Result<()> {
+    pub fn check(
+        &self,
+        reports: &Reports<'_>,
+        next: &Membership,
+        failing: &[RaftId],
+    ) -> Result<()> {
         let (now, id) = (reports.membership(), |voter: &Member| voter.raft_id());
         let keeps_voters = next.voters().map(id).eq(now.voters().map(id));
         if !keeps_voters && !is_on(Bug::CountVotersThatAreAway) {
-            self.check_voters(reports, next)?;
+            self.check_voters(reports, next, failing)?;
         }
         self.risk_to_state(reports, next)
             .map_or(Ok(()), |why| Err(Error::rejected(Code::Busy, why)))
     }
 
-    fn check_voters(&self, reports: &Reports<'_>, next: &Membership) -> Result<()> {
-        let why_not = |it: &Member| Some((it.raft_id(), self.unready_reason(reports, it)?));
+    fn check_voters(
+        &self,
+        reports: &Reports<'_>,
+        next: &Membership,
+        failing: &[RaftId],
+    ) -> Result<()> {
+        // A member that restores refuses further snapshots.
+        let gets_no_state =
+            |id| failing.contains(&id) && reports.impairment_of(id) != Some(Impairment::Restoring);
+        let advances = |id| is_catching_up(reports, id) && !gets_no_state(id);
+        let why_not = |it: &Member| {
+            let (id, mut why) = (it.raft_id(), self.unready_reason(reports, it)?);
+            if gets_no_state(id) {
+                why += ", and the transfers of a snapshot to it keep failing";
+            }
+            Some((id, why))
+        };
         let unready: Vec<(RaftId, String)> = next.voters().filter_map(why_not).collect();
         let new = unready.iter().filter(|(id, _)| !reports.membership().is_voter(*id));
-        if let Some((id, why)) = new.min_by_key(|(id, _)| is_catching_up(reports, *id)) {
-            let code = if is_catching_up(reports, *id) { Code::MembershipBusy } else { Code::Busy };
+        if let Some((id, why)) = new.min_by_key(|(id, _)| advances(*id)) {
+            let code = if advances(*id) { Code::MembershipBusy } else { Code::Busy };
             return Err(Error::rejected(code, why));
         }
         let voters = next.voters().count();

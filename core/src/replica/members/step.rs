@@ -116,7 +116,7 @@ impl<C> ChangeHandler<'_, C> {
             Plan::AddLearners(entry) => entry,
             Plan::All(entry, next) => {
                 if !steps.iter().any(|step| step.force) {
-                    readiness.check(&self.reports(), &next)?;
+                    readiness.check(&self.reports(), &next, &self.failing_recipients)?;
                 }
                 self.pause_leaving_members(&next)?;
                 entry

@@ -114,6 +114,10 @@ impl<C> Snapshots<C> {
         self.transfers.recipients()
     }
 
+    pub fn failing_recipients(&self, cx: &Context<C>) -> Vec<RaftId> {
+        self.transfers.failing_recipients(&cx.clock)
+    }
+
     pub fn is_taking(&self) -> bool {
         self.schedule.is_taking()
     }

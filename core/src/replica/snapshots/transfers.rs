@@ -54,6 +54,13 @@ impl Transfers {
         self.pauses.get(&member).is_some_and(|pause| now < pause.until)
     }
 
+    /// The members to which so many transfers in a row have failed that the pause is at its limit.
+    pub fn failing_recipients(&self, clock: &Clock) -> Vec<RaftId> {
+        let ticks_max = clock.elections(RETRY_ELECTIONS);
+        let failing = self.pauses.iter().filter(|(_, pause)| pause.backoff_ticks == ticks_max);
+        failing.map(|(member, _)| *member).collect()
+    }
+
     pub fn warning(&self) -> Option<&Error> {
         self.stream_failures.as_ref()?.warning.as_ref()
     }

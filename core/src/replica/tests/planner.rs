@@ -1,7 +1,7 @@
 //! Changes that any member is asked for, and the pause of a member that is removed.
 
 use super::world::{learner, options, Packet, World};
-use crate::replica::PeerMessage;
+use crate::replica::{Event, PeerMessage};
 use crate::types::change::{Change, ChangeKind};
 use crate::types::error::{Code, Outcome};
 use crate::types::ids::NodeId;
@@ -231,4 +231,39 @@ fn a_pause_ends_by_itself_if_the_leader_dies() {
     let late = world.propose(3, "late");
     world.run(&[&[2, 3]], 30);
     assert!(world.has_succeeded(late) && world.status(3).role != Role::Stopped);
+}
+
+#[test]
+fn a_learner_whose_transfers_all_fail_is_not_catching_up() {
+    let mut world = World::formed(3);
+    world.propose(1, "a");
+    world.settle();
+    world.snapshot_all();
+    world.add(options(4, &[])).unwrap();
+    let mut code = Code::MembershipBusy;
+    // As `raftctl add` and the catalog do, for as long as it catches up.
+    for _ in 0..10 {
+        let call = world.change(1, vec![voter(4)]);
+        while !world.is_done(call) {
+            (1..=4).for_each(|id| world.tick(id));
+            for _ in 0..5 {
+                for id in 1..=4 {
+                    world.sync(id);
+                    world.work(id);
+                    world.read(id);
+                    for send in std::mem::take(&mut world.node_mut(id).sends) {
+                        world.step(id, Event::SnapshotSent { to: send.to, succeeded: false });
+                    }
+                }
+                while let Some(packet) = world.network.pop_front() {
+                    world.deliver(packet);
+                }
+            }
+        }
+        code = world.code(call).0;
+        if code != Code::MembershipBusy {
+            break;
+        }
+    }
+    assert_eq!(code, Code::Timeout);
 }
