@@ -52,7 +52,7 @@ fn a_node_whose_disk_hangs_for_ever_closes_all_the_same_and_says_so() {
     let (leader, _) = cluster.leader();
     disks.set(leader, DiskFault::Hung);
     let last = cluster.close(leader).expect("the node closes, whatever its disk does");
-    assert!(last.contains("the disk of this node does not answer"), "{last}");
+    assert!(last.contains("the disk of this node has not answered for"), "{last}");
     assert!(last.contains("its directory stays in use until"), "{last}");
     // The other members make progress.
     let others: Vec<usize> = (0..3).filter(|member| *member != leader).collect();
