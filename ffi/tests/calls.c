@@ -125,7 +125,39 @@ static void an_on_disk_state_machine_that_reports_no_index_is_refused(void) {
   close_world(&w);
 }
 
+static void a_node_that_waits_to_be_added_is_not_ready_and_its_calls_name_the_problem(void) {
+  world w = open_world();
+  int32_t ready = 0;
+  for (time_t begun = time(NULL); !ready;) {
+    CHECK(time(NULL) - begun < 60);
+    OK(libraft_group_read_index(w.group, NULL, NULL, &failure));
+    OK(libraft_node_ready(w.node, &ready, &failure));
+  }
+
+  memory *m = memory_new();
+  libraft_state_machine machine = memory_machine(m);
+  libraft_group_options options = {.size = sizeof options, .group_id = 2};
+  libraft_group *waiting = NULL;
+  OK(libraft_group_start(w.node, &options, &machine, &waiting, &failure));
+  int32_t kind = 0;
+  /* Its first calls may time out before its replica has opened. */
+  for (int tries = 0; kind != LIBRAFT_PROBLEM_NOT_ADDED; tries++) {
+    libraft_error *error = NULL;
+    CHECK(tries < 600);
+    CHECK_EQ(libraft_group_wait_ready(waiting, WITHIN(100), NULL, &error), LIBRAFT_ERR_TIMEOUT);
+    kind = libraft_error_problem_kind(error);
+    libraft_error_free(error);
+  }
+  OK(libraft_node_ready(w.node, &ready, &failure));
+  CHECK(!ready);
+  OK(libraft_group_stop(waiting, NULL, NULL, &failure));
+  libraft_group_free(waiting);
+  close_world(&w);
+  memory_free(m);
+}
+
 int main(void) {
+  RUN(a_node_that_waits_to_be_added_is_not_ready_and_its_calls_name_the_problem);
   RUN(an_on_disk_state_machine_that_reports_no_index_is_refused);
   RUN(a_pending_call_ends_once_by_its_timeout_its_cancellation_or_its_result);
   RUN(a_batch_has_a_completion_for_each_entry);

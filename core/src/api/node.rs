@@ -13,10 +13,11 @@ use crate::diagnostics::metrics::Metric;
 use crate::machine::Machine;
 use crate::options::{GroupOptions, NodeOptions};
 use crate::os::socket::OwnedSocket;
-use crate::runtime::{Command, GroupHandle, Handler, NodeHandle, SteppedNode};
+use crate::runtime::{Command, GroupHandle, Handler, HealthReport, NodeHandle, SteppedNode};
 use crate::security::Credentials;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{GroupId, NodeId};
+use crate::types::problem::Problem;
 use crate::types::status::{Health, MemberRole, NodeStatus};
 
 /// An open node. All clones refer to the same node. When the last clone is dropped, the node begins
@@ -264,6 +265,19 @@ impl Node {
         handler: impl Fn() -> Vec<Metric> + Send + Sync + 'static,
     ) -> Result<Registration> {
         self.register(Handler::Metrics(Arc::new(handler)))
+    }
+
+    /// Adds problems of a state machine, such as a store that is full, to [`Node::health`].
+    ///
+    /// **Threads**: `handler` is called on each thread that asks for the health. It must not block.
+    ///
+    /// **Errors**: `Forked`.
+    pub fn add_health_handler(
+        &self,
+        handler: impl Fn() -> Vec<Problem> + Send + Sync + 'static,
+    ) -> Result<Registration> {
+        let report = move || HealthReport { problems: handler(), ..HealthReport::default() };
+        self.register(Handler::Health(Arc::new(report)))
     }
 
     pub(crate) fn register(&self, handler: Handler) -> Result<Registration> {

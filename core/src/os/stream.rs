@@ -52,7 +52,7 @@ pub trait Stream: Send {
 
 /// How a stream tells the thread that polls it that it is ready: a socket through the system's
 /// event queue, and any other stream through the waker.
-#[derive(Clone)]
+#[derive(Clone, Debug)]
 pub struct Watch {
     id: usize,
     waker: Waker,

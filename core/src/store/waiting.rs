@@ -10,9 +10,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll, Waker};
 use std::time::{Duration, Instant};
 
-use crate::api::scheduler::FOREVER;
 use crate::os::lock::Mutex;
 use crate::{Result, Scheduler};
+
+/// Long enough to mean forever, and short enough that a deadline never overflows the clock.
+const FOREVER: Duration = Duration::from_secs(100 * 365 * 86_400);
 
 /// Something that happens once, and that any number of tasks can wait for.
 #[derive(Default)]

@@ -2,7 +2,8 @@
 //!
 //! A node dials an unlisted peer back for as long as that peer is connected. After a removal, two
 //! nodes would keep each other connected that way forever. So each says whether it only dials back,
-//! and such a connection is no reason to dial. The hello says it first, and a frame reports changes.
+//! and such a connection is no reason to dial. The hello says it first, and a frame reports
+//! changes.
 
 use super::connection::Phase;
 use super::peer::Peer;

@@ -226,6 +226,17 @@ impl ProblemKind {
 }
 
 impl Problem {
+    /// A problem of a group, for [`Node::add_health_handler`](crate::Node::add_health_handler).
+    /// `detail` is a phrase without advice, or empty. `since_seconds` is a Unix time.
+    pub fn new(
+        kind: ProblemKind,
+        group_id: GroupId,
+        detail: String,
+        since_seconds: u64,
+    ) -> Problem {
+        kind.with(detail).of_group(group_id).since(since_seconds)
+    }
+
     pub(crate) fn of_group(mut self, group_id: GroupId) -> Problem {
         if self.group_id.replace(group_id).is_none() {
             self.message = format!("group {group_id}: {}", self.message);

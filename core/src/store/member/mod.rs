@@ -29,11 +29,9 @@ use super::waiting::{detach, unless, Deadline, Latch};
 use super::{invalid, without_effect, Command, LeaseId, LeaseInfo, Response};
 use crate::deliberate::{is_on, Bug};
 use crate::os::lock::Mutex;
-use crate::runtime::{Handler, HealthReport};
-use crate::types::problem::Observed;
 use crate::{
     Bytes, Code, Error, Group, GroupOptions, GroupStatus, Index, Machine, Node, Outcome, Pending,
-    Registration, Result, Scheduler,
+    Problem, Registration, Result, Scheduler,
 };
 
 /// An answer for another process is copied, often on the event loop. So the items of a range are
@@ -63,7 +61,7 @@ pub(super) struct Member {
     /// The member knew no leader when its maintenance last looked.
     is_leaderless: AtomicBool,
     /// What the store refuses, as of the same time.
-    problems: Arc<Mutex<Observed>>,
+    problems: Arc<Mutex<Vec<Problem>>>,
     /// Those of a shared node outlive its state machine, so that other processes learn why it has
     /// failed.
     handlers: Mutex<Vec<Registration>>,
@@ -220,13 +218,9 @@ impl Member {
             Pending::with_limits(move |limits| scheduler.spawn(limits.unless_ended(work)))
         };
         let (applied, group_id) = (self.applied.clone(), self.group.group_id());
-        let observed = self.problems.clone();
-        let health = move || {
-            let problems = observed.lock().problems().to_vec();
-            HealthReport { problems, ..HealthReport::default() }
-        };
+        let problems = self.problems.clone();
         Ok(vec![
-            self.node.register(Handler::Health(Arc::new(health)))?,
+            self.node.add_health_handler(move || problems.lock().clone())?,
             self.node.add_control_handler(&handler_name(group_id), serve)?,
             self.node.add_metrics_handler(move || metrics::of(group_id, applied.status()))?,
         ])
@@ -369,8 +363,12 @@ impl Member {
     }
 
     fn note_problems(&self, summary: &Summary) {
-        let problems = summary.problems().map(|problem| problem.of_group(self.group.group_id()));
-        self.problems.lock().update(problems.collect(), || self.scheduler.unix_time().as_secs());
+        let (now, mut known) = (self.scheduler.unix_time().as_secs(), self.problems.lock());
+        let dated = |(kind, detail)| {
+            let since = known.iter().find(|it| it.kind == kind).map_or(now, |it| it.since_seconds);
+            Problem::new(kind, self.group.group_id(), detail, since)
+        };
+        *known = summary.problems().map(dated).collect();
     }
 
     /// A linearizable read that may take milliseconds.
@@ -407,8 +405,9 @@ impl Member {
         problems.retain(|it| it.group_id.is_none_or(|id| id == self.group.group_id()));
         let causes: Vec<&str> = problems.iter().map(|problem| &*problem.message).collect();
         let colon = if causes.is_empty() { "" } else { ": " };
-        let error = Error::rejected(Code::Timeout, format!("{what}{colon}{}", causes.join("; ")));
-        let problem = problems.into_iter().next().map(Box::new);
-        Error { outcome, problem, ..error }
+        let message = format!("{what}{colon}{}", causes.join("; "));
+        let mut error = Error::rejected(Code::Timeout, message);
+        (error.outcome, error.problem) = (outcome, problems.into_iter().next().map(Box::new));
+        error
     }
 }

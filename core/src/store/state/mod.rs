@@ -25,7 +25,7 @@ use self::leases::{Leases, LEASE_BYTES};
 use super::command::encode;
 use super::{invalid, quoted, Command, LeaseId, Limits, Response, Revision, StoreStatus, Txn};
 use crate::deliberate::{is_on, Bug};
-use crate::{Bytes, Code, Error, Index, Problem, ProblemKind, Result};
+use crate::{Bytes, Code, Error, Index, ProblemKind, Result};
 
 /// A clock that is absurdly wrong must not exhaust the revisions, which some languages hold in
 /// signed integers.
@@ -71,18 +71,18 @@ pub(super) struct Summary {
 
 impl Summary {
     /// A limit is a problem while the last command that it has refused would still not fit. One
-    /// that could never fit is the caller's mistake.
-    pub fn problems(&self) -> impl Iterator<Item = Problem> {
+    /// that could never fit is the caller's mistake. Each kind comes with its detail.
+    pub fn problems(&self) -> impl Iterator<Item = (ProblemKind, String)> {
         let StoreStatus { used_bytes, idempotency_bytes, limits, .. } = self.status;
         let full = |kind: ProblemKind, used: u64, refused: u64, max: u64| {
-            (used + refused > max).then(|| kind.with(format!("{used} of {max} bytes are in use")))
+            (used + refused > max).then(|| (kind, format!("{used} of {max} bytes are in use")))
         };
         let Refused { write_bytes, receipt_bytes } = self.refused;
         let keys_max = limits.idempotency_bytes_max;
         let problems = [
             full(ProblemKind::StoreFull, used_bytes, write_bytes, limits.quota_bytes),
             full(ProblemKind::IdempotencyFull, idempotency_bytes, receipt_bytes, keys_max),
-            self.withholds_locks.then(|| ProblemKind::LocksWithheld.with("")),
+            self.withholds_locks.then(|| (ProblemKind::LocksWithheld, String::new())),
         ];
         problems.into_iter().flatten()
     }
