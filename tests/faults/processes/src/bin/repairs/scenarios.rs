@@ -185,7 +185,7 @@ fn all_addresses_changed(nodes: &mut Deployment, operator: &mut Operator) {
     }
     // At first each node knows only its own new address.
     all.iter().for_each(|node| nodes.start_joining(*node));
-    operator.sees_in_log(&all, "give it their present addresses in `initial_members`");
+    operator.sees_in_log(&all, "but advertises");
     all.iter().for_each(|node| operator.sees_alert(&[*node], "LibraftNoLeader"));
     operator.does("restart each with the new list");
     nodes.options.borrow_mut().joining.clear();
