@@ -346,7 +346,8 @@ fn a_leader_whose_snapshots_fail_lets_a_member_lead_that_can_send_one() {
     world.node_mut(1).work.clear();
     let result = Err(Error::rejected(Code::SaveFailed, "no memory"));
     world.step(1, Event::SnapshotTaken { result });
-    live(&mut world, 5, &[], &[]);
+    // Its offer before the save has begun a cooldown of one election timeout.
+    live(&mut world, 15, &[], &[]);
     assert_eq!(world.status(1).role, Role::Follower);
 }
 
