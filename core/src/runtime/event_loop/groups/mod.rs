@@ -25,6 +25,7 @@ use self::sleep::Sleepers;
 use self::starts::Starts;
 pub use self::ticks::Ticks;
 use self::waiting_calls::{carries_call, not_running};
+use crate::deliberate::{is_on, Bug};
 use crate::log::RecoveredGroup;
 use crate::replica::{DialFailures, Effects, Event, NodeState, Replica, SilentNodes};
 use crate::runtime::calls::completions::{Call, Delivered};
@@ -396,6 +397,7 @@ impl Groups {
         let nodes = |all: &[PeerIdentity]| BTreeSet::from_iter(all.iter().map(|it| it.node_id));
         let (of_failures, of_silence) =
             (&failed(&failures) ^ &failed(old_failures), &nodes(&silent) ^ &nodes(old_silent));
+        let of_silence = if is_on(Bug::SleepThroughSilence) { BTreeSet::new() } else { of_silence };
         for node_id in &of_failures | &of_silence {
             self.wake_for_dial_failure(node_id);
         }
