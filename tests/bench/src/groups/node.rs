@@ -197,7 +197,7 @@ impl StateMachine for Counter {
 
     fn apply(&mut self, entries: &[AppliedEntry]) -> MachineResult<Vec<Bytes>> {
         self.0 += entries.len() as u64;
-        Ok(Vec::new())
+        Ok(vec![Bytes::new(); entries.len()])
     }
 
     fn save_snapshot(&mut self, writer: &mut dyn SnapshotWriter) -> MachineResult<()> {
