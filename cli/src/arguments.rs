@@ -440,7 +440,9 @@ pub enum BenchRows {
 
 #[derive(Clone, Copy, ValueEnum)]
 pub enum BenchMode {
-    /// Each completion makes the next call
+    /// Each completion makes the next call. The state machine and the completions are ordinary ones
+    Default,
+    /// The same, but both are quick, as in the modes below
     Callback,
     /// One thread waits for each call. Only with 1 in flight
     Thread,

@@ -45,8 +45,9 @@ fn what_an_older_build_cannot_report_is_absent_and_the_rest_is_measured_from_out
     let arguments = "--rows steady,sustained --sizes 16384 --in-flight 8 --sustained-mib 4";
     let (output, rows) = compare("older", &base, arguments);
     assert!(output.status.success());
-    let [steady, sustained] = &rows[..] else { panic!("only two rows were asked for: {rows:?}") };
-    for row in [steady, sustained] {
+    let [default, steady, sustained] = &rows[..] else { panic!("not three rows: {rows:?}") };
+    assert!(default["base"]["p50_us"].is_null() && default["base"]["failure"].is_null());
+    for row in [default, steady, sustained] {
         assert_eq!(value(&row["this"], "refused"), 0.0);
         assert!(value(&row["this"], "p999_us") >= value(&row["this"], "p99_us"));
         assert!(row["base"]["p999_us"].is_null() && row["base"]["refused"].is_null());
@@ -61,7 +62,7 @@ fn what_an_older_build_cannot_report_is_absent_and_the_rest_is_measured_from_out
 
 #[test]
 fn a_base_that_fails_does_not_hide_the_results_of_this_build() {
-    let (output, rows) = compare("failing", "exit 1", "--sizes 16 --in-flight 2");
+    let (output, rows) = compare("failing", "exit 1", "--sizes 16 --in-flight 2 --modes default");
     assert!(!output.status.success());
     let [row] = &rows[..] else { panic!("only one row was asked for: {rows:?}") };
     assert!(row["base"]["failure"].is_string() && row["base"]["p50_us"].is_null());

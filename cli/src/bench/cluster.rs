@@ -1,13 +1,15 @@
 //! Starts the three member processes of the benchmark, and sends them commands. The members may be
 //! of an older build: `member.rs` lists what each version of the protocol has.
 
+use std::fmt;
 use std::process::Command;
 use std::time::Duration;
 
 use libraft_rig::bench::{Answer, Folder, Members, Row, Usage};
 use libraft_rig::{poll, Process, TIMEOUT};
 
-use super::driver::Load;
+use super::driver::{Load, Mode};
+use super::member::MACHINE_VARIABLE;
 use super::{Bench, Outcome};
 
 pub const MEMBERS: usize = 3;
@@ -20,6 +22,33 @@ pub enum Transport {
     Plain,
     Tls,
 }
+
+/// What a cluster is started with. Loads with the same setup can share one.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Setup {
+    /// The position in `Bench::programs`.
+    build: usize,
+    transport: Transport,
+    is_quick: bool,
+}
+
+impl Setup {
+    pub fn new(build: usize, transport: Transport, load: &Load) -> Setup {
+        Setup { build, transport, is_quick: load.mode != Mode::Default }
+    }
+}
+
+/// The error of a build that is older than a setup.
+#[derive(Debug)]
+pub struct Unsupported;
+
+impl fmt::Display for Unsupported {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("this build has only a quick state machine")
+    }
+}
+
+impl std::error::Error for Unsupported {}
 
 /// Dropping it kills the members, and then deletes their data.
 pub struct Cluster {
@@ -36,18 +65,25 @@ pub struct Measured {
 }
 
 impl Cluster {
-    /// Starts members of `bench.programs[build]` on empty directories.
-    pub fn start(bench: &Bench, build: usize, transport: Transport) -> Outcome<Cluster> {
-        let folder = Folder::create(&bench.directory.join(format!("{transport:?}-{build}")))?;
+    /// Starts members on empty directories.
+    pub fn start(bench: &Bench, setup: Setup) -> Outcome<Cluster> {
+        let Setup { build, transport, is_quick } = setup;
+        let machine = if is_quick { "quick" } else { "default" };
+        let name = format!("{transport:?}-{machine}-{build}");
+        let folder = Folder::create(&bench.directory.join(name))?;
         let cluster_key = (transport == Transport::Tls).then(libraft::generate_cluster_key);
         let cluster_key = cluster_key.transpose()?;
         let commands = (1..=MEMBERS).map(|node_id| {
             let mut command = Command::new(&bench.programs[build]);
-            command.args(["bench-member", &node_id.to_string()]);
+            command.args(["bench-member", &node_id.to_string()]).env(MACHINE_VARIABLE, machine);
             command.arg(folder.path().join(format!("member-{node_id}"))).args(&cluster_key);
             command
         });
-        Ok(Cluster { members: Members::start(commands)?, folder })
+        let members = Members::start(commands)?;
+        if !is_quick && members.version < 3 {
+            return Err(Unsupported.into());
+        }
+        Ok(Cluster { members, folder })
     }
 
     /// Measures a load for `seconds`, once it is steady.

@@ -13,7 +13,10 @@ use super::Outcome;
 
 #[derive(Clone, Copy, PartialEq)]
 pub enum Mode {
-    /// The completion of each proposal makes the next one.
+    /// The completion of each proposal makes the next one. Neither the completions nor the state
+    /// machine are quick: this is the path of a program that sets no option.
+    Default,
+    /// Like `Default`, but both are quick, as in the remaining modes.
     Callback,
     /// One thread makes the proposals, and waits for each before the next.
     Thread,
@@ -103,7 +106,7 @@ impl Run {
     fn drive(self: &Arc<Run>) -> Outcome<()> {
         match self.load.mode {
             Mode::Thread => self.drive_by_thread(),
-            Mode::Callback | Mode::Batch(_) => self.drive_by_callbacks(),
+            Mode::Default | Mode::Callback | Mode::Batch(_) => self.drive_by_callbacks(),
         }
     }
 
@@ -158,7 +161,11 @@ impl Run {
                         results.map_or_else(Some, |all| all.into_iter().find_map(Result::err));
                     run.completed(begun, failed);
                 }),
-            _ => self
+            Mode::Default => self
+                .group
+                .propose(&self.payload)
+                .on_complete(move |result| run.completed(begun, result.err())),
+            Mode::Callback | Mode::Thread => self
                 .group
                 .propose(&self.payload)
                 .on_complete_quick(move |result| run.completed(begun, result.err())),
@@ -313,6 +320,7 @@ impl fmt::Display for Load {
 impl fmt::Display for Mode {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
+            Mode::Default => f.write_str("default"),
             Mode::Callback => f.write_str("callback"),
             Mode::Thread => f.write_str("thread"),
             Mode::Batch(count) => write!(f, "batch-{count}"),
@@ -325,6 +333,7 @@ impl FromStr for Mode {
 
     fn from_str(name: &str) -> Result<Mode, String> {
         match name {
+            "default" => Ok(Mode::Default),
             "callback" => Ok(Mode::Callback),
             "thread" => Ok(Mode::Thread),
             _ => name

@@ -1,5 +1,7 @@
 //! Chooses the rows of a run from the command line.
 
+use clap::ValueEnum as _;
+
 use super::driver::{Load, Mode};
 use crate::arguments::{BenchMode, BenchOptions, BenchRows};
 
@@ -21,7 +23,7 @@ pub fn kinds(options: &BenchOptions) -> Vec<BenchRows> {
 /// The loads of one kind of rows, grouped by size.
 pub fn of(kind: BenchRows, options: &BenchOptions) -> Vec<Load> {
     let default_modes: &[BenchMode] = match kind {
-        BenchRows::Steady => &[BenchMode::Callback, BenchMode::Thread, BenchMode::Batch],
+        BenchRows::Steady => BenchMode::value_variants(),
         BenchRows::Sustained | BenchRows::Tls => &[BenchMode::Callback],
     };
     let modes = if options.modes.is_empty() { default_modes } else { &options.modes };
@@ -29,6 +31,7 @@ pub fn of(kind: BenchRows, options: &BenchOptions) -> Vec<Load> {
     for (bytes, in_flight) in sizes_and_counts(kind, options) {
         let (bytes, in_flight) = (bytes as usize, in_flight as usize);
         let possible = modes.iter().filter_map(|mode| match mode {
+            BenchMode::Default => Some(Mode::Default),
             BenchMode::Callback => Some(Mode::Callback),
             BenchMode::Thread => (in_flight == 1).then_some(Mode::Thread),
             BenchMode::Batch => (in_flight >= BATCH).then_some(Mode::Batch(BATCH)),

@@ -15,6 +15,10 @@
 //!   `end`, which is answered like `run`, for the whole time since `begin`.
 //! - `restores` prints how many snapshots the member has restored.
 //!
+//! Version 3 has the mode `default`. It is meant for a member whose state machine is not quick,
+//! because its environment has `BENCH_MACHINE=default`. An older build ignores the variable, and so
+//! gets as far as to report its version.
+//!
 //! The process exits at the end of its input.
 //!
 //! With `checksum` as its first argument the process is the Rust member in the benchmark that
@@ -38,18 +42,20 @@ use super::driver::{self, Load};
 use super::Outcome;
 
 const GROUP: u64 = 1;
-const PROTOCOL_VERSION: u32 = 2;
+const PROTOCOL_VERSION: u32 = 3;
+pub const MACHINE_VARIABLE: &str = "BENCH_MACHINE";
 
 /// Counts entries. The result of an entry is the count.
 #[derive(Default)]
 pub struct Counter {
     count: u64,
+    is_quick: bool,
     restores: Arc<AtomicU64>,
 }
 
 impl StateMachine for Counter {
     fn quick(&self) -> bool {
-        true
+        self.is_quick
     }
 
     fn apply(&mut self, entries: &[AppliedEntry]) -> MachineResult<Vec<Bytes>> {
@@ -96,7 +102,8 @@ pub fn run(arguments: &[String]) -> Outcome<()> {
     let checksum = Checksum::default();
     let totals = checksum.totals();
     let restores = Arc::new(AtomicU64::new(0));
-    let counter = Counter { count: 0, restores: restores.clone() };
+    let is_quick = std::env::var_os(MACHINE_VARIABLE).is_none_or(|machine| machine != "default");
+    let counter = Counter { count: 0, is_quick, restores: restores.clone() };
     let mut machine: Option<Machine> = Some(if reads { checksum.into() } else { counter.into() });
     let mut group = None;
     while let Some(line) = next_line()? {

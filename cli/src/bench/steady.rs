@@ -2,7 +2,7 @@
 
 use std::collections::btree_map::{BTreeMap, Entry};
 
-use super::cluster::{Cluster, Measured, Transport};
+use super::cluster::{Cluster, Measured, Setup, Transport};
 use super::driver::{Load, Mode};
 use super::figures::{
     Figure, Turn, CPU, DEVICE, FLOOR, OF_FLOOR, P50, P50_OF_PLAIN, P99, P999, PLAIN_P50,
@@ -80,27 +80,28 @@ fn figures<const N: usize>(measured: &Measured, more: [(&'static Figure, Option<
     turn
 }
 
-/// A cluster for each build and transport. It is started for its first turn, and again after a
+/// A cluster for each setup. It is started for its first turn, and again after a
 /// turn that failed.
 struct Clusters<'a> {
     bench: &'a Bench<'a>,
-    running: BTreeMap<(usize, Transport), Cluster>,
+    running: BTreeMap<Setup, Cluster>,
 }
 
 impl Clusters<'_> {
     fn measure(&mut self, build: usize, transport: Transport, load: &Load) -> Outcome<Measured> {
         let seconds = self.bench.options.seconds;
-        let cluster = match self.running.entry((build, transport)) {
+        let setup = Setup::new(build, transport, load);
+        let cluster = match self.running.entry(setup) {
             Entry::Occupied(entry) => entry.into_mut(),
             Entry::Vacant(entry) => {
-                let mut cluster = Cluster::start(self.bench, build, transport)?;
+                let mut cluster = Cluster::start(self.bench, setup)?;
                 // The files of a new journal are still being created, and caches are cold.
                 cluster.measure(&WARM_UP, seconds)?;
                 entry.insert(cluster)
             }
         };
         cluster.measure(load, seconds).inspect_err(|_| {
-            self.running.remove(&(build, transport));
+            self.running.remove(&setup);
         })
     }
 

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use libraft_rig::bench::disk_mib_per_second;
 use libraft_rig::TIMEOUT;
 
-use super::cluster::{Cluster, Transport, MEMBERS};
+use super::cluster::{Cluster, Setup, Transport, MEMBERS};
 use super::driver::Load;
 use super::figures::{
     Turn, CPU, DEVICE, DISK, FIRST, OF_DISK, P50, P99, P999, PAYLOAD, REFUSED, RESTORES, WORST,
@@ -37,7 +37,7 @@ pub fn run(bench: &Bench, loads: &[Load], report: &mut Report) -> Outcome<()> {
     for loads in loads.chunks(1) {
         let disk = || disk_mib_per_second(bench.directory, total_bytes);
         let rows = turns::measure(bench, loads, disk, |build, load, &disk| {
-            let cluster = Cluster::start(bench, build, Transport::Plain)?;
+            let cluster = Cluster::start(bench, Setup::new(build, Transport::Plain, load))?;
             measure(cluster, load, total_bytes.div_ceil(load.bytes) as u64, disk)
         })?;
         report.add(&SUSTAINED, &rows)?;

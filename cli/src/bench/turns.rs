@@ -3,6 +3,7 @@
 //! The speed of a shared host and of its disk drifts within seconds, by more than the differences
 //! to be measured. So they are measured alternately, and each figure is the median of its turns.
 
+use super::cluster::Unsupported;
 use super::driver::Load;
 use super::figures::Turn;
 use super::{Bench, Outcome};
@@ -17,6 +18,7 @@ pub struct Row {
 /// and `turn` receives its result and the position of the build.
 ///
 /// A failed turn ends only its own row of its own build: the other build may have fixed the cause.
+/// A build that is older than a load has no turns in its row.
 pub fn measure<R>(
     bench: &Bench,
     loads: &[Load],
@@ -33,6 +35,7 @@ pub fn measure<R>(
                 let Ok(turns) = &mut row.builds[build] else { continue };
                 match turn(build, &row.load, &reference) {
                     Ok(turn) => turns.push(turn),
+                    Err(error) if error.is::<Unsupported>() => {}
                     Err(error) => row.builds[build] = Err(error.to_string()),
                 }
             }
