@@ -17,7 +17,8 @@
 //!
 //! Version 3 has the mode `default`. It is meant for a member whose state machine is not quick,
 //! because its environment has `BENCH_MACHINE=default`. An older build ignores the variable, and so
-//! gets as far as to report its version.
+//! gets as far as to report its version. `BENCH_TICK_MS` sets `tick_ms`, for a member that valgrind
+//! slows down.
 //!
 //! The process exits at the end of its input.
 //!
@@ -91,12 +92,14 @@ pub fn run(arguments: &[String]) -> Outcome<()> {
         [node_id, directory, cluster_key] => (node_id, directory, &**cluster_key, false),
         _ => return Err("bench-member needs a node id and a directory".into()),
     };
+    let defaults = NodeOptions::default();
     let node = Node::open(NodeOptions {
         cluster: "bench".to_string(),
         node_id: node_id.parse()?,
         directory: PathBuf::from(directory),
         cluster_key: cluster_key.to_string(),
-        ..NodeOptions::default()
+        tick_ms: std::env::var("BENCH_TICK_MS").map_or(Ok(defaults.tick_ms), |ms| ms.parse())?,
+        ..defaults
     })?;
     println!("{}", node.status()?.address);
     let checksum = Checksum::default();
