@@ -2,6 +2,7 @@
 //! from it.
 
 use std::io;
+use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -20,6 +21,8 @@ const BUFFER_BYTES_MAX: usize = HUGE_PAGE_BYTES;
 #[derive(Default)]
 pub struct DirectWriter {
     buffer: Option<Pages>,
+    /// The padding of the last write, which the next one need not write into the buffer again.
+    zeros: Range<usize>,
     direct: Option<Arc<dyn File>>,
 }
 
@@ -32,7 +35,8 @@ impl DirectWriter {
         self.direct = disk.open(path, OpenMode::Direct).ok().filter(is_same);
     }
 
-    /// Writes `pieces` consecutively. `offset` and their total length, `bytes`, are whole blocks.
+    /// Writes `pieces`, which have `bytes` in all, and then zeros up to the end of a block.
+    /// `offset` is the start of a block.
     pub fn write<'a>(
         &mut self,
         file: &dyn File,
@@ -40,7 +44,7 @@ impl DirectWriter {
         bytes: usize,
         mut offset: u64,
     ) -> io::Result<()> {
-        debug_assert!(bytes % BLOCK_BYTES == 0 && offset % BLOCK_BYTES as u64 == 0);
+        debug_assert!(offset % BLOCK_BYTES as u64 == 0);
         let capacity = bytes.next_power_of_two().clamp(BLOCK_BYTES, BUFFER_BYTES_MAX);
         // The buffer grows on demand, so that a node that writes little holds little memory.
         if self.buffer.as_ref().is_none_or(|buffer| buffer.bytes() < capacity) {
@@ -52,21 +56,27 @@ impl DirectWriter {
                 file.write_at(piece, offset)?;
                 offset += piece.len() as u64;
             }
-            return Ok(());
+            let padding = bytes.next_multiple_of(BLOCK_BYTES) - bytes;
+            return file.write_at(&[0; BLOCK_BYTES][..padding], offset);
         };
-        let mut filled = 0;
+        let (mut filled, mut zeros) = (0, std::mem::take(&mut self.zeros));
         for mut piece in pieces {
             while !piece.is_empty() {
                 if filled == buffer.len() {
                     flush(&mut self.direct, file, buffer, offset)?;
                     offset += std::mem::take(&mut filled) as u64;
+                    zeros = 0..0;
                 }
                 let (now, later) = piece.split_at(piece.len().min(buffer.len() - filled));
                 buffer[filled..][..now.len()].copy_from_slice(now);
                 (piece, filled) = (later, filled + now.len());
             }
         }
-        flush(&mut self.direct, file, &buffer[..filled], offset)
+        let end = filled.next_multiple_of(BLOCK_BYTES);
+        let stale_end = if zeros.end == end { zeros.start.max(filled) } else { end };
+        buffer[filled..stale_end].fill(0);
+        self.zeros = filled..end;
+        flush(&mut self.direct, file, &buffer[..end], offset)
     }
 }
 
@@ -114,6 +124,21 @@ mod tests {
                 (0..blocks * BLOCK_BYTES).map(|at| (at / 7 + blocks) as u8).collect();
             writer.write(&*file, bytes.chunks(1_001), bytes.len(), BLOCK_BYTES as u64).unwrap();
             assert!(content(&*file)[BLOCK_BYTES..] == bytes, "{blocks} blocks");
+        }
+        disk.delete_dir(Path::new("")).unwrap();
+    }
+
+    #[test]
+    fn a_write_is_padded_with_zeros_whatever_was_written_before() {
+        let (disk, path) = (disk("padding"), Path::new("file"));
+        let file = disk.open(path, OpenMode::CreateNew).unwrap();
+        let mut writer = DirectWriter::default();
+        for bytes in [100, 50, 4_000, 10, 9_000, 20, 8_200, 30, BUFFER_BYTES_MAX + 40, 30] {
+            file.set_len(0).unwrap();
+            let mut expected = vec![7; bytes];
+            writer.write(&*file, expected.chunks(1_001), bytes, 0).unwrap();
+            expected.resize(bytes.next_multiple_of(BLOCK_BYTES), 0);
+            assert!(content(&*file) == expected, "{bytes} bytes");
         }
         disk.delete_dir(Path::new("")).unwrap();
     }

@@ -1,7 +1,7 @@
-//! A batch: frames that are written and synced together. One checksum covers them all, so recovery
-//! finds the whole batch or none of it.
+//! A batch: frames that are written and synced together. Its checksum covers those of the frames,
+//! so recovery finds the whole batch or none of it, and the writer reads each byte only once.
 
-use super::codec::{put_frame, Fields, FrameOf, FRAME_HEADER_BYTES};
+use super::codec::{intact_frame, put_frame, Fields, FrameOf, FRAME_HEADER_BYTES};
 use super::summary::Summary;
 use super::Lsn;
 use crate::types::chain::{Chain, Place};
@@ -33,6 +33,8 @@ pub(super) struct Batch {
     /// Room for the header, followed by the frames.
     pub bytes: Chain,
     pub frames: u32,
+    /// The checksum of the frames' checksums.
+    crc: u32,
     pub first_lsn: Lsn,
     pub last_lsn: Lsn,
     pub summary: Summary,
@@ -41,14 +43,14 @@ pub(super) struct Batch {
 impl Batch {
     pub fn new() -> Batch {
         let bytes = Chain::from(vec![0; BATCH_HEADER_BYTES]);
-        Batch { bytes, frames: 0, first_lsn: 0, last_lsn: 0, summary: Summary::of_batch() }
+        Batch { bytes, frames: 0, crc: 0, first_lsn: 0, last_lsn: 0, summary: Summary::of_batch() }
     }
 
     /// Empties the batch, keeping its allocation.
     pub fn clear(&mut self) {
         self.bytes.clear();
         self.bytes.copied().resize(BATCH_HEADER_BYTES, 0);
-        self.frames = 0;
+        (self.frames, self.crc) = (0, 0);
         self.summary.clear();
     }
 
@@ -56,10 +58,11 @@ impl Batch {
     /// entries, because the summary is made from the first piece of the payload alone.
     pub fn put(&mut self, of: FrameOf, payload: impl FnOnce(&mut Chain)) {
         let (start, before) = (self.bytes.end(), self.bytes.len());
-        put_frame(&mut self.bytes, of, payload);
+        let crc = put_frame(&mut self.bytes, of, payload);
+        self.crc = crc32c::crc32c_append(self.crc, &crc.to_le_bytes());
         let mut payload = self.bytes.slices_from(start, FRAME_HEADER_BYTES);
         let payload_bytes = self.bytes.len() - before - FRAME_HEADER_BYTES;
-        self.summary.note(of, payload.next().unwrap_or_default(), payload_bytes);
+        self.summary.note(of, payload.next().unwrap_or_default(), payload_bytes, self.bytes.len());
         let (lsn, ..) = of;
         if self.frames == 0 {
             self.first_lsn = lsn;
@@ -73,15 +76,15 @@ impl Batch {
         self.bytes.append(&later.bytes, BATCH_HEADER_BYTES);
         self.summary.add(&later.summary);
         self.frames += later.frames;
+        self.crc = crc32c::crc32c_combine(self.crc, later.crc, 4 * later.frames as usize);
         self.last_lsn = self.last_lsn.max(later.last_lsn);
     }
 }
 
 impl BatchHeader {
-    /// Completes a batch: writes the header into the space reserved at the start of `chain`, and
-    /// pads the end to whole blocks.
-    pub fn seal(&self, chain: &mut Chain) {
-        debug_assert_eq!(chain.len(), BATCH_HEADER_BYTES + self.length as usize);
+    /// Completes a batch: writes the header into the space reserved at its start.
+    pub fn seal(&self, batch: &mut Batch) {
+        debug_assert_eq!(batch.bytes.len(), self.total_bytes());
         let mut header = [0; BATCH_HEADER_BYTES];
         header[..4].copy_from_slice(&MAGIC.to_le_bytes());
         header[8..16].copy_from_slice(&self.salt.to_le_bytes());
@@ -90,13 +93,9 @@ impl BatchHeader {
         header[32..40].copy_from_slice(&self.durable_lsn.to_le_bytes());
         header[40..44].copy_from_slice(&self.length.to_le_bytes());
         header[44..48].copy_from_slice(&self.frames.to_le_bytes());
-        let frames = chain.slices_from(Place::default(), BATCH_HEADER_BYTES);
-        let crc = frames.fold(crc32c::crc32c(&header[8..]), crc32c::crc32c_append);
+        let crc = crc32c::crc32c_append(batch.crc, &header[8..]);
         header[4..8].copy_from_slice(&crc.to_le_bytes());
-        chain.overwrite(Place::default(), &header);
-        let filling = chain.len().next_multiple_of(BLOCK_BYTES) - chain.len();
-        let copied = chain.copied();
-        copied.resize(copied.len() + filling, 0);
+        batch.bytes.overwrite(Place::default(), &header);
     }
 
     /// Parses the header at the start of `bytes`, if it has the magic number. The batch may still
@@ -128,7 +127,13 @@ impl BatchHeader {
     }
 }
 
-/// Whether the checksum of `bytes` (header and frames, without the padding) matches.
+/// Whether all checksums in `bytes` (header and frames, without the padding) match.
 pub(super) fn is_intact(bytes: &[u8]) -> bool {
-    bytes.len() >= BATCH_HEADER_BYTES && crc32c::crc32c(&bytes[8..]).to_le_bytes() == bytes[4..8]
+    let Some((header, mut rest)) = bytes.split_at_checked(BATCH_HEADER_BYTES) else { return false };
+    let mut crc = 0;
+    while let Some(frame) = intact_frame(rest) {
+        crc = crc32c::crc32c_append(crc, &frame[..4]);
+        rest = &rest[frame.len()..];
+    }
+    rest.is_empty() && crc32c::crc32c_append(crc, &header[8..]).to_le_bytes() == header[4..8]
 }

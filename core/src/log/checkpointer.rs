@@ -77,7 +77,7 @@ impl CheckpointPlan {
             self.needed.values().flatten().all(|(lsn, ..)| summary.has_entries_of(*lsn));
         let Some(summarized) = summary.frames().filter(|_| has_needed) else { return Ok(false) };
         let mut assembly = Assembly::default();
-        for frame in frames(&summarized) {
+        for frame in frames(summarized) {
             let file = &oldest.segment.file;
             let (_, frame) = frame.ok_or_else(|| file.corrupted(0, "its summary is damaged"))?;
             self.take_frame(checkpointer, &mut assembly, &frame, (file, 0))?;

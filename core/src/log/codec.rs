@@ -88,26 +88,27 @@ impl EntriesHeader {
 /// The fields of a frame header, except for checksum and length.
 pub(super) type FrameOf = (Lsn, LogId, Kind, Part);
 
-/// Appends a frame to `buffer`; `payload` writes its content.
-pub(super) fn put_frame(
-    buffer: &mut Chain,
-    (lsn, log_id, kind, part): FrameOf,
-    payload: impl FnOnce(&mut Chain),
-) {
+/// Appends a frame to `buffer`; `payload` writes its content. Returns the frame's checksum.
+pub(super) fn put_frame(buffer: &mut Chain, of: FrameOf, payload: impl FnOnce(&mut Chain)) -> u32 {
     let (start, before) = (buffer.end(), buffer.len());
     buffer.copied().extend_from_slice(&[0; FRAME_HEADER_BYTES]);
     payload(buffer);
-    let length = (buffer.len() - before - FRAME_HEADER_BYTES) as u32;
+    buffer.overwrite(start, &frame_header(of, buffer.len() - before - FRAME_HEADER_BYTES));
+    let crc = buffer.slices_from(start, 4).fold(0, crc32c::crc32c_append);
+    buffer.overwrite(start, &crc.to_le_bytes());
+    crc
+}
+
+/// The header of a frame, with zeros for its checksum.
+pub(super) fn frame_header(of: FrameOf, payload_bytes: usize) -> [u8; FRAME_HEADER_BYTES] {
+    let (lsn, log_id, kind, part) = of;
     let mut header = [0; FRAME_HEADER_BYTES];
-    header[4..8].copy_from_slice(&length.to_le_bytes());
+    header[4..8].copy_from_slice(&(payload_bytes as u32).to_le_bytes());
     header[8..16].copy_from_slice(&lsn.to_le_bytes());
     header[16..24].copy_from_slice(&log_id.to_le_bytes());
     header[24] = kind as u8;
     header[25] = part as u8;
-    let payload = buffer.slices_from(start, FRAME_HEADER_BYTES);
-    let crc = payload.fold(crc32c::crc32c(&header[4..]), crc32c::crc32c_append);
-    header[..4].copy_from_slice(&crc.to_le_bytes());
-    buffer.overwrite(start, &header);
+    header
 }
 
 /// The length in bytes, header included, of the frame at the start of `bytes`. `None` if `bytes`
@@ -133,20 +134,20 @@ pub(super) fn parse_frame(bytes: &[u8]) -> Option<Frame<'_>> {
     })
 }
 
+/// The frame at the start of `bytes`, of any kind, if it is complete and its checksum matches.
+pub(super) fn intact_frame(bytes: &[u8]) -> Option<&[u8]> {
+    let frame = &bytes[..frame_length(bytes)?];
+    (frame[..4] == crc32c::crc32c(&frame[4..]).to_le_bytes()).then_some(frame)
+}
+
 /// Whether `bytes` begin with an intact frame of a kind that this version does not know.
 pub(super) fn begins_with_newer(bytes: &[u8]) -> bool {
-    let Some(frame) = frame_length(bytes).and_then(|length| bytes.get(..length)) else {
-        return false;
-    };
-    frame[..4] == crc32c::crc32c(&frame[4..]).to_le_bytes()
-        && Kind::from_number(frame[24]).is_none()
+    intact_frame(bytes).is_some_and(|frame| Kind::from_number(frame[24]).is_none())
 }
 
 /// Parses `bytes` as one frame. `None` if the checksum is wrong.
 pub(super) fn check_frame(bytes: &[u8]) -> Option<Frame<'_>> {
-    let frame = parse_frame(bytes)?;
-    let crc = u32::from_le_bytes(bytes[..4].try_into().ok()?);
-    (crc32c::crc32c(&bytes[4..]) == crc).then_some(frame)
+    intact_frame(bytes).and_then(|_| parse_frame(bytes))
 }
 
 /// Iterates over the frames of a batch. Yields `None` for a frame that cannot be parsed.

@@ -76,6 +76,17 @@ pub(super) struct LiveSegment {
     pub end: u64,
     /// The last record that has a frame in this segment.
     pub last_lsn: Lsn,
+    /// The size of its batches without their padding.
+    pub filled_bytes: u64,
+}
+
+impl LiveSegment {
+    /// The segment is *sparse* if the entries that are still needed take no more than this: a
+    /// sixteenth of the file, or half of its padding. It is then recycled in place of a new file.
+    pub fn sparse_bytes(&self) -> u64 {
+        let bytes = self.segment.file.bytes;
+        (bytes / 16).max((bytes - self.filled_bytes) / 2)
+    }
 }
 
 /// Writes to the end of the journal. A barrier owns it while it runs, so there is only one
@@ -87,6 +98,7 @@ pub(super) struct Writer {
     pub next_sequence: u64,
     pub next_batch: u64,
     pub salt_seed: u64,
+    /// The size of the smallest segment.
     pub segment_bytes: u64,
     /// Prepared files, in the order in which they will be used.
     pub ready: VecDeque<SegmentFile>,
@@ -233,7 +245,7 @@ impl Writer {
             length: (batch.bytes.len() - BATCH_HEADER_BYTES) as u32,
             frames: batch.frames,
         };
-        header.seal(&mut batch.bytes);
+        header.seal(batch);
         let file = &active.segment.file;
         file.write_blocks(&mut self.direct, batch.bytes.slices(), batch.bytes.len(), active.end)?;
         let synced = if is_on(Bug::SkipTheSync) { Ok(()) } else { file.sync() };
@@ -241,7 +253,8 @@ impl Writer {
             return synced;
         }
         active.segment.summary().add(&batch.summary);
-        active.end += batch.bytes.len() as u64;
+        active.end += header.block_bytes();
+        active.filled_bytes += batch.bytes.len() as u64;
         active.last_lsn = batch.last_lsn;
         self.next_batch += 1;
         self.durable_lsn = batch.last_lsn;
@@ -266,7 +279,8 @@ impl Writer {
         self.files.attach(&mut self.direct, &file);
         file.write_blocks(&mut self.direct, [&header.encode()[..]].into_iter(), BLOCK_BYTES, 0)?;
         let segment = Arc::new(Segment::new(header, file, Summary::of_segment(bytes)));
-        self.active = Some(LiveSegment { segment, end: BLOCK_BYTES as u64, last_lsn: 0 });
+        self.active =
+            Some(LiveSegment { segment, end: BLOCK_BYTES as u64, last_lsn: 0, filled_bytes: 0 });
         Ok(())
     }
 

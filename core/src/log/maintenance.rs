@@ -7,6 +7,7 @@ use super::admission::Admission;
 use super::checkpoint::CheckpointState;
 use super::checkpointer::CheckpointPlan;
 use super::index::GroupIndex;
+use super::journal::LiveSegment;
 use super::maintenance_job::{Checkpointed, Done, FinishedMaintenance, MaintenanceJob, Work};
 use super::reclaim::Reclaim;
 use super::segment::SegmentFile;
@@ -14,9 +15,9 @@ use super::{Log, Lsn};
 use crate::deliberate::{is_on, Bug};
 use crate::types::error::{Code, Error, Result};
 
-/// A segment is *sparse* if the entries that are still needed take no more than its size divided by
-/// this. Recycling it then costs less than a new file.
-const SPARSE_DIVISOR: u64 = 16;
+/// New segments are zero-filled until the journal has the size of this many small ones. That saves
+/// each barrier an update of the file's metadata, and tiny barriers never need more segments.
+const FILLED_SEGMENTS: u64 = 3;
 /// The checkpoint is renewed when its excess bytes exceed this, or earlier if space is short.
 const EXCESS_BYTES_MAX: u64 = 64 << 20;
 
@@ -330,7 +331,8 @@ impl Log {
     fn preparation(&self) -> Option<Work> {
         let allowed = self.options.journal_bytes_max().saturating_sub(self.journal_bytes());
         let bytes = self.segment_bytes.min(allowed).min(self.allocatable_bytes());
-        let zeroed_bytes = if self.has_small_barriers() { bytes } else { 0 };
+        let is_filled = self.journal_bytes() + bytes <= FILLED_SEGMENTS * self.first_bytes;
+        let zeroed_bytes = if is_filled { bytes } else { 0 };
         (bytes >= self.first_bytes).then_some(Work::Prepare { bytes, zeroed_bytes })
     }
 
@@ -370,8 +372,7 @@ impl Log {
             self.headroom_bytes() < self.options.segment_bytes || is_short && !has_space;
         if is_forced || (is_short || idle) && has_space && !self.maintenance.is_oldest_dense {
             let (plan, bytes) = self.plan_checkpoint();
-            let is_dense =
-                bytes > oldest.segment.file.bytes / SPARSE_DIVISOR && !self.is_journal_sparse();
+            let is_dense = bytes > oldest.sparse_bytes() && !self.is_journal_sparse();
             self.maintenance.is_oldest_dense = is_dense;
             self.maintenance.is_plan_outdated = false;
             self.maintenance.plan = (is_forced || !is_dense).then_some((plan, bytes));
@@ -383,7 +384,7 @@ impl Log {
     fn is_journal_sparse(&self) -> bool {
         let closed = self.live.range(..self.live.len().saturating_sub(1));
         let last_lsn = closed.clone().next_back().map_or(0, |live| live.last_lsn);
-        let bytes_max = closed.map(|live| live.segment.file.bytes).sum::<u64>() / SPARSE_DIVISOR;
+        let bytes_max = closed.map(LiveSegment::sparse_bytes).sum::<u64>();
         let add = |sum: u64, group: &Arc<GroupIndex>| {
             Some(sum + group.lock().bytes_up_to(last_lsn)).filter(|sum| *sum <= bytes_max)
         };

@@ -89,9 +89,6 @@ const SEGMENT_BYTES_MIN: u64 = 64 << 10;
 /// is zero-filled. Later segments grow with the journal, so that a node that writes little uses
 /// little space.
 const FIRST_BYTES: u64 = 8 << 20;
-/// A new segment is zero-filled only if barriers are usually smaller than this. Filling doubles the
-/// bytes written, but saves each barrier an update of the file's metadata.
-const SMALL_BARRIER_BYTES: u64 = 16 << 10;
 /// The minimum space for a new log: a 64 MiB disk, minus file system overhead.
 const DISK_BYTES_MIN: u64 = 56 << 20;
 
@@ -218,8 +215,6 @@ pub struct Log {
     /// `None` while a barrier owns it.
     writer: Option<Writer>,
     barrier_bytes: u64,
-    /// A moving average of the size of recent barriers.
-    usual_barrier_bytes: u64,
     /// Bytes left in the active segment.
     room: u64,
     ready: VecDeque<SegmentFile>,
@@ -339,7 +334,6 @@ impl Log {
             spare: Some(Pending::new()),
             writer: Some(writer),
             barrier_bytes: 0,
-            usual_barrier_bytes: 0,
             ready_bytes: ready.iter().map(|file| file.bytes).sum(),
             ready,
             live: recovered.live,
@@ -546,7 +540,6 @@ impl Log {
         let empty = self.spare.take().unwrap_or_else(Pending::new);
         let pending = std::mem::replace(&mut self.pending, empty);
         self.barrier_bytes = pending.bytes();
-        self.usual_barrier_bytes = (15 * self.usual_barrier_bytes + self.barrier_bytes) / 16;
         Some(Barrier { writer, pending, is_sealed: self.is_sealed })
     }
 
@@ -606,17 +599,9 @@ impl Log {
         self.check()
     }
 
-    /// The next segment is as large as all segments in use together, within limits. One that is
-    /// zero-filled stays small, so that the filling keeps pace with the barriers.
+    /// The next segment is as large as all segments in use together, within limits.
     fn size_next_segment(&mut self) {
-        let filled_bytes = if self.has_small_barriers() { 2 * FIRST_BYTES } else { u64::MAX };
-        let bytes_max = self.options.segment_bytes.min(filled_bytes);
-        self.segment_bytes = self.live_bytes().clamp(self.first_bytes, bytes_max);
-    }
-
-    /// Whether new segments are worth filling with zeros.
-    fn has_small_barriers(&self) -> bool {
-        self.usual_barrier_bytes < SMALL_BARRIER_BYTES
+        self.segment_bytes = self.live_bytes().clamp(self.first_bytes, self.options.segment_bytes);
     }
 
     /// The size of the segments in use.

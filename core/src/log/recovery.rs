@@ -337,7 +337,7 @@ impl Recovered {
     /// Replays a segment. Returns whether it holds any batch.
     fn replay_segment(&mut self, segment: &Arc<Segment>, replay: &mut Replay) -> Result<bool> {
         let mut scanner = Scanner::new(&segment.file);
-        let mut last_lsn = None;
+        let (mut last_lsn, mut filled_bytes) = (None, 0);
         while let Some(batch) = scanner.next(Some(segment.header.salt))? {
             let expected = replay.end.as_ref().map(|_| self.next_batch);
             // The first batch must not continue a record that is to be replayed.
@@ -378,6 +378,7 @@ impl Recovered {
                 self.replay_frame(&frame, at, replay)?;
                 position += u64::from(length);
             }
+            filled_bytes += batch.header.total_bytes() as u64;
             self.next_batch = batch.header.sequence + 1;
             replay.end = Some((segment.file.clone(), batch.offset + batch.header.block_bytes()));
             replay.last_batch = Some(batch.offset);
@@ -392,7 +393,12 @@ impl Recovered {
             return Ok(false);
         };
         let end = scanner.offset();
-        self.live.push_back(LiveSegment { segment: Arc::clone(segment), end, last_lsn });
+        self.live.push_back(LiveSegment {
+            segment: Arc::clone(segment),
+            end,
+            last_lsn,
+            filled_bytes,
+        });
         Ok(true)
     }
 

@@ -19,7 +19,7 @@ use crate::types::error::{Code, Error, Result};
 /// The folder of the journal below the log's root.
 pub(super) const JOURNAL_FOLDER: &str = "journal";
 const MAGIC: &[u8; 8] = b"LRJOURNL";
-const FORMAT: u32 = 1;
+const FORMAT: u32 = 2;
 /// The header fits in one sector, so that a power cut leaves either the old header or the new.
 const HEADER_BYTES: usize = 512;
 const SUFFIX: &str = ".segment";
@@ -146,12 +146,13 @@ impl SegmentHeader {
         }
         let mut fields = Fields(&header[12..]);
         let format = fields.u32().unwrap_or(0);
-        if format > FORMAT {
+        if format != FORMAT {
             let message = format!(
-                "{display} has format {format}, this version reads up to {FORMAT}; \
-                 use the version of libraft that wrote it, or a newer one"
+                "{display} has format {format}, this version reads format {FORMAT}; \
+                 use the version of libraft that wrote it"
             );
-            return Err(Error::rejected(Code::NewerFormat, message));
+            let code = if format > FORMAT { Code::NewerFormat } else { Code::Unsupported };
+            return Err(Error::rejected(code, message));
         }
         let mut next = || fields.u64().unwrap_or(0);
         let (sequence, salt) = (next(), next());
@@ -326,7 +327,7 @@ impl SegmentFile {
             .map_err(|error| Error::from_io("write", &self.display, &error))
     }
 
-    /// Writes `bytes` in whole blocks. `direct` is attached to this file.
+    /// Writes `bytes`, padded to whole blocks. `direct` is attached to this file.
     pub fn write_blocks<'a>(
         &self,
         direct: &mut DirectWriter,

@@ -5,16 +5,17 @@
 //! little but padding. In both cases the checkpoint needs nothing but the summary. Without it,
 //! maintenance would read every byte of the journal back from the disk.
 
-use std::borrow::Cow;
-
-use super::codec::{put_frame, FrameOf, Kind, Part, ENTRIES_HEADER_BYTES};
+use super::batch::BLOCK_BYTES;
+use super::codec::{frame_header, FrameOf, Kind, Part, ENTRIES_HEADER_BYTES};
 use super::Lsn;
-use crate::types::chain::Chain;
 
-/// A summary's size is limited to its segment's size divided by this.
-const PART_OF_SEGMENT: u64 = 8;
+/// Limit on the size of a segment's summary, unless half of the segment is less.
+const SEGMENT_BYTES_MAX: u64 = 8 << 20;
 /// A record of entries up to this size is kept whole.
 const WHOLE_BYTES_MAX: usize = 256;
+/// So is every record of a batch up to this size. Segments of such batches are recycled while their
+/// entries are still needed: see `LiveSegment::sparse_bytes`.
+const TINY_BATCH_BYTES: usize = BLOCK_BYTES / 3;
 /// Limit on the size of a batch's summary.
 const BATCH_BYTES_MAX: usize = 64 << 10;
 
@@ -23,9 +24,9 @@ const BATCH_BYTES_MAX: usize = 64 << 10;
 /// The file itself must then be read.
 #[derive(Default)]
 pub(super) struct Summary {
-    /// The records as frames; a large record of entries is truncated after its header. `None` if
-    /// there is no summary.
-    frames: Option<Chain>,
+    /// The records as frames without checksums; a large record of entries is truncated after its
+    /// header. `None` if there is no summary.
+    frames: Option<Vec<u8>>,
     /// The positions of the first and the last record that are truncated.
     truncated: Option<(Lsn, Lsn)>,
     bytes_max: usize,
@@ -34,13 +35,13 @@ pub(super) struct Summary {
 impl Summary {
     /// The summary of an empty segment of this size.
     pub fn of_segment(segment_bytes: u64) -> Summary {
-        let bytes_max = (segment_bytes / PART_OF_SEGMENT) as usize;
-        Summary { frames: Some(Chain::default()), truncated: None, bytes_max }
+        let bytes_max = SEGMENT_BYTES_MAX.min(segment_bytes / 2) as usize;
+        Summary { frames: Some(Vec::new()), truncated: None, bytes_max }
     }
 
     /// The summary of an empty batch.
     pub fn of_batch() -> Summary {
-        Summary { frames: Some(Chain::default()), truncated: None, bytes_max: BATCH_BYTES_MAX }
+        Summary { frames: Some(Vec::new()), truncated: None, bytes_max: BATCH_BYTES_MAX }
     }
 
     /// Resets it to the summary of an empty batch.
@@ -49,16 +50,18 @@ impl Summary {
         self.truncated = None;
     }
 
-    /// Adds a frame whose payload has `bytes`. If it is a large record of entries, `payload` may
-    /// end after their header.
-    pub fn note(&mut self, of: FrameOf, payload: &[u8], bytes: usize) {
+    /// Adds a frame whose payload has `bytes`, and with which its batch has `batch_bytes`. If it is
+    /// a large record of entries, `payload` may end after their header.
+    pub fn note(&mut self, of: FrameOf, payload: &[u8], bytes: usize, batch_bytes: usize) {
         let (lsn, _, kind, part) = of;
         let payload = match (part, kind) {
             // The next segment holds the rest of this record, so the files must be read.
             (Part::First, _) => return self.frames = None,
             // The record began in an earlier segment, and is moved together with that one.
             (Part::Middle | Part::Last, _) => return,
-            (Part::Whole, Kind::Entries) if bytes > WHOLE_BYTES_MAX => {
+            (Part::Whole, Kind::Entries)
+                if bytes > WHOLE_BYTES_MAX && batch_bytes > TINY_BATCH_BYTES =>
+            {
                 self.note_truncated((lsn, lsn));
                 payload.get(..ENTRIES_HEADER_BYTES)
             }
@@ -66,7 +69,8 @@ impl Summary {
         };
         let Some(payload) = payload else { return self.frames = None };
         if let Some(frames) = &mut self.frames {
-            put_frame(frames, of, |chain| chain.copied().extend_from_slice(payload));
+            frames.extend_from_slice(&frame_header(of, payload.len()));
+            frames.extend_from_slice(payload);
             self.limit();
         }
     }
@@ -78,7 +82,7 @@ impl Summary {
         }
         match (&mut self.frames, &batch.frames) {
             (Some(frames), Some(later)) => {
-                frames.append(later, 0);
+                frames.extend_from_slice(later);
                 self.limit();
             }
             _ => self.frames = None,
@@ -99,7 +103,7 @@ impl Summary {
     }
 
     /// The frames, or `None` if there is no summary.
-    pub fn frames(&self) -> Option<Cow<'_, [u8]>> {
-        self.frames.as_ref().map(Chain::flat)
+    pub fn frames(&self) -> Option<&[u8]> {
+        self.frames.as_deref()
     }
 }

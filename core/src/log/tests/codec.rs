@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use raft::eraftpb::{Entry, EntryType};
 
+use super::super::batch::{is_intact, Batch, BatchHeader, BATCH_HEADER_BYTES};
 use super::super::codec::*;
 use super::super::Record;
 use super::{entries, entry};
@@ -80,4 +81,24 @@ fn a_frame_with_any_bit_flipped_or_any_byte_missing_is_refused() {
     for length in 0..frame.len() {
         assert!(check_frame(&frame[..length]).is_none(), "length {length}");
     }
+}
+
+/// A torn write may leave a frame of an earlier batch in its place, with a checksum that matches.
+#[test]
+fn a_batch_with_an_intact_frame_of_another_batch_is_refused() {
+    let sealed = |bytes: [u8; 2]| {
+        let [mut batch, later] = bytes.map(|byte| {
+            let mut batch = Batch::new();
+            batch.put((5, 6, Kind::Meta, Part::Whole), |chain| chain.copied().push(byte));
+            batch
+        });
+        batch.extend(&later);
+        let length = (batch.bytes.len() - BATCH_HEADER_BYTES) as u32;
+        BatchHeader { salt: 1, sequence: 1, first_lsn: 5, durable_lsn: 4, length, frames: 2 }
+            .seal(&mut batch);
+        batch.bytes.flat().into_owned()
+    };
+    let (one, other) = (sealed([1, 2]), sealed([1, 3]));
+    assert!(is_intact(&one) && is_intact(&other));
+    assert!(!is_intact(&[&one[..BATCH_HEADER_BYTES], &other[BATCH_HEADER_BYTES..]].concat()));
 }

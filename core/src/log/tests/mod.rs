@@ -325,7 +325,7 @@ fn a_newer_format_is_recognised() {
     let file = disk.open(path, crate::disk::OpenMode::ReadWrite).unwrap();
     let mut sector = [0; 512];
     file.read_at(&mut sector, 0).unwrap();
-    sector[12] = 2;
+    sector[12] += 1;
     let crc = crc32c::crc32c(&sector[12..]);
     sector[8..12].copy_from_slice(&crc.to_le_bytes());
     file.write_at(&sector, 0).unwrap();

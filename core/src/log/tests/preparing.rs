@@ -77,16 +77,33 @@ fn large_entries_that_are_compacted_in_time_are_written_once() {
 
 #[test]
 fn tiny_batches_recycle_a_small_journal_without_reading_it() {
-    let (mut log, log_id, counts) = counted_log();
-    for index in 1..=3_000 {
-        log.append(log_id, entries(index, 1, 1, 100), true);
-        log.barrier().unwrap();
-        log.maintain().unwrap();
-        assert!(log.status().journal_bytes <= 3 * SEGMENT_BYTES, "{:?}", log.status());
+    for bytes in [16, 256, 1024] {
+        let (mut log, log_id, counts) = counted_log();
+        for index in 1..=1_500 {
+            log.append(log_id, entries(index, 1, 1, bytes), true);
+            log.barrier().unwrap();
+            log.maintain().unwrap();
+            assert!(log.status().journal_bytes <= 3 * SEGMENT_BYTES, "{bytes}: {:?}", log.status());
+        }
+        assert_eq!(counts.read_bytes.load(Ordering::Relaxed), 0, "{bytes}");
+        let Record::Entries(expected) = entries(1, 1_500, 1, bytes) else { unreachable!() };
+        assert!(log.reader(log_id).read(1, 1_501, u64::MAX).unwrap() == expected);
     }
-    assert_eq!(counts.read_bytes.load(Ordering::Relaxed), 0);
-    let Record::Entries(expected) = entries(1, 3_000, 1, 100) else { unreachable!() };
-    assert!(log.reader(log_id).read(1, 3_001, u64::MAX).unwrap() == expected);
+}
+
+#[test]
+fn a_journal_that_grows_writes_each_block_once() {
+    for (bytes, blocks) in [(2_000, 1), (3_900, 1), (8_000, 2), (16 << 10, 5)] {
+        let (mut log, log_id, counts) = counted_log();
+        let count = 1_200 / blocks;
+        for index in 1..=count {
+            log.append(log_id, entries(index, 1, 1, bytes), true);
+            log.barrier().unwrap();
+            log.maintain().unwrap();
+        }
+        let written_blocks = counts.written_bytes.load(Ordering::Relaxed) / BLOCK_BYTES;
+        assert!((1_200..1_220).contains(&written_blocks), "{bytes}: {written_blocks} blocks");
+    }
 }
 
 #[test]

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use rustix::fs::{flock, FallocateFlags, FlockOperation, OFlags};
 use rustix::io::{retry_on_intr, Errno};
 
-use super::process::with_signals_blocked;
+use super::process::with_write_signals_blocked;
 
 /// Whether it pays to sync a large file in pieces. On macOS every sync flushes the whole device.
 pub const SYNCS_IN_PIECES: bool = cfg!(target_os = "linux");
@@ -109,7 +109,7 @@ pub fn read_at(file: &File, buffer: &mut [u8], offset: u64) -> io::Result<usize>
 }
 
 pub fn write_all_at(file: &File, bytes: &[u8], offset: u64) -> io::Result<()> {
-    with_signals_blocked(|| file.write_all_at(bytes, offset))
+    with_write_signals_blocked(|| file.write_all_at(bytes, offset))
 }
 
 /// Reserves the blocks of a range, and extends the file to cover it. It never falls back to
@@ -120,7 +120,7 @@ pub fn allocate(file: &File, offset: u64, length: u64) -> io::Result<()> {
         return Ok(());
     }
     let allocate = || rustix::fs::fallocate(file, FallocateFlags::empty(), offset, length);
-    match with_signals_blocked(|| retry_on_intr(allocate)) {
+    match with_write_signals_blocked(|| retry_on_intr(allocate)) {
         Err(error) if [Errno::OPNOTSUPP, Errno::NOTSUP].contains(&error) => {
             Err(io::ErrorKind::Unsupported.into())
         }

@@ -1,5 +1,6 @@
 //! The process: its signals, user, clock and symbols.
 
+use std::cell::Cell;
 use std::ffi::{c_int, c_void, CStr};
 use std::mem::MaybeUninit;
 use std::time::Duration;
@@ -20,6 +21,11 @@ const FAULT_SIGNALS: [c_int; 7] = [
 /// A failed write raises these, and by default they end the process.
 const WRITE_SIGNALS: [c_int; 2] = [libc::SIGPIPE, libc::SIGXFSZ];
 
+thread_local! {
+    /// The thread blocks `WRITE_SIGNALS` for as long as it runs.
+    static HAS_ADOPTED: Cell<bool> = const { Cell::new(false) };
+}
+
 /// The signals that a thread blocks.
 #[derive(Clone, Copy)]
 pub struct SignalMask(libc::sigset_t);
@@ -30,9 +36,15 @@ impl SignalMask {
         SignalMask::empty().apply(libc::SIG_BLOCK)
     }
 
-    /// Gives the calling thread this mask, except that it blocks SIGPIPE and SIGXFSZ, and no fault
-    /// signal. Returns the previous mask.
-    pub fn adopt(self) -> SignalMask {
+    /// Gives the calling thread, which is the library's, this mask for good, except that it blocks
+    /// SIGPIPE and SIGXFSZ, and no fault signal.
+    pub fn adopt(self) {
+        self.install();
+        HAS_ADOPTED.set(true);
+    }
+
+    /// Returns the previous mask.
+    fn install(self) -> SignalMask {
         self.with(&WRITE_SIGNALS).without(&FAULT_SIGNALS).apply(libc::SIG_SETMASK)
     }
 
@@ -79,11 +91,18 @@ impl SignalMask {
 
 /// Runs `body` with all signals but faults blocked, and discards a SIGXFSZ that it raises. Threads
 /// that start meanwhile inherit the mask, including those of other libraries.
-///
-/// Every write to a file runs inside it, because the calling thread may be the program's.
 pub fn with_signals_blocked<R>(body: impl FnOnce() -> R) -> R {
-    let _restore = RestoreMask(SignalMask::full().adopt());
+    let _restore = RestoreMask(SignalMask::full().install());
     body()
+}
+
+/// Runs `write` so that a SIGXFSZ cannot end the process. Every write to a file needs that, because
+/// the calling thread may be the program's. On the library's threads it costs no system call.
+pub(super) fn with_write_signals_blocked<R>(write: impl FnOnce() -> R) -> R {
+    match HAS_ADOPTED.get() {
+        true => write(),
+        false => with_signals_blocked(write),
+    }
 }
 
 struct RestoreMask(SignalMask);

@@ -14,9 +14,7 @@ impl SignalMask {
         SignalMask
     }
 
-    pub fn adopt(self) -> SignalMask {
-        self
-    }
+    pub fn adopt(self) {}
 }
 
 pub fn with_signals_blocked<R>(body: impl FnOnce() -> R) -> R {
