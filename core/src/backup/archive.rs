@@ -6,6 +6,7 @@ use super::manifest::{BackupManifest, Origin};
 use super::mark::hex;
 use crate::deliberate::{is_on, Bug};
 use crate::diagnostics::printable::{printable, NAME_BYTES_MAX};
+use crate::os::memory::Buffer;
 use crate::snapshot::block::BlockHash;
 use crate::snapshot::{Block, SnapshotPoint};
 use crate::types::error::{Code, Error, Result};
@@ -326,7 +327,7 @@ impl<'a> Archive<'a> {
         manifest: &BackupManifest,
         progress: &mut dyn FnMut(u64),
     ) -> Result<()> {
-        let (mut content, mut bytes) = (Vec::new(), 0);
+        let (mut content, mut bytes) = (Buffer::default(), 0);
         for block in manifest.snapshot.blocks.iter() {
             self.read_block(block, &mut content)?;
             bytes += u64::from(block.bytes);
@@ -336,9 +337,9 @@ impl<'a> Archive<'a> {
     }
 
     /// Reads a block into `content` and verifies its hash.
-    pub(crate) fn read_block(&self, block: &Block, content: &mut Vec<u8>) -> Result<()> {
+    pub(crate) fn read_block(&self, block: &Block, content: &mut Buffer) -> Result<()> {
         let name = block_name(&block.hash);
-        content.clear();
+        content.reset(block.bytes as usize);
         let what = match self.storage.get(&name, content)? {
             true if Block::of(content) == *block => return Ok(()),
             true if BlockHash::of(content) == block.hash => {

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::archive::{Archive, Place};
 use super::{BackupContext, BackupManifest};
+use crate::os::memory::Buffer;
 use crate::snapshot::block::BlockHash;
 use crate::types::error::{Code, Error, Result};
 use crate::types::storage::Storage;
@@ -190,7 +191,7 @@ fn verify_retained(
     context: &dyn BackupContext,
     intact: &mut BTreeSet<(BlockHash, u32)>,
 ) -> Result<()> {
-    let mut content = Vec::new();
+    let mut content = Buffer::default();
     for block in archive.read_manifest(place)?.snapshot.blocks.iter() {
         if !intact.contains(&(block.hash, block.bytes)) {
             context.check_not_cancelled()?;
@@ -240,7 +241,7 @@ pub(crate) fn recheck_blocks(
     context: &dyn BackupContext,
     damaged: &mut BTreeSet<BlockHash>,
 ) -> Result<()> {
-    let mut content = Vec::new();
+    let mut content = Buffer::default();
     for block in manifest.snapshot.blocks.iter() {
         if damaged.contains(&block.hash) {
             context.check_not_cancelled()?;
@@ -261,7 +262,7 @@ pub(crate) fn verify_blocks(
     context: &dyn BackupContext,
     damaged: &mut BTreeSet<BlockHash>,
 ) -> Result<()> {
-    let (mut content, mut seen, mut result) = (Vec::new(), BTreeSet::new(), Ok(()));
+    let (mut content, mut seen, mut result) = (Buffer::default(), BTreeSet::new(), Ok(()));
     let mut unreadable_count = 0;
     for block in manifest.snapshot.blocks.iter().filter(|block| seen.insert(block.hash)) {
         if unreadable_count >= UNREADABLE_IN_A_ROW_MAX {

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::archive::{Archive, Place};
 use super::{Backup, BackupManifest};
+use crate::os::memory::Buffer;
 use crate::snapshot::block::BlockHash;
 use crate::snapshot::Block;
 use crate::types::error::{Code, Error, Result};
@@ -72,7 +73,7 @@ pub fn verify(archive: &dyn Storage, progress: &mut dyn FnMut(u64, u64)) -> Resu
         places.push(place);
     }
     let all: u64 = blocks.iter().map(|(_, bytes)| u64::from(*bytes)).sum();
-    let (mut content, mut read, mut bad_blocks) = (Vec::new(), 0, BTreeMap::new());
+    let (mut content, mut read, mut bad_blocks) = (Buffer::default(), 0, BTreeMap::new());
     for (hash, bytes) in blocks {
         if let Err(error) = archive.read_block(&Block { hash, bytes }, &mut content) {
             bad_blocks.insert((hash, bytes), error);

@@ -9,6 +9,7 @@ use std::collections::BTreeSet;
 use super::block::Block;
 use super::manifest::{Manifest, SnapshotPoint};
 use super::store::{block_name, manifest_name, SnapshotStore, BLOCKS, MANIFESTS};
+use crate::os::memory::Buffer;
 use crate::types::error::{Code, Result};
 use crate::types::ids::{GroupId, Uuid};
 
@@ -71,7 +72,7 @@ impl SnapshotStore {
 
     /// Checks all of the blocks, so that the next snapshot stores each lost one again.
     fn has_lost_any<'a>(&self, blocks: impl Iterator<Item = &'a Block>) -> Result<bool> {
-        let (mut has_lost, mut content) = (false, Vec::new());
+        let (mut has_lost, mut content) = (false, Buffer::default());
         for block in blocks {
             // A snapshot may be storing it again, which a read must not undo.
             let is_known = self.catalog().blocks.has_failed(&block.hash);

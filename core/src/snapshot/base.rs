@@ -12,6 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::block::BlockHash;
 use super::chunks::{self, Chunk, ChunkHash};
 use super::store::{SnapshotPin, SnapshotStore};
+use crate::os::memory::Buffer;
 use crate::types::ids::GroupId;
 
 /// The number of hashes in a sketch. A block that shares a tenth of its chunks is found four times
@@ -40,7 +41,7 @@ pub(super) struct Base {
     /// Sketches are made from here on: the next changed block probably resembles this one.
     cursor: usize,
     /// The content of the block that was read last.
-    content: Vec<u8>,
+    content: Buffer,
     current: Option<usize>,
 }
 
@@ -83,7 +84,7 @@ impl Base {
             sketches: BTreeMap::new(),
             credit: FIRST_SKETCHES,
             cursor: 0,
-            content: Vec::new(),
+            content: Buffer::default(),
             current: None,
         })
     }
@@ -122,9 +123,9 @@ impl Base {
 
     /// Assembles a block from the chunks that were sent and those of the base. `None` if `sent` has
     /// the wrong length, or the base has lost a block.
-    pub fn assemble(&mut self, Recipe(parts): &Recipe, mut sent: &[u8]) -> Option<Vec<u8>> {
-        let (mut content, mut copies) = (Vec::new(), Vec::new());
-        content.reserve_exact(parts.iter().map(|part| part.bytes).sum());
+    pub fn assemble(&mut self, Recipe(parts): &Recipe, mut sent: &[u8]) -> Option<Buffer> {
+        let (mut content, mut copies) = (Buffer::default(), Vec::new());
+        content.grow_to(parts.iter().map(|part| part.bytes).sum());
         for Part { bytes, source } in parts {
             let at = content.len();
             if let Some(source) = source {

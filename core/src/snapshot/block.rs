@@ -8,6 +8,8 @@ use std::fmt;
 
 use fastcdc::v2020::FastCDC;
 
+use crate::os::memory::Buffer;
+
 /// The maximum length of a block in bytes.
 pub const BLOCK_BYTES_MAX: u32 = 16 << 20;
 
@@ -89,7 +91,7 @@ impl Default for BlockSizes {
 /// Splits a stream into blocks. It buffers one block.
 pub(crate) struct Cutter {
     sizes: BlockSizes,
-    buffer: Vec<u8>,
+    buffer: Buffer,
     /// Where the next block begins in `buffer`.
     start: usize,
     /// Search for the next block boundary once this many bytes are buffered. Most blocks end within
@@ -100,7 +102,7 @@ pub(crate) struct Cutter {
 impl Cutter {
     pub(crate) fn new(sizes: BlockSizes) -> Cutter {
         let wanted_bytes = 2 * sizes.bytes_average as usize;
-        Cutter { sizes, buffer: Vec::new(), start: 0, wanted_bytes }
+        Cutter { sizes, buffer: Buffer::default(), start: 0, wanted_bytes }
     }
 
     /// Buffers a prefix of `bytes`, and returns its length. If [`Cutter::is_full`] afterwards,
@@ -114,7 +116,7 @@ impl Cutter {
         let length = self.buffer.len() + count;
         if length > self.buffer.capacity() {
             let capacity = (2 * self.buffer.capacity()).clamp(length, self.wanted_bytes);
-            self.buffer.reserve_exact(capacity - self.buffer.len());
+            self.buffer.grow_to(capacity);
         }
         self.buffer.extend_from_slice(&bytes[..count]);
         count

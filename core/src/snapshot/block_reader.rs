@@ -7,6 +7,7 @@ use super::block::BlockSizes;
 use super::io_error;
 use super::manifest::Manifest;
 use super::store::SnapshotPin;
+use crate::os::memory::Buffer;
 use crate::types::error::{Error, Result};
 
 /// Reads one snapshot and pins it. It buffers one block, regardless of the stream's length.
@@ -14,7 +15,7 @@ pub struct BlockReader {
     pin: SnapshotPin,
     next_block: usize,
     /// The current block.
-    block: Vec<u8>,
+    block: Buffer,
     /// How many bytes of the current block `read` has returned.
     position: usize,
     /// Why the next block could not be read.
@@ -23,7 +24,7 @@ pub struct BlockReader {
 
 impl BlockReader {
     pub(super) fn new(pin: SnapshotPin) -> BlockReader {
-        BlockReader { pin, next_block: 0, block: Vec::new(), position: 0, failure: None }
+        BlockReader { pin, next_block: 0, block: Buffer::default(), position: 0, failure: None }
     }
 
     pub fn manifest(&self) -> &Arc<Manifest> {

@@ -6,6 +6,8 @@
 
 use fastcdc::v2020::FastCDC;
 
+use crate::os::memory::Buffer;
+
 /// A prefix of a chunk's BLAKE3 hash. The whole block is verified against its own hash afterwards.
 pub(super) type ChunkHash = [u8; 16];
 
@@ -70,9 +72,9 @@ impl ChunkBits {
         byte >> ((self.next - 1) % 8) & 1 == 1
     }
 
-    /// Returns the wanted chunks of a block, concatenated.
-    pub(super) fn select(&mut self, mut content: &[u8], chunks: &[Chunk]) -> Vec<u8> {
-        let mut selected = Vec::new();
+    /// Replaces `selected` with the wanted chunks of a block.
+    pub(super) fn select(&mut self, mut content: &[u8], chunks: &[Chunk], selected: &mut Buffer) {
+        selected.reset(content.len());
         for chunk in chunks {
             let (own, rest) = content.split_at(chunk.bytes.into());
             if self.take() {
@@ -80,7 +82,6 @@ impl ChunkBits {
             }
             content = rest;
         }
-        selected
     }
 }
 

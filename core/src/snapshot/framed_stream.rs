@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use super::link::{lost, Link, Socket, PING_INTERVAL};
+use crate::os::memory::Buffer;
 use crate::types::cancellation::POLL_INTERVAL;
 use crate::types::error::{Code, Error, Result};
 use crate::wire::frame::{check_body, encode, header, read_header};
@@ -50,7 +51,7 @@ pub struct FramedStream {
     pacer: Pacer,
     /// The body of the last frame received. The buffer only grows, so it may be longer
     /// than that body.
-    body: Vec<u8>,
+    body: Buffer,
 }
 
 struct Pacer {
@@ -62,7 +63,7 @@ struct Pacer {
 impl FramedStream {
     pub fn new(link: Arc<Link>, pace: Arc<dyn Pace>) -> FramedStream {
         let resume_at = link.lock().now();
-        FramedStream { link, pacer: Pacer { pace, resume_at }, body: Vec::new() }
+        FramedStream { link, pacer: Pacer { pace, resume_at }, body: Buffer::default() }
     }
 
     /// See [`Pace::proceed`].
@@ -102,7 +103,7 @@ impl FramedStream {
             )));
         }
         if self.body.len() < length {
-            self.body.reserve_exact(length - self.body.len());
+            self.body.reset(length);
             self.body.resize(length, 0);
         }
         self.pacer.read(&mut socket, &mut self.body[..length])?;

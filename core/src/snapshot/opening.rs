@@ -12,6 +12,7 @@ use super::store::{
     PARTIAL,
 };
 use crate::log::RecoveredGroup;
+use crate::os::memory::Buffer;
 use crate::replica::{has_forgotten, has_released_log, is_tombstone, HeldGroup, Trust};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{GroupId, Index, Uuid};
@@ -185,7 +186,7 @@ impl SnapshotStore {
 
     /// Reads the ready snapshots of a group, newest first, until one is not found damaged.
     fn has_intact_snapshot(&self, group_id: GroupId) -> bool {
-        let mut content = Vec::new();
+        let mut content = Buffer::default();
         loop {
             let Ok(Some(newest)) = self.catalog().newest(group_id) else { return false };
             match newest.blocks.iter().try_for_each(|block| self.read_block(block, &mut content)) {

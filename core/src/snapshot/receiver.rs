@@ -213,7 +213,7 @@ impl<P: FnMut(u64)> Receiver<P> {
             }
             _ => None,
         };
-        let content = assembled.as_deref().unwrap_or(sent);
+        let content = assembled.as_deref().map_or(sent, Vec::as_slice);
         if Block::of(content) != block {
             return Err(broken(&format!("block {number} is not the one that was offered")));
         }

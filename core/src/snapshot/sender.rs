@@ -9,6 +9,7 @@ use super::manifest::BLOCKS_MAX;
 use super::writer::{BlockSink, BlockWriter};
 use crate::machine::lent::save_to;
 use crate::machine::SnapshotSaver;
+use crate::os::memory::Buffer;
 use crate::types::error::{Code, Error, Result};
 
 /// The source of the snapshot to send.
@@ -46,6 +47,7 @@ pub fn send_snapshot(
     };
     let mut sender = Sender {
         chunk_bytes,
+        selected: Buffer::default(),
         framed,
         progress,
         wants_all: false,
@@ -103,6 +105,8 @@ struct Sender<P> {
     stream_bytes: u64,
     digest: BlocksDigest,
     chunk_bytes: u32,
+    /// The wanted chunks of the block that is being sent.
+    selected: Buffer,
 }
 
 impl<P: FnMut(u64) + Send> Sender<P> {
@@ -179,8 +183,10 @@ impl<P: FnMut(u64) + Send> Sender<P> {
             self.answer()?;
             return Err(broken("the peer sent a message while blocks were being sent to it"));
         }
-        let selected = (!chunks.is_empty()).then(|| wanted.select(content, chunks));
-        let content = selected.as_deref().unwrap_or(content);
+        if !chunks.is_empty() {
+            wanted.select(content, chunks, &mut self.selected);
+        }
+        let content = if chunks.is_empty() { content } else { &self.selected[..] };
         let head = Message::Data { number, content }.encode();
         let sent = self.framed.send(&head, content);
         sent.map_err(|error| self.underlying_refusal(error))

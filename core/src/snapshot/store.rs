@@ -23,6 +23,7 @@ use super::running_calls::Call;
 use super::writer::StoreWriter;
 use crate::deliberate::{is_on, Bug};
 use crate::os::lock::{Mutex, MutexGuard, Signal};
+use crate::os::memory::Buffer;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{GroupId, Index, Uuid};
 use crate::types::storage::Storage;
@@ -276,7 +277,7 @@ impl SnapshotStore {
             }
             Some(BlockState::Missing | BlockState::Failed) => Ok(false),
             Some(BlockState::Stored) => Ok(true),
-            Some(BlockState::Found) => Ok(self.read_block(block, &mut Vec::new()).is_ok()),
+            Some(BlockState::Found) => Ok(self.read_block(block, &mut Buffer::default()).is_ok()),
         }
     }
 
@@ -323,7 +324,8 @@ impl SnapshotStore {
 
     /// Reads a block into `content` and verifies its hash. If that fails, a new snapshot with the
     /// same block stores it again.
-    pub(super) fn read_block(&self, block: &Block, content: &mut Vec<u8>) -> Result<()> {
+    pub(super) fn read_block(&self, block: &Block, content: &mut Buffer) -> Result<()> {
+        content.grow_to(block.bytes as usize);
         let name = block_name(&block.hash);
         let what = match self.storage().get(&name, content)? {
             false => {
@@ -345,7 +347,8 @@ impl SnapshotStore {
     }
 
     /// Reads a block that nothing relies on. Returns whether it is there and intact.
-    pub(super) fn read_if_intact(&self, hash: &BlockHash, content: &mut Vec<u8>) -> bool {
+    pub(super) fn read_if_intact(&self, hash: &BlockHash, content: &mut Buffer) -> bool {
+        content.grow_to(self.block_sizes().bytes_max as usize);
         let is_read = self.storage().get(&block_name(hash), content).is_ok_and(|found| found);
         is_read && BlockHash::of(content) == *hash
     }

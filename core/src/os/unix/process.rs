@@ -1,4 +1,4 @@
-//! The process: its signals, user, clock and symbols.
+//! The process: its signals, user, clock, memory and symbols.
 
 use std::cell::Cell;
 use std::ffi::{c_int, c_void, CStr};
@@ -131,6 +131,18 @@ pub fn uptime() -> Duration {
     #[cfg(not(target_os = "linux"))]
     let time = clock_gettime(ClockId::Monotonic);
     Duration::new(time.tv_sec as u64, time.tv_nsec as u32)
+}
+
+/// Returns the whole pages within `memory` to the system. They stay valid, but lose their content.
+pub fn discard_pages(memory: &mut [MaybeUninit<u8>]) {
+    // SAFETY: takes no pointer.
+    let page_bytes = unsafe { libc::sysconf(libc::_SC_PAGESIZE) } as usize;
+    let start = memory.as_ptr().align_offset(page_bytes).min(memory.len());
+    let pages = &mut memory[start..];
+    let bytes = pages.len() - pages.len() % page_bytes;
+    // SAFETY: the range is borrowed exclusively, and any content is valid for it. If the call
+    // fails, as it does for locked memory, the pages stay resident.
+    unsafe { libc::madvise(pages.as_mut_ptr().cast(), bytes, libc::MADV_DONTNEED) };
 }
 
 pub fn is_root() -> bool {

@@ -1,6 +1,7 @@
 //! The process. It has no signals, and an administrator's files inherit their permissions.
 
 use std::ffi::{c_void, CStr};
+use std::mem::MaybeUninit;
 use std::time::Duration;
 
 use windows_sys::Win32::System::LibraryLoader::*;
@@ -25,6 +26,9 @@ pub fn uptime() -> Duration {
     // SAFETY: takes no arguments.
     Duration::from_millis(unsafe { GetTickCount64() })
 }
+
+/// The heap returns large allocations by itself.
+pub fn discard_pages(_memory: &mut [MaybeUninit<u8>]) {}
 
 pub fn is_root() -> bool {
     false

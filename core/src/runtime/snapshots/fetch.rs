@@ -9,6 +9,7 @@ use super::super::supervisor::catch_panic;
 use super::back_up::Backups;
 use crate::backup::{Archive, BackupManifest};
 use crate::machine::MachineKind;
+use crate::os::memory::Buffer;
 use crate::replica::{restored_snapshot_id, InitialState, Membership};
 use crate::snapshot::SnapshotPoint;
 use crate::types::error::{Code, Error, Result};
@@ -151,7 +152,7 @@ fn copy(
         return Ok(initial_state);
     }
     let mut builder = backups.store.begin_received(point)?;
-    let mut content = Vec::new();
+    let mut content = Buffer::default();
     for block in manifest.snapshot.blocks.iter() {
         check_backup_needed(group)?;
         if !builder.add(*block)? {

@@ -12,6 +12,7 @@ use super::super::supervisor::{Job, Lane, Supervisor, POLL_INTERVAL, STORAGE_CAL
 use crate::directory::Identity;
 use crate::options::NodeOptions;
 use crate::os::lock::Mutex;
+use crate::os::memory::Buffer;
 use crate::types::error::{Code, Error, Result};
 use crate::types::storage::{Storage, OBJECT_BYTES_MAX};
 
@@ -178,8 +179,9 @@ fn invalid_answer(what: String) -> Error {
 impl Storage for ProgramStorage {
     fn put(&self, name: &str, content: &[u8]) -> Result<()> {
         // The call may outlive the caller's buffer.
-        let content = content.to_vec();
-        self.call("put", name, move |storage, name| storage.put(name, &content))
+        let mut copy = Buffer::default();
+        copy.extend_from_slice(content);
+        self.call("put", name, move |storage, name| storage.put(name, &copy))
     }
 
     fn get(&self, name: &str, content: &mut Vec<u8>) -> Result<bool> {
