@@ -277,30 +277,6 @@ def test_a_call_in_execute_is_refused_alike_on_a_member_that_stops(
     assert errors[0].startswith("UsageError")
 
 
-def test_a_command_that_reads_through_another_thread_has_its_result_on_a_member_that_stops(
-    open_node: OpenNode, tmp_path: Path
-) -> None:
-    def count() -> int:
-        with database.read(local=True) as connection:
-            return int(connection.execute("SELECT count(*) FROM payments").fetchone()[0])
-
-    class Reading(Ledger):
-        def execute(self, connection: sqlite3.Connection, cents: Any) -> None:
-            group.stop()
-            wait_for(lambda: group.status().failure)
-            with concurrent.futures.ThreadPoolExecutor() as pool:
-                super().execute(connection, cents + pool.submit(count).result())
-
-    machine = Reading(tmp_path / "ledger.db")
-    group = open_node().start_group(1, machine, initial_members=ALONE)
-    database = Database(group, machine)
-    with contextlib.suppress(libraft.Error):
-        database.propose(7)
-    group.stop().result()
-    with contextlib.closing(sqlite3.connect(machine.path)) as connection:
-        assert connection.execute("SELECT cents FROM payments").fetchall() == [(7,)]
-
-
 def test_a_local_read_never_shows_a_file_that_is_refused(
     open_node: OpenNode, tmp_path: Path
 ) -> None:

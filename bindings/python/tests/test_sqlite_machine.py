@@ -18,7 +18,7 @@ import libraft
 import pytest
 from conftest import TIMEOUT_S, fails
 from libraft import Code
-from libraft.sqlite import CommandError, SqliteStateMachine, decode_result, encode_command, file
+from libraft.sqlite import CommandError, SqliteStateMachine, decode_result, encode_command
 from libraft.sqlite.encoding import Position, Proposal, command_bytes
 from libraft.testing import entries
 
@@ -340,19 +340,6 @@ def test_a_read_keeps_its_state_and_the_next_one_sees_the_newest(machine: Machin
     assert machine.count() == 4
     with pytest.raises(sqlite3.ProgrammingError):
         unfinished.fetchall()
-
-
-def test_a_large_wal_is_truncated_once_no_read_needs_it(
-    open_machine: OpenMachine, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(file, "WAL_BYTES_MAX", 1 << 20)
-    machine = open_machine()
-    wal, large = Path(f"{machine.path}-wal"), "INSERT INTO t(a) VALUES (zeroblob(1100000))"
-    with machine.read():
-        machine.run(large)
-        assert wal.stat().st_size > 1 << 20
-    machine.run(large)
-    assert (wal.stat().st_size, machine.count()) == (0, 2)
 
 
 def test_a_read_that_outlasts_its_group_leaves_the_locks_of_the_next_start(

@@ -57,7 +57,7 @@ class Connection(sqlite3.Connection):
         self._last_error: BaseException | None = None
         self._refusal: str | None = None
         self._uncached_statements = 0
-        self._is_altering = False
+        self._is_altering = self._has_savepoint = False
         # Before a DROP: for each table in lower case, one whose rows its deletion would change.
         self._cascades: dict[str, str] = {}
         # The limits that `configure` has changed, with their values before and after.
@@ -81,6 +81,8 @@ class Connection(sqlite3.Connection):
         """Whether another statement wrote while that of `suspect_error` was unfinished."""
         self.virtual_tables: set[str] = set()
         """Their names, in lower case."""
+        self.has_work_at_commit = False
+        """Whether a commit may check deferred foreign keys, or flush virtual tables."""
         self.is_reusable = True
         """False once the next borrower might notice a difference from a new connection."""
         super().set_authorizer(self._authorize)
@@ -92,6 +94,11 @@ class Connection(sqlite3.Connection):
             return sqlite3.Cursor(self).execute(rules.OWN_PREFIX + sql, parameters).fetchall()
         finally:
             self.text_factory = text_factory
+
+    @property
+    def can_defer_commit(self) -> bool:
+        """Whether the next command, and the last one, cannot tell if a commit lies between them."""
+        return self.is_reusable and not self.has_work_at_commit and not self._has_savepoint
 
     def dispose(self) -> None:
         self._take_back()
@@ -120,7 +127,7 @@ class Connection(sqlite3.Connection):
         factories = (self.row_factory, self.text_factory)
         self._borrower, self._last_error, self.local_error = threading.get_ident(), None, None
         self.suspect_error, self.has_created_virtual_table = None, False
-        self.has_stale_search = False
+        self.has_stale_search = self._has_savepoint = False
         self._set_limits(self._program_limits)
         self._is_lent = self._is_restricted = True
         try:
@@ -192,6 +199,7 @@ class Connection(sqlite3.Connection):
             return sql, ""
         code = rules.without_literals(sql)
         rules.check_command_text(sql, code)
+        self._has_savepoint |= "savepoint" in sql.lower()
         if self.virtual_tables and "rollback" in code.lower():
             self.note_rollback()
         if _DROP.search(code):

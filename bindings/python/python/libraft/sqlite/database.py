@@ -128,7 +128,8 @@ class Database:
 
         The read is linearizable: it sees every command that was acknowledged before, on any member.
         With `local`, it sees what this member has applied, and needs no leader. Keep the block
-        short, because the write-ahead log grows meanwhile.
+        short, because the write-ahead log grows meanwhile. When that is too large, a read first
+        waits for the open ones, for 5 s or `timeout` at most.
 
         Raises:
             UnavailableError: The group did not answer within `timeout` seconds. With `local`, the
@@ -136,11 +137,12 @@ class Database:
             UsageError: It is called in `execute`, even with `local`.
             Error: The group has stopped or failed on this node.
         """
+        deadline = _deadline(timeout)
         if local:
             self._check_in_service()
         else:
-            _run(self._catch_up(_deadline(timeout)))
-        with self.machine.read() as connection:
+            _run(self._catch_up(deadline))
+        with self.machine._read(deadline) as connection:
             yield connection
 
     @contextlib.asynccontextmanager
@@ -151,18 +153,16 @@ class Database:
 
         The end of the block, also by cancellation, interrupts a query that still runs.
         """
+        deadline = _deadline(timeout)
         if local:
             self._check_in_service()
         else:
-            await _await(self._catch_up(_deadline(timeout)))
-        with self.machine.read() as connection:
+            await _await(self._catch_up(deadline))
+        async with self.machine._aread(deadline) as connection:
             yield connection
 
     def _check_in_service(self) -> None:
         refuse_in_execute()
-        # A command may wait for this thread, and must not get an error that other members do not.
-        if self.machine._is_applying:
-            return
         opened_index, status = self.machine._opened_index, self.group.status()
         if status.failure is not None:
             # If the group refuses this at once, its error has the outcome of a read.

@@ -17,8 +17,9 @@ from libraft.records import Code
 from libraft.snapshot import SnapshotReader, SnapshotWriter
 from libraft.sqlite.connection import BUSY_TIMEOUT_MS, Connection
 from libraft.sqlite.functions import Functions
+from libraft.sqlite.gate import Gate, Read
 
-# Above this size, `apply` briefly waits for readers, so that the WAL can be truncated.
+# Above this size, new reads wait for the open ones, so that the WAL can be truncated.
 WAL_BYTES_MAX = 64 << 20
 
 # Above this size, the WAL is checkpointed. SQLite truncates it to this size when it restarts it.
@@ -55,10 +56,11 @@ class View(NamedTuple):
     connection: Connection
     wal_bytes: int
     """0 if the file alone has everything."""
+    read: Read
 
 
 class DatabaseFile:
-    """An open database. Readers may be used on any thread, the rest by one thread at a time."""
+    """An open database. Readers may be used on any thread, and the rest while `writing`."""
 
     def __init__(
         self, path: Path, configure: Callable[[sqlite3.Connection], None], functions: Functions
@@ -68,7 +70,11 @@ class DatabaseFile:
         self._received = Path(f"{path}-libraft-received")
         self._configure = configure
         self._functions = functions
-        self._checkpoint_at_bytes = WAL_BYTES_MAX
+        self._gate = Gate()
+        self._truncate_at_bytes = WAL_BYTES_MAX
+        self._writer_lock = threading.Lock()
+        # The error of a checkpoint that a reader has run.
+        self._failure: Exception | None = None
         self._lock = threading.Lock()
         # Held while a reader opens the files. After `close`, another database may have their names.
         self._opening_lock = threading.Lock()
@@ -86,13 +92,22 @@ class DatabaseFile:
 
     def close(self) -> None:
         """Readers that are in use are closed when they are returned."""
-        with self._opening_lock, self._lock:
+        with self._writer_lock, self._opening_lock, self._lock:
             self._is_closed = True
             readers, self._idle_readers = self._idle_readers, []
+        self._gate.open()
         # The writer is last, because it then checkpoints the WAL and deletes it.
         for connection in (*readers, self.writer):
             self._disconnect(connection)
         self._descriptor.release()
+
+    @contextlib.contextmanager
+    def writing(self) -> Iterator[None]:
+        """Keeps readers from using the writer for a checkpoint. Raises if one of theirs failed."""
+        with self._writer_lock:
+            if self._failure is not None:
+                raise self._failure
+            yield
 
     def sync(self) -> None:
         """Commits are not synced, since libraft has a log. SQLite syncs what leaves the WAL."""
@@ -114,22 +129,53 @@ class DatabaseFile:
 
         The kernel reports a failed sync once, so `sync` would later succeed without the data.
         """
-        if self._wal.stat().st_size > _CHECKPOINT_BYTES:
-            self.writer.own("PRAGMA wal_checkpoint(PASSIVE)")
-
-    def limit_wal(self) -> None:
-        """Passive checkpoints never restart the WAL while reads keep overlapping."""
         wal_bytes = self._wal.stat().st_size
-        if wal_bytes <= WAL_BYTES_MAX:
-            self._checkpoint_at_bytes = WAL_BYTES_MAX
-        elif wal_bytes > self._checkpoint_at_bytes:
-            self.writer.own(f"PRAGMA busy_timeout = {_CHECKPOINT_WAIT_MS}")
-            self.writer.own("PRAGMA wal_checkpoint(TRUNCATE)")
-            self.writer.own(f"PRAGMA busy_timeout = {BUSY_TIMEOUT_MS}")
-            # A long read or a view defeats the checkpoint, and must not delay every batch.
-            self._checkpoint_at_bytes = self._wal.stat().st_size + WAL_BYTES_MAX
+        if wal_bytes > _CHECKPOINT_BYTES:
+            self.writer.own("PRAGMA wal_checkpoint(PASSIVE)")
+        self._limit_wal(wal_bytes)
 
-    def take_reader(self) -> Connection:
+    def _limit_wal(self, wal_bytes: int) -> None:
+        """Passive checkpoints never restart the WAL while reads keep overlapping."""
+        if wal_bytes <= WAL_BYTES_MAX:
+            self._truncate_at_bytes = WAL_BYTES_MAX
+        elif wal_bytes > self._truncate_at_bytes:
+            if not self._gate.close():
+                return
+            # Only other processes can be reading now.
+            self.writer.own(f"PRAGMA busy_timeout = {_CHECKPOINT_WAIT_MS}")
+            try:
+                self.writer.own("PRAGMA wal_checkpoint(TRUNCATE)")
+            finally:
+                self.writer.own(f"PRAGMA busy_timeout = {BUSY_TIMEOUT_MS}")
+            # If they defeat the checkpoint, they must not delay every transaction.
+            self._truncate_at_bytes = self._wal.stat().st_size + WAL_BYTES_MAX
+        self._gate.open()
+
+    def admit(self, deadline: float) -> Read | None:
+        """Like `Gate.enter`. Pass the result to `reading`."""
+        read = self._gate.enter(deadline)
+        # There may be no further command, after which `apply` would truncate the WAL.
+        if read is None and self._writer_lock.acquire(blocking=False):
+            try:
+                if not self._is_closed and self._failure is None:
+                    self._limit_wal(self._wal.stat().st_size)
+            except Exception as error:
+                self._failure = error
+                self._gate.open()
+            finally:
+                self._writer_lock.release()
+        return read
+
+    @contextlib.contextmanager
+    def reading(self, read: Read) -> Iterator[Connection]:
+        reader = self._take_reader(read)
+        try:
+            with reader.lent():
+                yield reader
+        finally:
+            self.return_reader(reader, read)
+
+    def _take_reader(self, read: Read) -> Connection:
         """Returns a connection whose transaction sees the present state, and no later one."""
         with self._lock:
             reader = self._idle_readers.pop() if self._idle_readers else None
@@ -141,9 +187,16 @@ class DatabaseFile:
         except BaseException:
             if reader is not None:
                 self._disconnect(reader)
+            self._gate.leave(read)
             raise
 
-    def return_reader(self, reader: Connection) -> None:
+    def return_reader(self, reader: Connection, read: Read) -> None:
+        try:
+            self._put_back(reader)
+        finally:
+            self._gate.leave(read)
+
+    def _put_back(self, reader: Connection) -> None:
         if reader.is_reusable:
             with contextlib.suppress(sqlite3.Error):  # SQLite may have ended the transaction
                 reader.own("ROLLBACK")
@@ -155,17 +208,18 @@ class DatabaseFile:
 
     def open_view(self) -> View:
         # The transaction comes first, so that the WAL cannot restart after it was measured.
-        reader = self.take_reader()
+        read = self._gate.enter_long()
+        reader = self._take_reader(read)
         try:
             [(_, frames, moved)] = self.writer.own("PRAGMA wal_checkpoint(PASSIVE)")
             if frames < 0:
                 raise RuntimeError(f"another process runs a checkpoint of {self._path}")
         except BaseException:
-            self.return_reader(reader)
+            self.return_reader(reader, read)
             raise
         # Older readers can keep SQLite from moving the whole WAL into the file.
         wal_bytes = _WAL_HEADER_BYTES + frames * (_FRAME_HEADER_BYTES + _PAGE_BYTES)
-        return View(reader, wal_bytes if moved < frames else 0)
+        return View(reader, wal_bytes if moved < frames else 0, read)
 
     def save(self, view: View, writer: SnapshotWriter) -> None:
         """Streams the files as they are, so that a snapshot needs no space on this disk."""
@@ -252,6 +306,8 @@ class DatabaseFile:
         else:
             connection = self._open_reader_off_main_thread()
         try:
+            # A temporary folder that is missing or full would stop all members at one command.
+            connection.own("PRAGMA temp_store = MEMORY")
             if is_writer:
                 self._set_up_writer(connection)
             with connection.configuring():
@@ -276,6 +332,8 @@ class DatabaseFile:
         writer.own("PRAGMA fullfsync = ON")  # only macOS has it: see `_sync`
         rows = writer.own("SELECT name FROM sqlite_master WHERE type = 'table' AND rootpage = 0")
         writer.virtual_tables = {name.lower() for (name,) in rows}
+        may_defer = writer.own("SELECT 1 FROM sqlite_master WHERE instr(lower(sql), 'deferred')")
+        writer.has_work_at_commit = bool(rows or may_defer)
 
     def _disconnect(self, connection: Connection) -> None:
         connection.dispose()

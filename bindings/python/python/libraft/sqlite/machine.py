@@ -1,15 +1,18 @@
-"""The state machine: one transaction for each command."""
+"""The state machine: each command acts as if it had a transaction of its own."""
 
 import abc
+import asyncio
 import contextlib
 import functools
 import inspect
 import logging
+import math
 import os
 import random
 import sqlite3
 import threading
-from collections.abc import Iterator
+import time
+from collections.abc import AsyncIterator, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, ClassVar
@@ -19,12 +22,16 @@ from libraft.exceptions import UnavailableError
 from libraft.machine import OnDiskStateMachine
 from libraft.records import Code
 from libraft.snapshot import SnapshotReader, SnapshotWriter
-from libraft.sqlite import comparison, encoding, integrity
+from libraft.sqlite import comparison, encoding, gate, integrity
 from libraft.sqlite.connection import Connection
 from libraft.sqlite.encoding import Position, Proposal
 from libraft.sqlite.file import DatabaseFile, View
 from libraft.sqlite.functions import Functions
 from libraft.sqlite.tables import Applied, Tables, check_state, schema_hash_of
+
+# How many commands may share a transaction. Each statement may wait for the interpreter's lock.
+_SHARED_MAX = 32
+_GATE_POLL_S = 0.005
 
 _log = logging.getLogger("libraft.sqlite")
 _this_thread = threading.local()
@@ -80,7 +87,6 @@ class SqliteStateMachine(OnDiskStateMachine[View]):
         self.__applied = Applied()
         self.__file: DatabaseFile | None = None
         self.__opened_index: int | None = None
-        self.__is_applying = False
 
     @property
     def applied_index(self) -> int:
@@ -91,10 +97,6 @@ class SqliteStateMachine(OnDiskStateMachine[View]):
     def _opened_index(self) -> int | None:
         """What `open` has returned, which libraft may still refuse. 0 after a restore."""
         return self.__opened_index
-
-    @property
-    def _is_applying(self) -> bool:
-        return self.__is_applying
 
     @functools.cached_property
     def schema_hash(self) -> bytes:
@@ -112,9 +114,10 @@ class SqliteStateMachine(OnDiskStateMachine[View]):
         """Executes a command in a transaction, and returns its result.
 
         It runs on every member, on a thread of the library. The command and the result are bytes,
-        or values that JSON can hold. The transaction is committed when this returns. If this
-        raises, it is rolled back, and `Database.propose` raises a CommandError. An error of the
-        disk or of memory stops the group on this member instead, even if you catch it.
+        or values that JSON can hold. Its changes are committed if this returns. If this
+        raises, they are rolled back, and `Database.propose` raises a CommandError. An error of the
+        disk or of memory stops the group on this member instead, even if you catch it. It may be
+        called again for a command whose changes libraft has rolled back.
 
         It must be deterministic: use only the database, the command and `self.context`, and keep no
         state outside of the database. In SQL, `now` and `random()` are the same on all members.
@@ -135,8 +138,7 @@ class SqliteStateMachine(OnDiskStateMachine[View]):
         and leave the pragmas of the journal, such as `synchronous`, as they are.
         """
 
-    @contextlib.contextmanager
-    def read(self) -> Iterator[sqlite3.Connection]:
+    def read(self) -> contextlib.AbstractContextManager[sqlite3.Connection]:
         """Lends a read-only connection that sees one state: what this member has applied so far.
 
         Any thread may call this, while commands are applied. `Database.read` is linearizable.
@@ -146,14 +148,24 @@ class SqliteStateMachine(OnDiskStateMachine[View]):
             ClosedError: The group has stopped.
             UsageError: It is called in `execute`.
         """
+        return self._read(math.inf)
+
+    @contextlib.contextmanager
+    def _read(self, deadline: float) -> Iterator[sqlite3.Connection]:
         refuse_in_execute()
-        file = self.__opened()
-        reader = file.take_reader()
-        try:
-            with reader.lent():
-                yield reader
-        finally:
-            file.return_reader(reader)
+        file, deadline = self.__opened(), min(deadline, time.monotonic() + gate.WAIT_MAX_S)
+        while (read := file.admit(deadline)) is None:
+            time.sleep(_GATE_POLL_S)
+        with file.reading(read) as connection:
+            yield connection
+
+    @contextlib.asynccontextmanager
+    async def _aread(self, deadline: float) -> AsyncIterator[sqlite3.Connection]:
+        file, deadline = self.__opened(), min(deadline, time.monotonic() + gate.WAIT_MAX_S)
+        while (read := file.admit(deadline)) is None:
+            await asyncio.sleep(_GATE_POLL_S)
+        with file.reading(read) as connection:
+            yield connection
 
     def open(self) -> int:
         """Opens or creates the database, and returns its applied index."""
@@ -163,7 +175,7 @@ class SqliteStateMachine(OnDiskStateMachine[View]):
             file = DatabaseFile(self.path, self.configure, self.__functions)
             on_failure.callback(file.close)
             self.__tables = Tables(file, self.path)
-            with _transaction(file.writer):
+            with _transaction(file.writer, self.__tables):
                 self.__tables.create(self.schema)
             # After a crash of the process alone, the database has more than what is durable.
             file.sync()
@@ -174,64 +186,82 @@ class SqliteStateMachine(OnDiskStateMachine[View]):
 
     def apply(self, entries: list[Entry]) -> list[bytes]:
         """Executes the commands. `decode_result` reads what this returns."""
-        file, results = self.__opened(), []
-        for entry in entries:
-            file.renew_writer()
-            try:
-                _this_thread.is_executing = self.__is_applying = True
-                results.append(self.__apply_entry(entry))
-            finally:
-                _this_thread.is_executing = self.__is_applying = False
-            file.checkpoint()
-        file.limit_wal()
+        file = self.__opened()
+        results: list[bytes] = []
+        while (done := len(results)) < len(entries):
+            with file.writing():
+                try:
+                    _this_thread.is_executing = True
+                    results += self.__apply_together(entries[done : done + _SHARED_MAX])
+                finally:
+                    _this_thread.is_executing = False
+                file.checkpoint()
         return results
 
-    def __apply_entry(self, entry: Entry) -> bytes:
-        """Each entry has its own transaction, which costs little because it is not synced.
+    def __apply_together(self, entries: list[Entry]) -> list[bytes]:
+        """Applies one or more entries from the front of the list, in one transaction.
 
-        Only a commit checks deferred foreign keys, and its outcome must not depend on the batch.
+        The members' batches differ, so no outcome may depend on where a transaction ends.
         """
-        writer, tables = self.__opened().writer, self.__tables
+        file, applied = self.__opened(), self.__applied
+        file.renew_writer()
+        results: list[bytes] = []
+        try:
+            with _transaction(file.writer, self.__tables):
+                for entry in entries:
+                    applied, result = self.__apply_entry(entry, applied, is_first=not results)
+                    results.append(result)
+                    if not file.writer.in_transaction or result.startswith(encoding.RAISED):
+                        break
+        except _NotFirstError:
+            pass
+        else:
+            self.__applied = applied
+            return results
+        # Outside of the handler, whose exception would be the context of those of `execute`.
+        return self.__apply_together(entries[: len(results)])
+
+    def __apply_entry(
+        self, entry: Entry, before: Applied, *, is_first: bool
+    ) -> tuple[Applied, bytes]:
+        """Returns the new row of `libraft_applied`, and the result."""
+        tables = self.__tables
         proposal = Proposal.decode(entry.data)
         if proposal is None:
-            return self.__refuse(entry, encoding.NO_COMMAND)
+            return self.__refuse(entry, before), encoding.NO_COMMAND
         if proposal.schema_hash not in (encoding.NO_SCHEMA, self.schema_hash):
             # The group's first command decides which schema is the right one.
-            if self.__applied.last_command == 0:
+            if before.last_command == 0:
                 raise RuntimeError(
                     "the group's first command came from a member with another `schema` than that "
                     f"of {self.path}, which has no command yet. Adopt that member's text, and "
                     "delete this file and its -wal file. To keep this text instead, stop that "
                     "member and use `raftctl skip`, which loses its commands for good"
                 )
-            return self.__refuse(entry, encoding.OTHER_SCHEMA)
-        with _transaction(writer):
-            applied = self.__begin(entry, proposal)
-            result = tables.earlier_result(proposal)
-            if result is None:
-                result = self.__execute_and_commit(entry, proposal)
-                if result.startswith(encoding.RAISED):
-                    writer.own("BEGIN IMMEDIATE")
-                    self.__begin(entry, proposal)
-                    tables.record_result(proposal, entry.index, result)
-        self.__applied = applied
-        return result
+            return self.__refuse(entry, before), encoding.OTHER_SCHEMA
+        applied = self.__begin(entry, proposal, before)
+        result = tables.earlier_result(proposal, applied)
+        if result is None:
+            result = self.__execute(entry, proposal, is_first=is_first)
+            if result.startswith(encoding.RAISED):
+                tables.begin()
+                self.__begin(entry, proposal, before)
+                tables.record_result(proposal, entry.index, result)
+        return applied, result
 
-    def __refuse(self, entry: Entry, result: bytes) -> bytes:
+    def __refuse(self, entry: Entry, before: Applied) -> Applied:
         """Records only the index."""
-        applied = self.__applied._replace(entry=entry.index)
-        with _transaction(self.__opened().writer):
-            self.__tables.set_applied(applied)
-        self.__applied = applied
-        return result
+        applied = before._replace(entry=entry.index)
+        self.__tables.set_applied(applied)
+        return applied
 
-    def __begin(self, entry: Entry, proposal: Proposal) -> Applied:
+    def __begin(self, entry: Entry, proposal: Proposal, before: Applied) -> Applied:
         """Writes what an entry changes whether or not its command succeeds."""
-        self.__tables.expire_keys(proposal.expire_through)
-        return self.__tables.advance(self.__applied, proposal.formation_base, entry.index)
+        self.__tables.expire_keys(proposal.expire_through, before)
+        return self.__tables.advance(before, proposal.formation_base, entry.index)
 
-    def __execute_and_commit(self, entry: Entry, proposal: Proposal) -> bytes:
-        """Ends the transaction. Rolls it back if the result is an exception."""
+    def __execute(self, entry: Entry, proposal: Proposal, *, is_first: bool) -> bytes:
+        """Commits unless that can wait. Rolls back if the result is an exception."""
         writer, functions = self.__opened().writer, self.__functions
         functions.begin(entry.index, proposal.time_ms)
         self.context = Context(
@@ -244,6 +274,8 @@ class SqliteStateMachine(OnDiskStateMachine[View]):
                 if not is_migration:
                     result = encoding.encode_value(self.execute(writer, command))
             if is_migration:
+                if not is_first:
+                    raise _NotFirstError
                 result = self.__migrate(entry, proposal, command)
             if writer.suspect_error is not None:
                 raise writer.suspect_error  # only a rollback lets us find its cause
@@ -252,11 +284,14 @@ class SqliteStateMachine(OnDiskStateMachine[View]):
                     self.__tables.check_schema()
                 integrity.check_sequences(writer)
                 self.__tables.record_result(proposal, entry.index, result)
-                writer.own("COMMIT")
+                if not writer.can_defer_commit:
+                    writer.own("COMMIT")
                 return result
         except Exception as error:
             writer.record(error)
             if writer.local_error is None:
+                if not is_first:
+                    raise _NotFirstError from None
                 _log.debug("the command of entry %d failed", entry.index, exc_info=True)
                 _roll_back(writer)
                 writer.note_rollback()
@@ -272,8 +307,8 @@ class SqliteStateMachine(OnDiskStateMachine[View]):
         writer.own("ROLLBACK")
         writer.is_reusable = False  # the next connection enforces foreign keys again
         writer.own("PRAGMA foreign_keys = OFF")
-        writer.own("BEGIN IMMEDIATE")
-        self.__begin(entry, proposal)
+        self.__tables.begin()
+        self.__begin(entry, proposal, self.__applied)
         with writer.lent():
             result = encoding.encode_value(self.execute(writer, command))
         integrity.check_foreign_keys(writer)
@@ -281,11 +316,15 @@ class SqliteStateMachine(OnDiskStateMachine[View]):
 
     def sync(self) -> None:
         """Makes all applied commands durable."""
-        self.__opened().sync()
+        file = self.__opened()
+        with file.writing():
+            file.sync()
 
     def prepare_snapshot(self) -> View:
         """Opens a read transaction, which pins the present state."""
-        return self.__opened().open_view()
+        file = self.__opened()
+        with file.writing():
+            return file.open_view()
 
     def save_snapshot(self, prepared: View, writer: SnapshotWriter) -> None:
         """Writes the files of the database, or its rows for a comparison of states."""
@@ -296,15 +335,17 @@ class SqliteStateMachine(OnDiskStateMachine[View]):
 
     def release_snapshot(self, prepared: View) -> None:
         """Ends the read transaction."""
-        self.__opened().return_reader(prepared.connection)
+        self.__opened().return_reader(prepared.connection, prepared.read)
 
     def restore_snapshot(self, reader: SnapshotReader) -> None:
         """Replaces the database atomically. Open reads keep the state that they see."""
-        with self.__opened().receive(reader) as received:
-            row = received.execute("SELECT version, schema_hash FROM libraft_state").fetchone()
-            check_state("the database of the snapshot", row, self.schema)
-            received.execute("UPDATE libraft_applied SET entry = ?", [reader.info.index])
-        self.__applied, self.__opened_index = self.__tables.applied(), 0
+        file = self.__opened()
+        with file.writing():
+            with file.receive(reader) as received:
+                row = received.execute("SELECT version, schema_hash FROM libraft_state").fetchone()
+                check_state("the database of the snapshot", row, self.schema)
+                received.execute("UPDATE libraft_applied SET entry = ?", [reader.info.index])
+            self.__applied, self.__opened_index = self.__tables.applied(), 0
 
     def destroy(self) -> None:
         """Closes the database."""
@@ -318,15 +359,19 @@ class SqliteStateMachine(OnDiskStateMachine[View]):
         return self.__file
 
 
+class _NotFirstError(Exception):
+    """A command needs a rollback, which would undo the earlier commands of its transaction."""
+
+
 def not_open(path: Path) -> UnavailableError:
     message = f"{path} is not open yet: wait until the group is ready"
     return UnavailableError(message, code=Code.FORMING, retriable=True)
 
 
 @contextlib.contextmanager
-def _transaction(writer: Connection) -> Iterator[None]:
+def _transaction(writer: Connection, tables: Tables) -> Iterator[None]:
     """Commits the transaction that is open at the end of the block, if there is one."""
-    writer.own("BEGIN IMMEDIATE")
+    tables.begin()
     try:
         yield
         if writer.in_transaction:

@@ -58,10 +58,17 @@ class Tables:
     def __init__(self, file: DatabaseFile, path: Path) -> None:
         self._file = file
         self._path = path
+        # This transaction has seen that no key is left up to this index.
+        self._keyless_through = 0
 
     @property
     def _writer(self) -> Connection:
         return self._file.writer
+
+    def begin(self) -> None:
+        """Begins that transaction."""
+        self._keyless_through = 0
+        self._writer.own("BEGIN IMMEDIATE")
 
     def create(self, schema: str) -> None:
         """Creates all tables of a new database. Checks that an existing one has this schema."""
@@ -140,27 +147,28 @@ class Tables:
         self.set_applied(applied)
         return applied
 
-    def earlier_result(self, proposal: Proposal) -> bytes | None:
+    def earlier_result(self, proposal: Proposal, applied: Applied) -> bytes | None:
         """The result of a proposal that must not be executed, because of its idempotency key."""
         if not proposal.key:
             return None
-        rows = self._writer.own(
-            "SELECT command_hash, result FROM libraft_keys WHERE key = ?", proposal.key
+        [(expired, command_hash, result)] = self._writer.own(
+            "SELECT expired, command_hash, result FROM libraft_state "
+            "LEFT JOIN libraft_keys ON key = ?",
+            proposal.key,
         )
-        if rows and rows[0][0] == _hash(proposal.command):
-            return bytes(rows[0][1])
-        [(expired,)] = self._writer.own("SELECT expired FROM libraft_state")
-        if expired > self._index_in_this_history(proposal.since):
+        if command_hash == _hash(proposal.command):
+            return bytes(result)
+        if expired > self._index_in_this_history(proposal.since, applied):
             return KEY_EXPIRED
-        return KEY_REUSED if rows else None
+        return None if command_hash is None else KEY_REUSED
 
     def record_result(self, proposal: Proposal, index: int, result: bytes) -> None:
         if proposal.key:
             row = (index, proposal.key, _hash(proposal.command), result)
             self._writer.own("INSERT INTO libraft_keys VALUES (?, ?, ?, ?)", *row)
 
-    def expire_keys(self, through_index: int) -> None:
-        if through_index <= 0:
+    def expire_keys(self, through_index: int, applied: Applied) -> None:
+        if through_index <= self._keyless_through:
             return
         [(last,)] = self._writer.own(
             "SELECT max(entry) FROM "
@@ -168,7 +176,9 @@ class Tables:
             through_index,
             _EXPIRED_KEYS_MAX,
         )
-        if last is not None:
+        if last is None:
+            self._keyless_through = min(through_index, applied.entry)
+        else:
             self._writer.own("DELETE FROM libraft_keys WHERE entry <= ?", last)
             self._writer.own("UPDATE libraft_state SET expired = ?", last)
 
@@ -177,8 +187,10 @@ class Tables:
         rows = self._writer.own(sql, formation)
         return int(rows[0][0]) if rows else 0
 
-    def _index_in_this_history(self, position: Position) -> int:
+    def _index_in_this_history(self, position: Position, applied: Applied) -> int:
         """A restore takes indexes back, so an old position may lie beyond its formation's end."""
+        if position.formation == applied.formation != NO_FORMATION:
+            return position.log_index
         first = self._first_entry(position.formation)
         if first == 0:
             return 0
