@@ -16,7 +16,7 @@ STRIP      ?= strip
 # Cargo's profile: see Cargo.toml. The demos share the build of the tests.
 PROFILE ?= release
 demo demo-%: PROFILE = dev
-dist bench: PROFILE = dist
+dist bench bench-instructions: PROFILE = dist
 sim: PROFILE = sim
 # More options for the program that a target runs.
 ARGS    ?=
@@ -37,10 +37,11 @@ example      = $(CC) $(CFLAGS) -std=c11 -Wall -Wextra -pedantic -Werror -Iinclud
 
 .DEFAULT_GOAL := help
 .PHONY: help demo demo-mixed demo-sql demo-rocksdb setup test test-long lint sim lib raftctl kv sql \
-        bench bench-compare bench-groups bench-snapshots bench-languages generate dist install clean
+        bench bench-instructions bench-compare bench-groups bench-snapshots bench-languages \
+        generate dist install clean
 
 help: ## list the targets
-	@sed -n 's/^\([a-z%-]*\):.*## /\1|/p' Makefile | awk -F'|' '{printf "  make %-16s %s\n", $$1, $$2}'
+	@sed -n 's/^\([a-z%-]*\):.*## /\1|/p' Makefile | awk -F'|' '{printf "  make %-18s %s\n", $$1, $$2}'
 
 # make runs the demos and tests without an intermediate shell, so that they exit when it is killed.
 demo: ## run a cluster, kill its leader and add a node (needs cargo and a C compiler)
@@ -106,6 +107,11 @@ bench: raftctl ## measure three replicas, and redraw the README's chart: ARGS="-
 	@.ci/setup chart
 	@$(BUILD)/raftctl bench --json $(ARGS) >target/bench.json
 	@target/venv/bin/python docs/chart/draw target/bench.json $(CHART)
+	@$(MAKE) --no-print-directory bench-instructions PROFILE=$(PROFILE) ARGS=
+
+bench-instructions: raftctl ## count the instructions and messages of one proposal: ARGS="--keep target/profiles"
+	@.ci/setup bench-instructions
+	@python3 -B tests/bench/instructions.py $(BUILD)/raftctl $(ARGS)
 
 bench-compare: ## compare the working tree with a commit, in alternating turns: BASE=commit
 	@tests/rig/build-commit "$(BASE)" $(PROFILE) raftctl raftctl

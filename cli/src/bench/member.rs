@@ -157,7 +157,7 @@ fn start(node: &Node, members: &[&str], machine: Machine) -> Outcome<Group> {
     let initial_members = initial_members(members)?;
     let options = GroupOptions { group_id: GROUP, initial_members, ..GroupOptions::default() };
     let group = node.start_group(options, machine)?;
-    group.wait_ready(Duration::from_secs(30)).wait()?;
+    group.wait_ready(libraft_rig::TIMEOUT).wait()?;
     Ok(group)
 }
 
