@@ -232,6 +232,11 @@ class Process:
         except TimeoutError as timeout:
             raise TimeoutError(f"{self.name}: {timeout}{self._tail()}") from None
 
+    def check_alive(self) -> None:
+        """Fails if the process has exited. The error quotes the end of its output."""
+        if (status := self._started().poll()) is not None:
+            raise RuntimeError(f"{self.name} exited with {status}{self._tail()}")
+
     def output(self) -> str:
         """The standard output of all its runs so far."""
         return self._output.read_text(errors="replace")
