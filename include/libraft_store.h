@@ -190,7 +190,8 @@ typedef struct libraft_store_page {
   // In ascending order of their keys, compared as bytes.
   const struct libraft_store_item *const *items;
   size_t items_count;
-  // How many keys the range has, regardless of the limit.
+  // The number of items. If the read has asked for a count, the keys beyond the limit are
+  // included.
   uint64_t count;
   // The revision of the store when the read began. Unless the query named another, the items are
   // those of this revision, and a watch after it misses no change.
@@ -358,6 +359,9 @@ typedef struct libraft_store_range_options {
   // Reads what this member has applied, without asking the leader. The result may be stale, and
   // after a restart older than an earlier one. Ignored within a transaction.
   int32_t local;
+  // Also counts the keys beyond the limit, which takes time in proportion to their number.
+  int32_t count;
+  int32_t reserved0;
 } libraft_store_range_options;
 
 // One step of a transaction.

@@ -92,6 +92,9 @@ fn keys_are_put_read_watched_and_deleted() {
 
     assert_eq!(site.command(&["get", "a/2"]).output().unwrap().stdout, b"x\n\x1b\xff");
     assert_eq!(site.run(&["get", "--prefix", "a/"]).1, "a/1\t-1\na/2\tx\\n\\u{1b}\\xff\n");
+    let first = ["get", "--prefix", "a/", "--limit", "1", "--count"];
+    assert!(site.run(&first).1.contains("these are 1 of 2 keys"));
+    assert!(site.run(&first[..5]).1.contains("there are more keys"));
     let found: Value = serde_json::from_str(&site.run(&["get", "a/2", "--json"]).1).unwrap();
     assert_eq!(found["items"][0]["value_hex"], json!("780a1bff"));
     assert_eq!(site.run(&["get", "b"]), (1, "raftctl: there is no key 'b'\n".into()));

@@ -63,7 +63,8 @@ struct Item {
 struct Page {
   /// In ascending order of their keys, compared as bytes.
   std::vector<Item> items{};
-  /// How many keys the range has, regardless of the limit.
+  /// The number of items. If the read has asked for a count, the keys beyond the limit are
+  /// included.
   std::uint64_t count{};
   /// Whether the limit has cut off further items.
   bool more{};
@@ -162,6 +163,8 @@ struct RangeOptions {
   std::uint64_t limit{};
   /// Omits the values.
   bool keys_only{};
+  /// Also counts the keys beyond the limit, which takes time in proportion to their number.
+  bool count{};
   /// Reads what this member has applied, without asking the leader. The result may be stale, and
   /// after a restart older than an earlier one. Ignored within a transaction.
   bool local{};
@@ -172,6 +175,7 @@ struct RangeOptions {
     detail::lend(revision, raw.revision);
     detail::lend(limit, raw.limit);
     detail::lend(keys_only, raw.keys_only);
+    detail::lend(count, raw.count);
     detail::lend(local, raw.local);
     return raw;
   }

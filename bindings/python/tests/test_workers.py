@@ -166,7 +166,7 @@ def test_another_process_takes_over_from_one_that_is_killed(
         counts = list(range(1, int(store.range("counter").items[0].text) + 1))
         store.delete("counter")
         wait_until_all("the last event", lambda writer: said(writer, "ended"))
-        assert store.range(prefix="state/", limit=1).count == 10 * 1024
+        assert store.range(prefix="state/", limit=1, count=True).count == 10 * 1024
 
     assert sorted(count for writer in writers for count in said(writer, "wrote")) == counts
     assert [said(writer, "saw") for writer in writers] == [counts] * len(writers)

@@ -31,6 +31,9 @@ pub enum StoreCommand {
         /// Print no values
         #[arg(long, requires = "prefix")]
         keys_only: bool,
+        /// Also count the keys beyond the limit
+        #[arg(long, requires = "limit")]
+        count: bool,
         /// Read what this node has applied, which works without a leader and may be stale
         #[arg(long)]
         local: bool,

@@ -26,9 +26,10 @@ const OUTAGE_PAUSE: Duration = Duration::from_millis(200);
 /// `timeout` is that of the command line.
 pub fn run(command: StoreCommand, timeout: Option<Duration>) -> Outcome<ExitCode> {
     match command {
-        StoreCommand::Get { group, keys, revision, limit, keys_only, local } => {
+        StoreCommand::Get { group, keys, revision, limit, keys_only, count, local } => {
             let query = Query::new(keys.range()).with_revision(revision).with_limit(limit);
-            return get(&group, &keys, query.with_keys_only(keys_only).with_local(local));
+            let query = query.with_keys_only(keys_only).with_count(count).with_local(local);
+            return get(&group, &keys, query);
         }
         StoreCommand::Lock(arguments) => return lock::run(&arguments, timeout),
         StoreCommand::LockWatchdog => crate::os::run_watchdog(),
@@ -45,7 +46,7 @@ fn attach(group: &GroupTarget) -> Outcome<Store> {
 }
 
 fn get(group: &GroupTarget, keys: &Keys, query: Query) -> Outcome<ExitCode> {
-    let keys_only = query.keys_only;
+    let (keys_only, is_counted) = (query.keys_only, query.count);
     let page = attach(group)?.range(query).wait()?;
     let mut out = std::io::stdout().lock();
     if group.target.json {
@@ -59,8 +60,10 @@ fn get(group: &GroupTarget, keys: &Keys, query: Query) -> Outcome<ExitCode> {
                 if keys_only { String::new() } else { format!("\t{}", escaped(&item.value)) };
             writeln!(out, "{}{value}", escaped(&item.key))?;
         }
-        if page.more {
+        if is_counted {
             eprintln!("raftctl: these are {} of {} keys", page.items.len(), page.count);
+        } else if page.more {
+            eprintln!("raftctl: there are more keys, which --count counts");
         }
     } else if let Some(item) = page.items.first() {
         // A program gets the exact bytes, and a terminal no control characters.

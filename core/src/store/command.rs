@@ -8,7 +8,7 @@ use super::{invalid, LeaseId, LimitChanges, Limits, Revision, Txn, TxnResult, TX
 use crate::{Bytes, Code, Error, Index, Outcome, Result};
 
 /// Begins every command. The first byte occurs in no UTF-8 text, and the second is the format.
-const MAGIC: [u8; 2] = [0xF7, 1];
+const MAGIC: [u8; 2] = [0xF7, 2];
 
 /// An entry of a store's log. Programs need this type only to inspect the log: see
 /// [`Store::start_with`](super::Store::start_with).

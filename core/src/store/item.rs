@@ -43,7 +43,8 @@ impl Item {
 pub struct Page {
     /// In ascending order of their keys, compared as bytes.
     pub items: Vec<Item>,
-    /// How many keys the range has, regardless of the limit.
+    /// The number of items. If the read has asked for a count, the keys beyond the limit are
+    /// included.
     pub count: u64,
     /// Whether the limit has cut off further items.
     pub more: bool,

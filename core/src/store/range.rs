@@ -75,6 +75,22 @@ impl KeyRange {
         }
     }
 
+    /// The part of the range that follows `key`, which is in it.
+    pub(super) fn after(&self, key: &[u8]) -> KeyRange {
+        let start = Bytes::from([key, &[0]].concat());
+        let end = match self {
+            KeyRange::Key(_) => Some(start.clone()),
+            KeyRange::Prefix(prefix) => (prefix.iter().rposition(|byte| *byte < u8::MAX))
+                .map(|last| [&prefix[..last], &[prefix[last] + 1]].concat().into()),
+            KeyRange::Between(_, end) => Some(end.clone()),
+            KeyRange::From(_) => None,
+        };
+        match end {
+            Some(end) => KeyRange::Between(start, end),
+            None => KeyRange::From(start),
+        }
+    }
+
     pub(super) fn check(&self) -> Result<()> {
         // A page continues at its last key followed by a zero byte.
         let check_bound = |bound: &[u8]| check_length("a bound", bound, KEY_BYTES_MAX + 1);
@@ -103,6 +119,8 @@ pub struct Query {
     pub limit: u64,
     /// Omits the values.
     pub keys_only: bool,
+    /// Also counts the keys beyond the limit, which takes time in proportion to their number.
+    pub count: bool,
     /// Reads what this member has applied, without asking the leader. The result may be stale, and
     /// after a restart older than an earlier one. Ignored within a transaction.
     pub local: bool,
@@ -111,7 +129,7 @@ pub struct Query {
 impl Query {
     /// A linearizable read of all items in `range`.
     pub fn new(range: KeyRange) -> Query {
-        Query { range, revision: 0, limit: 0, keys_only: false, local: false }
+        Query { range, revision: 0, limit: 0, keys_only: false, count: false, local: false }
     }
 
     /// Sets `revision`.
@@ -127,6 +145,11 @@ impl Query {
     /// Sets `keys_only`.
     pub fn with_keys_only(self, keys_only: bool) -> Query {
         Query { keys_only, ..self }
+    }
+
+    /// Sets `count`.
+    pub fn with_count(self, count: bool) -> Query {
+        Query { count, ..self }
     }
 
     /// Sets `local`.

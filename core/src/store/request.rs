@@ -10,7 +10,7 @@ use crate::{Bytes, GroupId, Health, NodeId};
 
 /// The name of a store's control handler. Its number rises when a request changes its meaning.
 pub(super) fn handler_name(group_id: GroupId) -> String {
-    format!("store-1/{group_id}")
+    format!("store-2/{group_id}")
 }
 
 // Add new variants at the end: during a reload, the processes may have different versions.
@@ -23,8 +23,6 @@ pub(super) enum Request {
     },
     /// Over the socket, the answer may be only the first part of the items.
     Range(Query),
-    /// A further part. The answer's count means nothing.
-    RestOfRange(Query),
     Changes {
         range: KeyRange,
         after: Revision,

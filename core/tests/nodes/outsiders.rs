@@ -87,7 +87,7 @@ fn only_members_of_a_group_may_ask_about_it_or_change_it() {
     assert_eq!(roles(&leading.group), before);
     assert!(matches!(ask(connect(follower), GroupCommand::View), Ok(Answer::Group(_))));
     // Not even a member may ask for anything else.
-    let (session, handler) = (Session::over(connect(follower)).unwrap(), "store-1/1".to_string());
+    let (session, handler) = (Session::over(connect(follower)).unwrap(), "store-2/1".to_string());
     let remove = Request::Change { group_id: 1, steps: vec![Change::remove(victim).forced()] };
     for request in [remove, Request::Summary, Request::Call { handler, request: "put".into() }] {
         assert_eq!(session.ask(request).unwrap_err().code, Code::PermissionDenied);

@@ -35,6 +35,7 @@ impl RangeRequest {
         Ok(Query::new(key_range(&self.key, &self.range_end)?)
             .with_revision(self.revision.max(0) as u64)
             .with_limit(limit)
+            .with_count(true)
             .with_keys_only(self.count_only || !needs_values)
             .with_local(self.serializable))
     }

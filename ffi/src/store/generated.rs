@@ -70,7 +70,8 @@ pub struct libraft_store_page {
     /// In ascending order of their keys, compared as bytes.
     pub items: *const *const libraft_store_item,
     pub items_count: usize,
-    /// How many keys the range has, regardless of the limit.
+    /// The number of items. If the read has asked for a count, the keys beyond the limit are
+    /// included.
     pub count: u64,
     /// The revision of the store when the read began. Unless the query named another, the items are
     /// those of this revision, and a watch after it misses no change.
@@ -265,6 +266,9 @@ pub struct libraft_store_range_options {
     /// Reads what this member has applied, without asking the leader. The result may be stale, and
     /// after a restart older than an earlier one. Ignored within a transaction.
     pub local: i32,
+    /// Also counts the keys beyond the limit, which takes time in proportion to their number.
+    pub count: i32,
+    pub reserved0: i32,
 }
 
 impl Input for libraft_store_range_options {
@@ -284,6 +288,10 @@ impl Input for libraft_store_range_options {
         if self.local != 0 {
             read.local = boundary::flag(self.local, "local")?;
         }
+        if self.count != 0 {
+            read.count = boundary::flag(self.count, "count")?;
+        }
+        boundary::reserved(self.reserved0)?;
         Ok(read)
     }
 }

@@ -351,6 +351,8 @@ export interface RangeOptions {
   limit?: number | undefined;
   /** Omits the values. */
   keysOnly?: boolean | undefined;
+  /** Also counts the keys beyond the limit, which takes time in proportion to their number. */
+  count?: boolean | undefined;
   /**
    * Reads what this member has applied, without asking the leader. The result may be stale, and
    * after a restart older than an earlier one. Ignored within a transaction.

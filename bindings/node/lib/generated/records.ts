@@ -343,7 +343,9 @@ export interface Item {
 export interface Page {
   /** In ascending order of their keys, compared as bytes. */
   items: Item[];
-  /** How many keys the range has, regardless of the limit. */
+  /**
+   * The number of items. If the read has asked for a count, the keys beyond the limit are included.
+   */
   count: number;
   /** Whether the limit has cut off further items. */
   more: boolean;

@@ -1010,6 +1010,7 @@ class Store(idioms.StoreIdioms):
         revision: int = 0,
         limit: int = 0,
         keys_only: bool = False,
+        count: bool = False,
         local: bool = False,
         timeout: float | None = DEFAULT,
     ) -> records.Page:
@@ -1023,11 +1024,19 @@ class Store(idioms.StoreIdioms):
             revision: Reads the keys as they were at this revision. 0 means the current one.
             limit: Returns at most this many items. 0 means no limit.
             keys_only: Omits the values.
+            count: Also counts the keys beyond the limit, which takes time in proportion to their
+                number.
             local: Reads what this member has applied, without asking the leader. The result may be
                 stale, and after a restart older than an earlier one. Ignored within a transaction.
         """
         range = {"key": key, "prefix": prefix, "start": start, "end": end}
-        options = {"revision": revision, "limit": limit, "keys_only": keys_only, "local": local}
+        options = {
+            "revision": revision,
+            "limit": limit,
+            "keys_only": keys_only,
+            "count": count,
+            "local": local,
+        }
         return block("Store.range", timeout, self, range, options)
 
     def put(
@@ -1408,6 +1417,7 @@ class AsyncStore(idioms.AsyncStoreIdioms):
         revision: int = 0,
         limit: int = 0,
         keys_only: bool = False,
+        count: bool = False,
         local: bool = False,
         timeout: float | None = DEFAULT,
     ) -> Future[records.Page]:
@@ -1421,11 +1431,19 @@ class AsyncStore(idioms.AsyncStoreIdioms):
             revision: Reads the keys as they were at this revision. 0 means the current one.
             limit: Returns at most this many items. 0 means no limit.
             keys_only: Omits the values.
+            count: Also counts the keys beyond the limit, which takes time in proportion to their
+                number.
             local: Reads what this member has applied, without asking the leader. The result may be
                 stale, and after a restart older than an earlier one. Ignored within a transaction.
         """
         range = {"key": key, "prefix": prefix, "start": start, "end": end}
-        options = {"revision": revision, "limit": limit, "keys_only": keys_only, "local": local}
+        options = {
+            "revision": revision,
+            "limit": limit,
+            "keys_only": keys_only,
+            "count": count,
+            "local": local,
+        }
         return submit("Store.range", timeout, self, range, options)
 
     def put(
@@ -1886,6 +1904,7 @@ class Operation(Handle):
         revision: int = 0,
         limit: int = 0,
         keys_only: bool = False,
+        count: bool = False,
         local: bool = False,
     ) -> Operation:
         """Reads a key or a range.
@@ -1897,11 +1916,19 @@ class Operation(Handle):
             revision: Reads the keys as they were at this revision. 0 means the current one.
             limit: Returns at most this many items. 0 means no limit.
             keys_only: Omits the values.
+            count: Also counts the keys beyond the limit, which takes time in proportion to their
+                number.
             local: Reads what this member has applied, without asking the leader. The result may be
                 stale, and after a restart older than an earlier one. Ignored within a transaction.
         """
         range = {"key": key, "prefix": prefix, "start": start, "end": end}
-        options = {"revision": revision, "limit": limit, "keys_only": keys_only, "local": local}
+        options = {
+            "revision": revision,
+            "limit": limit,
+            "keys_only": keys_only,
+            "count": count,
+            "local": local,
+        }
         return Operation(call("Operation.get", range, options))
 
     @staticmethod

@@ -779,7 +779,9 @@ class Page(idioms.PageIdioms):
     items: list[Item] = field(hash=False)
     """In ascending order of their keys, compared as bytes."""
     count: int
-    """How many keys the range has, regardless of the limit."""
+    """The number of items. If the read has asked for a count, the keys beyond the limit are
+    included.
+    """
     more: bool
     """Whether the limit has cut off further items."""
     revision: int

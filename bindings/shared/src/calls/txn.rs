@@ -62,6 +62,8 @@ pub struct RangeOptions {
     pub limit: u64,
     /// Omits the values.
     pub keys_only: bool,
+    /// Also counts the keys beyond the limit, which takes time in proportion to their number.
+    pub count: bool,
     /// Reads what this member has applied, without asking the leader. The result may be stale, and
     /// after a restart older than an earlier one. Ignored within a transaction.
     pub local: bool,
@@ -135,7 +137,7 @@ impl Operation {
 
 pub(super) fn query(range: KeyRange, options: RangeOptions) -> Query {
     let query = Query::new(range).with_revision(options.revision).with_limit(options.limit);
-    query.with_keys_only(options.keys_only).with_local(options.local)
+    query.with_keys_only(options.keys_only).with_count(options.count).with_local(options.local)
 }
 
 impl From<store::TxnResult> for TxnResult {

@@ -214,13 +214,14 @@ impl FromArgument for crate::calls::FindOptions {
 }
 
 impl Options for crate::calls::RangeOptions {
-    const NAMES: &[&str] = &["revision", "limit", "keys_only", "local"];
+    const NAMES: &[&str] = &["revision", "limit", "keys_only", "count", "local"];
 
     fn set(&mut self, option: Argument) -> Result<(), Refusal> {
         match option.name {
             "revision" => self.revision = option.read()?,
             "limit" => self.limit = option.read()?,
             "keys_only" => self.keys_only = option.read()?,
+            "count" => self.count = option.read()?,
             "local" => self.local = option.read()?,
             _ => return Err(option.unknown_option()),
         }

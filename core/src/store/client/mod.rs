@@ -157,23 +157,19 @@ impl Client {
         page: &mut Page,
         deadline: Deadline<'_>,
     ) -> Result<()> {
-        let wanted = if query.limit == 0 { page.count } else { page.count.min(query.limit) };
-        while let Some(last) = page.items.last().filter(|_| (page.items.len() as u64) < wanted) {
-            // The limit ends it where the range does.
+        while page.more && page.items.len() as u64 != query.limit {
+            let last = page.items.last().ok_or_else(unexpected_answer)?;
             let rest = Query {
-                range: KeyRange::From([&last.key[..], &[0]].concat().into()),
+                range: query.range.after(&last.key),
                 revision: if query.revision == 0 { page.revision } else { query.revision },
-                limit: wanted - page.items.len() as u64,
+                limit: query.limit.saturating_sub(page.items.len() as u64),
+                count: false,
                 ..query.clone()
             };
-            let part = self.call(&Request::RestOfRange(rest), deadline).await;
-            let items = content!(part, Answer::Range)?.items;
-            if items.is_empty() {
-                return Err(unexpected_answer());
-            }
-            page.items.extend(items);
+            let part = content!(self.call(&Request::Range(rest), deadline).await, Answer::Range)?;
+            page.items.extend(part.items);
+            (page.count, page.more) = (page.count.max(page.items.len() as u64), part.more);
         }
-        page.more = wanted < page.count;
         Ok(())
     }
 

@@ -175,13 +175,13 @@ impl Member {
         let deadline = Deadline::after(&self.scheduler, timeout);
         Ok(match request {
             Request::Write { command, kind } => self.write(command, *kind, timeout).await?,
-            Request::Range(query) | Request::RestOfRange(query) => {
+            Request::Range(query) => {
                 match query.local || is_on(Bug::ReadARangeWithoutAReadIndex) {
                     true => self.wait_replayed(deadline).await?,
                     false => self.reach(Freshness::Linearizable, deadline).await?,
                 }
-                let part = (part_bytes, matches!(request, Request::Range(_)));
-                Answer::Range(reads::range(&self.applied, &self.scheduler, query, part).await?)
+                let (applied, scheduler) = (&self.applied, &self.scheduler);
+                Answer::Range(reads::range(applied, scheduler, query, part_bytes).await?)
             }
             Request::Changes { range, after, wait } => {
                 let end = Deadline::after(&self.scheduler, *wait);

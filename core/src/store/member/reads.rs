@@ -38,18 +38,18 @@ impl Steps<'_> {
     }
 }
 
-/// Returns items of about `bytes_max`. With `counts_all`, it also counts those after them.
+/// Returns items of about `bytes_max`.
 pub(super) async fn range(
     applied: &Applied,
     scheduler: &Scheduler,
     query: &Query,
-    (bytes_max, counts_all): (usize, bool),
+    bytes_max: usize,
 ) -> Result<Page> {
     query.range.check()?;
     let (state, mut steps) = (applied.state(), Steps { applied, scheduler, is_first: true });
     let begin = |state: &State, keys_max| -> Result<_> {
         let mut scan = state.keyspace.begin_scan(query)?;
-        (scan.bytes_left, scan.counts_all) = (bytes_max, counts_all);
+        scan.bytes_left = bytes_max;
         let is_complete = state.keyspace.continue_scan(&mut scan, keys_max);
         Ok((scan, (!is_complete).then(|| state.keyspace.pin())))
     };

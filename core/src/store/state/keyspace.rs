@@ -3,12 +3,12 @@
 //! Compaction only moves a number. [`Keyspace::sweep`] frees the memory later, in small steps,
 //! except what a reader has pinned. No result depends on how far a member has swept.
 
-use std::collections::btree_map::Entry;
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::ops::{Bound, RangeInclusive};
+use std::collections::{BTreeSet, VecDeque};
+use std::ops::RangeInclusive;
 use std::sync::{Arc, Weak};
 
 use super::history::{Change, History};
+use super::index::Index;
 use super::key::Key;
 use super::record::{Header, Record};
 use super::versions::Versions;
@@ -18,7 +18,7 @@ use crate::store::{Changes, KeyRange, LeaseId, Page, Query, Revision};
 use crate::{Code, Error, Result};
 
 pub(in crate::store) struct Keyspace {
-    keys: BTreeMap<Key, Versions>,
+    keys: Index,
     history: History,
     /// The keys that have a lease.
     attached: BTreeSet<(LeaseId, Box<[u8]>)>,
@@ -54,15 +54,13 @@ pub(in crate::store) struct Scan<'a> {
     next: Option<Box<[u8]>>,
     /// No further item is returned once this is used up.
     pub bytes_left: usize,
-    /// Whether it continues beyond the last item, for the count.
-    pub counts_all: bool,
     pub page: Page,
 }
 
 impl Default for Keyspace {
     fn default() -> Keyspace {
         Keyspace {
-            keys: BTreeMap::new(),
+            keys: Index::default(),
             history: History::default(),
             attached: BTreeSet::new(),
             revision: 1,
@@ -106,7 +104,7 @@ impl Keyspace {
     }
 
     pub fn get(&self, key: &[u8]) -> Option<&Record> {
-        self.keys.get(key)?.current()
+        self.keys.current(key)
     }
 
     /// The keys that have this lease, in order.
@@ -124,24 +122,24 @@ impl Keyspace {
             revision => revision,
         };
         let page = Page { revision: self.revision(), ..Page::default() };
-        Ok(Scan { query, revision, next: None, bytes_left: usize::MAX, counts_all: true, page })
+        Ok(Scan { query, revision, next: None, bytes_left: usize::MAX, page })
     }
 
     /// Examines up to `keys_max` further keys. Returns whether the scan is complete.
     pub fn continue_scan(&self, scan: &mut Scan<'_>, keys_max: usize) -> bool {
-        let Query { range, limit, keys_only, .. } = scan.query;
-        let next = scan.next.take();
-        let mut keys = self.keys_in(range, next.as_deref().unwrap_or(range.start()));
+        let Query { range, limit, keys_only, count, .. } = scan.query;
+        let (next, page) = (scan.next.take(), &mut scan.page);
+        let mut keys = self.keys_in(range, next.as_deref().unwrap_or(range.start()), scan.revision);
         for record in keys.by_ref().take(keys_max).filter_map(|(_, all)| all.at(scan.revision)) {
-            scan.page.count += 1;
-            scan.page.more = scan.bytes_left == 0 || (*limit != 0 && scan.page.count > *limit);
-            if !scan.page.more {
+            page.more = scan.bytes_left == 0 || (*limit != 0 && page.count >= *limit);
+            if !page.more {
                 let item = record.to_item(*keys_only);
                 scan.bytes_left = scan.bytes_left.saturating_sub(item.size_bytes());
-                scan.page.items.push(item);
-            } else if !scan.counts_all {
+                page.items.push(item);
+            } else if !count {
                 return true;
             }
+            page.count += 1;
         }
         scan.next = keys.next().map(|(key, _)| key.into());
         scan.next.is_none()
@@ -178,17 +176,18 @@ impl Keyspace {
 
     /// For a snapshot: each key from `start` on, with its versions.
     pub(super) fn versions_from(&self, start: &[u8]) -> impl Iterator<Item = (&[u8], &Versions)> {
-        let keys = self.keys.range::<[u8], _>((Bound::Included(start), Bound::Unbounded));
-        keys.map(|(key, versions)| (&**key, versions))
+        self.keys.keys_from(start, true)
     }
 
+    /// The keys of `range` from `start` on that may exist at `revision`.
     fn keys_in<'a>(
         &'a self,
         range: &'a KeyRange,
         start: &[u8],
+        revision: Revision,
     ) -> impl Iterator<Item = (&'a [u8], &'a Versions)> {
-        let keys = self.keys.range::<[u8], _>((Bound::Included(start), Bound::Unbounded));
-        keys.map(|(key, versions)| (&**key, versions)).take_while(|(key, _)| range.contains(key))
+        let keys = self.keys.keys_from(start, revision < self.revision());
+        keys.take_while(|(key, _)| range.contains(key))
     }
 
     fn compacted_error(&self, revision: Revision) -> Error {
@@ -211,27 +210,15 @@ impl Keyspace {
 impl Keyspace {
     pub(super) fn put(&mut self, key: &[u8], value: &[u8], lease: LeaseId) {
         let header = self.next_header();
-        let (record, previous) = match self.keys.entry(key.into()) {
-            Entry::Occupied(entry) => {
-                let versions = entry.into_mut();
-                let previous = versions.current().cloned();
-                let record = successor(header, previous.as_ref(), key, value, lease);
-                versions.push(record.clone());
-                (record, previous)
-            }
-            Entry::Vacant(entry) => {
-                let record = successor(header, None, key, value, lease);
-                entry.insert(Versions::One(record.clone()));
-                (record, None)
-            }
-        };
+        let (record, previous) =
+            self.keys.put(key, |old| successor(header, old, key, value, lease));
         self.note_change(record, previous);
     }
 
     /// Returns how many keys it has deleted.
     pub(super) fn delete_range(&mut self, range: &KeyRange) -> u64 {
-        let live = self.keys_in(range, range.start()).filter_map(|(_, all)| all.current());
-        let doomed: Vec<Record> = live.cloned().collect();
+        let live = self.keys_in(range, range.start(), self.revision());
+        let doomed: Vec<Record> = live.filter_map(|(_, all)| all.current()).cloned().collect();
         doomed.into_iter().map(|record| self.delete(record)).count() as u64
     }
 
@@ -249,9 +236,7 @@ impl Keyspace {
     pub(super) fn roll_back(&mut self) {
         for _ in 0..std::mem::take(&mut self.uncommitted) {
             let Some(Change { record, previous, .. }) = self.history.pop_newest() else { break };
-            if self.keys.get_mut(record.key()).is_some_and(|versions| !versions.pop()) {
-                self.keys.remove(record.key());
-            }
+            self.keys.update(record.key(), Versions::pop);
             self.replace_live(Some(&record), previous.as_ref());
         }
     }
@@ -311,24 +296,20 @@ impl Keyspace {
     /// Frees all versions before a change, and the change itself if it is a deletion.
     fn free_before(&mut self, key: &[u8], revision: Revision, is_tombstone: bool) {
         let through = revision - u64::from(!is_tombstone);
-        if self.keys.get_mut(key).is_some_and(|all| !all.remove_through(through)) {
-            self.keys.remove(key);
-        }
+        self.keys.update(key, |versions| versions.remove_through(through));
     }
 
     /// Frees only the version that a change has superseded. Returns false if the change is a
     /// deletion that must stay, because it hides an older version that is pinned.
     fn free_previous(&mut self, key: &[u8], previous: Revision, revision: Revision) -> bool {
-        let Some(versions) = self.keys.get_mut(key) else { return true };
-        versions.remove_at(previous);
-        if versions.at(revision).is_some() {
-            return true;
-        }
-        let hides_nothing = versions.at(revision - 1).is_none();
-        if hides_nothing && !versions.remove_at(revision) {
-            self.keys.remove(key);
-        }
-        hides_nothing
+        let mut must_stay = false;
+        self.keys.update(key, |versions| {
+            versions.remove_at(previous);
+            let is_deletion = versions.at(revision).is_none();
+            must_stay = is_deletion && versions.at(revision - 1).is_some();
+            !is_deletion || must_stay || versions.remove_at(revision)
+        });
+        !must_stay
     }
 
     /// Rebuilds a keyspace from the records of a snapshot. `None` if they are not in the order of
@@ -374,9 +355,10 @@ impl Keyspace {
 
     fn delete(&mut self, previous: Record) {
         let tombstone = Record::new(self.next_header(), previous.key(), &[]);
-        if let Some(versions) = self.keys.get_mut(previous.key()) {
+        self.keys.update(previous.key(), |versions| {
             versions.push(tombstone.clone());
-        }
+            true
+        });
         self.note_change(tombstone, Some(previous));
     }
 

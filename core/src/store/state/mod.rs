@@ -4,6 +4,7 @@
 mod clock;
 mod history;
 mod idempotency;
+mod index;
 mod key;
 mod keyspace;
 mod leases;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::*;
 use crate::os::lock::RwLock;
-use crate::store::{Changes, Compare, EventKind, Item, KeyRange, Operation, Query, Revision};
+use crate::store::{Changes, Compare, EventKind, Item, KeyRange, Operation, Page, Query, Revision};
 use crate::Outcome;
 
 /// A state, and the index of its last entry.
@@ -219,6 +219,47 @@ fn a_slow_snapshot_keeps_only_the_versions_that_it_writes() {
     assert_eq!((versions(&mut log), log.items_at(0).len()), (2, 1));
     assert_eq!(log.save(snapshot), expected);
     assert_eq!(versions(&mut log), 0);
+}
+
+#[test]
+fn a_read_examines_what_it_returns_and_neither_the_rest_nor_deleted_keys() {
+    let mut log = Log::default();
+    for key in 0..3000_u16 {
+        log.txn(Operation::put(key.to_be_bytes(), "v")).unwrap();
+    }
+    log.txn(Operation::Delete(KeyRange::between([0], 1000_u16.to_be_bytes()))).unwrap();
+    let first = Query::new(KeyRange::all()).with_limit(10);
+    // With the keys that each examines, and its count. The eleventh shows that there are more.
+    let cases = [
+        (first.clone(), 11, 10),
+        (first.clone().with_keys_only(true), 11, 10),
+        (first.clone().with_revision(2001), 11, 10),
+        (first.clone().with_count(true), 2000, 2000),
+        (first.with_count(true).with_revision(3001), 3000, 3000),
+    ];
+    for log in [log.restored(), log] {
+        let keyspace = &log.state.read().keyspace;
+        for (query, examined, count) in &cases {
+            let mut scan = keyspace.begin_scan(query).unwrap();
+            assert!(keyspace.continue_scan(&mut scan, *examined), "{query:?}");
+            let Page { items, more, .. } = &scan.page;
+            assert_eq!((items.len(), *more, scan.page.count), (10, true, *count), "{query:?}");
+        }
+    }
+}
+
+#[test]
+fn the_keys_beyond_a_limit_count_toward_the_reads_of_a_transaction_only_if_they_are_counted() {
+    let mut log = Log::default();
+    for key in 0..8000_u16 {
+        log.txn(Operation::put(key.to_be_bytes(), "")).unwrap();
+    }
+    let reads = |count| {
+        let first = Query::new(KeyRange::all()).with_limit(1).with_count(count);
+        Txn::new().then(vec![Operation::Get(first); 128])
+    };
+    log.txn(reads(false)).unwrap();
+    assert_eq!(log.txn(reads(true)).unwrap_err().code, Code::TooLarge);
 }
 
 /// etcd #18089 and #19179.

@@ -67,11 +67,20 @@ fn a_large_range_reaches_another_process_whole() {
     let folder = Folder::new();
     let (owner, worker) = (alone(&folder), alone(&folder));
     for number in 0..12 {
-        owner.put(format!("k/{number:02}"), vec![number; 400_000]).wait().unwrap();
+        owner.put([b'k', 0xff, number], vec![number; 400_000]).wait().unwrap();
     }
     put(&owner, "l", "beyond the range");
-    let all = Query::new(KeyRange::prefix("k/"));
-    for query in [all.clone().with_limit(7), all.clone().with_revision(10), all] {
+    let all = Query::new(KeyRange::prefix(b"k\xff"));
+    let queries = [
+        all.clone().with_limit(7),
+        all.clone().with_limit(7).with_count(true),
+        all.clone().with_limit(12),
+        all.clone().with_revision(10),
+        all,
+        KeyRange::between("k", b"k\xff\x08").into(),
+        KeyRange::all().into(),
+    ];
+    for query in queries {
         let expected = owner.range(query.clone()).wait().unwrap();
         assert!(worker.range(query.clone()).wait().unwrap() == expected, "{query:?}");
     }

@@ -116,6 +116,7 @@ static int32_t read_range(struct command *command) {
   query.revision = request_number(command->request, "revision");
   query.limit = request_number(command->request, "limit");
   query.keys_only = request_is(command->request, "keys_only", "1");
+  query.count = request_is(command->request, "count", "1");
   query.local = request_is(command->request, "local", "1");
   const libraft_store_page *page = NULL;
   int32_t code = CALL(get_page, &page, libraft_store_range, command->store, &range, &query);

@@ -137,6 +137,7 @@ Result<Words> on_keys(const Request &request, libraft::Store &store) {
     query.revision = request.number("revision");
     query.limit = request.number("limit");
     query.keys_only = request.is_on("keys_only");
+    query.count = request.is_on("count");
     query.local = request.is_on("local");
     return answered(store.range(range(request), query).get(), [](const libraft::Page &page) {
       return Words()

@@ -207,6 +207,7 @@ final class Stores {
                 .revision(Long.parseLong(words.textOr("revision", "0")))
                 .limit(Long.parseLong(words.textOr("limit", "0")))
                 .keysOnly(words.isSet("keys_only"))
+                .count(words.isSet("count"))
                 .local(words.isSet("local"));
     }
 

@@ -94,6 +94,7 @@ class Stores {
       revision: optionalId(request, 'revision'),
       limit: request.number('limit'),
       keysOnly: request.get('keys_only') === '1',
+      count: request.get('count') === '1',
       local: request.get('local') === '1',
     });
     return { count, more: Number(more), revision, items: listText(items.map(itemText)) };

@@ -133,6 +133,7 @@ async def store_range(arguments: Arguments) -> str:
         **key_range(arguments),
         **numbers(arguments, "revision", "limit"),
         keys_only=arguments.get("keys_only") == "1",
+        count=arguments.get("count") == "1",
         local=arguments.get("local") == "1",
     )
     items = ",".join(map(item_word, page.items)) or "-"

@@ -199,7 +199,7 @@ fn use_object(request: &Request, object: &Object) -> Answer {
 fn read_range(request: &Request, store: &Store) -> Answer {
     let is_set = |name| request.get(name) == Some("1");
     let query = Query::new(range(request)?).with_keys_only(is_set("keys_only"));
-    let mut query = query.with_local(is_set("local"));
+    let mut query = query.with_count(is_set("count")).with_local(is_set("local"));
     request.set("revision", &mut query.revision)?;
     request.set("limit", &mut query.limit)?;
     let page = store.range(query).wait()?;

@@ -38,7 +38,7 @@ pub const STRUCTS: &[(&str, &str, &str)] = &[
     ("Txn", "store_transaction", "compares then otherwise idempotency_key"),
     ("TxnResult", "store_txn_result", "results revision succeeded"),
     ("OperationResult", "store_operation_result", "page count value"),
-    ("RangeOptions", "store_range_options", "revision limit keys_only local"),
+    ("RangeOptions", "store_range_options", "revision limit keys_only local count"),
     ("WriteOptions", "store_write_options", "idempotency_key"),
     ("PutOptions", "store_put_options", "idempotency_key lease"),
     ("WatchOptions", "store_watch_options", "after"),

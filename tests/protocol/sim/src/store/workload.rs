@@ -132,6 +132,7 @@ pub fn query(random: &mut Random, known: &Known) -> Query {
     let revision = if random.once_in(4) { revision_near(random, known) } else { 0 };
     let limit = if random.once_in(4) { random.between(1, 3) } else { 0 };
     let query = Query::new(range(random)).with_revision(revision).with_limit(limit);
+    let query = query.with_count(limit > 0 && random.once_in(2));
     query.with_keys_only(random.once_in(6)).with_local(random.once_in(4))
 }
 

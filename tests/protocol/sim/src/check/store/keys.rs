@@ -201,6 +201,7 @@ fn page(items: &Items, query: &Query, revision: Revision) -> Page {
     if query.limit > 0 && page.count > query.limit {
         page.items.truncate(query.limit as usize);
         page.more = true;
+        page.count = if query.count { page.count } else { query.limit };
     }
     if query.keys_only {
         page.items.iter_mut().for_each(|item| item.value = Bytes::new());

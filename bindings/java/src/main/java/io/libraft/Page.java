@@ -8,7 +8,8 @@ import java.util.List;
  * The result of reading a range.
  *
  * @param items In ascending order of their keys, compared as bytes.
- * @param count How many keys the range has, regardless of the limit.
+ * @param count The number of items. If the read has asked for a count, the keys beyond the
+ *     limit are included.
  * @param more Whether the limit has cut off further items.
  * @param revision The revision of the store when the read began. Unless the query named
  *     another, the items are those of this revision, and a watch after it misses no change.

@@ -41,6 +41,17 @@ public final class RangeOptions extends Options {
     }
 
     /**
+     * Also counts the keys beyond the limit, which takes time in proportion to their number.
+     *
+     * @param count the value
+     * @return this
+     */
+    public RangeOptions count(boolean count) {
+        set("count", count);
+        return this;
+    }
+
+    /**
      * Reads what this member has applied, without asking the leader. The result may be stale,
      * and after a restart older than an earlier one. Ignored within a transaction.
      *

@@ -1,0 +1,90 @@
+//! The versions of all keys, in the order of the keys.
+//!
+//! A deleted key has versions until they are compacted. Queues and locks leave many such keys, so
+//! they are kept apart, where a read of the current revision does not pass over them.
+
+use std::collections::btree_map::Entry;
+use std::collections::BTreeMap;
+use std::ops::Bound;
+
+use super::key::Key;
+use super::record::Record;
+use super::versions::Versions;
+
+#[derive(Default)]
+pub(super) struct Index {
+    live: BTreeMap<Key, Versions>,
+    /// The keys whose newest version is a tombstone.
+    deleted: BTreeMap<Key, Versions>,
+}
+
+impl Index {
+    pub fn current(&self, key: &[u8]) -> Option<&Record> {
+        self.live.get(key)?.current()
+    }
+
+    /// The keys from `start` on.
+    pub fn keys_from(
+        &self,
+        start: &[u8],
+        includes_deleted: bool,
+    ) -> impl Iterator<Item = (&[u8], &Versions)> {
+        let bounds = (Bound::Included(start), Bound::Unbounded);
+        let deleted = includes_deleted.then(|| self.deleted.range::<[u8], _>(bounds));
+        let mut deleted = deleted.unwrap_or_default().peekable();
+        let mut live = self.live.range::<[u8], _>(bounds).peekable();
+        std::iter::from_fn(move || {
+            let earlier = deleted.next_if(|(key, _)| live.peek().is_none_or(|(it, _)| key < it));
+            earlier.or_else(|| live.next()).map(|(key, versions)| (&**key, versions))
+        })
+    }
+
+    /// Adds the version that `successor` makes of the current one, and returns both.
+    pub fn put(
+        &mut self,
+        key: &[u8],
+        successor: impl FnOnce(Option<&Record>) -> Record,
+    ) -> (Record, Option<Record>) {
+        let versions = match self.live.entry(key.into()) {
+            Entry::Occupied(entry) => entry.into_mut(),
+            Entry::Vacant(entry) => match self.deleted.remove(key) {
+                Some(versions) => entry.insert(versions),
+                None => {
+                    let record = successor(None);
+                    entry.insert(Versions::One(record.clone()));
+                    return (record, None);
+                }
+            },
+        };
+        let previous = versions.current().cloned();
+        let record = successor(previous.as_ref());
+        versions.push(record.clone());
+        (record, previous)
+    }
+
+    /// Changes the versions of a key, if it has any. If `change` returns false, the key is removed.
+    pub fn update(&mut self, key: &[u8], change: impl FnOnce(&mut Versions) -> bool) {
+        let (versions, was_live) = match (self.live.get_mut(key), &mut self.deleted) {
+            (Some(versions), _) => (Some(versions), true),
+            (None, deleted) => (deleted.get_mut(key), false),
+        };
+        let Some(versions) = versions else { return };
+        let is_kept = change(versions);
+        if is_kept && versions.current().is_some() == was_live {
+            return;
+        }
+        let (from, to) = match was_live {
+            true => (&mut self.live, &mut self.deleted),
+            false => (&mut self.deleted, &mut self.live),
+        };
+        to.extend(from.remove_entry(key).filter(|_| is_kept));
+    }
+}
+
+impl FromIterator<(Key, Versions)> for Index {
+    fn from_iter<I: IntoIterator<Item = (Key, Versions)>>(keys: I) -> Index {
+        let (live, deleted): (Vec<_>, Vec<_>) =
+            keys.into_iter().partition(|(_, versions)| versions.current().is_some());
+        Index { live: live.into_iter().collect(), deleted: deleted.into_iter().collect() }
+    }
+}
