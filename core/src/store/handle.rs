@@ -13,7 +13,7 @@ use super::member::Member;
 use super::request::{content, Answer, Freshness, Request, WriteKind};
 use super::state::lease_ended;
 use super::{copied, Changes, Command, Item, KeyRange, Lease, LeaseId, LeaseInfo, Lock};
-use super::{LimitChanges, StoreMachine, StoreStatus, Txn, TxnResult, Watch};
+use super::{Cursor, LimitChanges, Part, StoreMachine, StoreStatus, Txn, TxnResult, Watch};
 use super::{LockOptions, Operation, OperationResult, Page, Query, Renewal, Response, Revision};
 use crate::{
     Code, Error, Group, GroupId, GroupOptions, Health, Machine, Node, NodeOptions, Pending, Result,
@@ -221,6 +221,12 @@ impl Store {
     ) -> Pending<'static, Changes> {
         self.run_wait(move |client, _| async move { client.changes(&range, after, wait).await })
             .waiting_for(|| "no change has arrived".to_string())
+    }
+
+    /// For a [`Watch`], which need not hold a whole revision.
+    pub(super) fn next_part(&self, range: KeyRange, from: Cursor) -> Pending<'static, Part> {
+        let wait = Duration::MAX;
+        self.run_wait(move |client, _| async move { client.next_part(&range, from, wait).await })
     }
 
     /// Drops the history before `revision`. This also happens automatically: see

@@ -84,3 +84,29 @@ pub struct Changes {
     /// The revision through which the events are complete. Continue after it.
     pub revision: Revision,
 }
+
+/// A place in the history, between two changes. It is the same on all members.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(super) struct Cursor {
+    /// All changes of this revision precede it.
+    pub revision: Revision,
+    /// So do this many changes of the next revision, of any keys.
+    pub position: u32,
+}
+
+impl Cursor {
+    pub fn after(revision: Revision) -> Cursor {
+        Cursor { revision, position: 0 }
+    }
+
+    pub fn is_within_revision(self) -> bool {
+        self.position > 0
+    }
+}
+
+/// The events of a range between two cursors. Unlike [`Changes`], it has a limited size.
+#[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Part {
+    pub events: Vec<Event>,
+    pub next: Cursor,
+}

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Changes, KeyRange, LeaseId, LeaseInfo, Page, Query, Revision, StoreStatus};
+use super::{Cursor, KeyRange, LeaseId, LeaseInfo, Page, Part, Query, StoreStatus};
 use crate::{Bytes, GroupId, Health, NodeId};
 
 /// The name of a store's control handler. Its number rises when a request changes its meaning.
@@ -25,7 +25,7 @@ pub(super) enum Request {
     Range(Query),
     Changes {
         range: KeyRange,
-        after: Revision,
+        from: Cursor,
         wait: Duration,
     },
     Status(Freshness),
@@ -65,7 +65,7 @@ pub(super) enum Answer {
     /// An encoded [`Response`](super::Response).
     Write(Bytes),
     Range(Page),
-    Changes(Changes),
+    Changes(Part),
     Status(StoreStatus),
     Lease(Option<LeaseInfo>),
     Leases(Vec<LeaseId>),

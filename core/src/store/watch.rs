@@ -8,7 +8,7 @@ use std::task::{ready, Context, Poll};
 use std::time::Duration;
 
 use super::waiting::Deadline;
-use super::{Changes, Event, KeyRange, Revision, Store};
+use super::{Cursor, Event, KeyRange, Part, Revision, Store};
 use crate::{Canceller, InFlight, Result};
 
 /// The changes of a range, in order, each exactly once. It is a blocking [`Iterator`] and a
@@ -20,24 +20,25 @@ use crate::{Canceller, InFlight, Result};
 pub struct Watch {
     store: Store,
     range: KeyRange,
-    /// The events through this revision have been received.
-    received: Revision,
+    /// The events up to here have been received.
+    received: Cursor,
     events: VecDeque<Event>,
     /// The call in flight, the process that made it, and what ends it when the watch is dropped.
-    waiting: Option<(InFlight<Changes>, u32, Canceller)>,
+    waiting: Option<(InFlight<Part>, u32, Canceller)>,
     has_ended: bool,
 }
 
 impl Watch {
     pub(super) fn new(store: &Store, range: KeyRange, after: Revision) -> Watch {
         let (store, events) = (store.clone(), VecDeque::new());
-        Watch { store, range, received: after, events, waiting: None, has_ended: false }
+        let received = Cursor::after(after);
+        Watch { store, range, received, events, waiting: None, has_ended: false }
     }
 
     /// The revision through which all events have been returned. A watch after it, on any member,
     /// continues without a gap. It repeats the events of a revision that was returned in part.
     pub fn revision(&self) -> Revision {
-        self.events.front().map_or(self.received, |event| event.item.mod_revision - 1)
+        self.events.front().map_or(self.received.revision, |event| event.item.mod_revision - 1)
     }
 
     /// Like `next`, but returns `None` also if there is no event within `timeout`.
@@ -45,36 +46,36 @@ impl Watch {
         let scheduler = self.store.scheduler();
         let deadline = Deadline::after(&scheduler, timeout);
         while self.events.is_empty() && !self.has_ended {
-            let changes = match self.wait() {
+            let part = match self.wait() {
                 Ok(waiting) => waiting.wait_timeout(deadline.left())?,
                 Err(error) => Err(error),
             };
-            if let Err(error) = self.receive(changes) {
+            if let Err(error) = self.receive(part) {
                 return Some(Err(error));
             }
         }
         self.events.pop_front().map(Ok)
     }
 
-    fn wait(&mut self) -> Result<&mut InFlight<Changes>> {
+    fn wait(&mut self) -> Result<&mut InFlight<Part>> {
         let process_id = std::process::id();
         let waiting = match self.waiting.take() {
             Some(waiting @ (_, caller, _)) if caller == process_id => waiting,
             inherited => {
                 // In a forked child it would never complete.
                 std::mem::forget(inherited);
-                let changes = self.store.changes(self.range.clone(), self.received, Duration::MAX);
-                let (changes, canceller) = changes.cancellable();
-                (changes.submit()?, process_id, canceller)
+                let part = self.store.next_part(self.range.clone(), self.received);
+                let (part, canceller) = part.cancellable();
+                (part.submit()?, process_id, canceller)
             }
         };
         Ok(&mut self.waiting.insert(waiting).0)
     }
 
-    fn receive(&mut self, changes: Result<Changes>) -> Result<()> {
+    fn receive(&mut self, part: Result<Part>) -> Result<()> {
         self.cancel_wait();
-        let changes = changes.inspect_err(|error| self.has_ended = !error.retriable())?;
-        (self.events, self.received) = (changes.events.into(), changes.revision);
+        let part = part.inspect_err(|error| self.has_ended = !error.retriable())?;
+        (self.events, self.received) = (part.events.into(), part.next);
         Ok(())
     }
 
@@ -104,11 +105,11 @@ impl futures_core::Stream for Watch {
 
     fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
         while self.events.is_empty() && !self.has_ended {
-            let changes = match self.wait() {
+            let part = match self.wait() {
                 Ok(waiting) => ready!(Pin::new(waiting).poll(context)),
                 Err(error) => Err(error),
             };
-            self.receive(changes)?;
+            self.receive(part)?;
         }
         Poll::Ready(self.events.pop_front().map(Ok))
     }

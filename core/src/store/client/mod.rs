@@ -22,8 +22,8 @@ use super::command::{encoded_bytes, unexpected_answer};
 use super::member::Member;
 use super::request::{content, Answer, Freshness, Request, WriteKind};
 use super::waiting::{detach, unless, Deadline, Latch};
-use super::{Changes, Command, KeyRange, Page, Query, Response, Revision, StoreStatus};
-use super::{Txn, TxnResult};
+use super::{Changes, Command, Cursor, KeyRange, Page, Part, Query, Response, Revision};
+use super::{StoreStatus, Txn, TxnResult};
 use crate::deliberate::{is_on, Bug};
 use crate::os::lock::Mutex;
 use crate::{Code, Error, Group, Outcome, Result, Scheduler};
@@ -173,17 +173,34 @@ impl Client {
         Ok(())
     }
 
+    /// Joins parts, until they end with a whole revision.
     pub async fn changes(
         &self,
         range: &KeyRange,
         after: Revision,
         wait: Duration,
     ) -> Result<Changes> {
+        let end = Deadline::after(&self.scheduler, wait);
+        let (mut events, mut cursor) = (Vec::new(), Cursor::after(after));
+        loop {
+            let part = self.next_part(range, cursor, end.left()).await?;
+            events.extend(part.events);
+            let is_stalled = std::mem::replace(&mut cursor, part.next) == part.next;
+            if is_stalled || !cursor.is_within_revision() {
+                // A process that has taken over may not have applied the last revision yet.
+                events.retain(|event| event.item.mod_revision <= cursor.revision);
+                return Ok(Changes { events, revision: cursor.revision });
+            }
+        }
+    }
+
+    /// The part ends at `from` only if `wait` has passed.
+    pub async fn next_part(&self, range: &KeyRange, from: Cursor, wait: Duration) -> Result<Part> {
         range.check()?;
         let end = Deadline::after(&self.scheduler, wait);
         loop {
             let wait = end.left().min(WAIT_MAX);
-            let request = |wait| Request::Changes { range: range.clone(), after, wait };
+            let request = |wait| Request::Changes { range: range.clone(), from, wait };
             // A member reports progress when a wait ends. If it goes away first, its successor is
             // asked for that at once, or frequent restarts would leave the cursor to be compacted.
             let deadline = self.deadline();
@@ -196,9 +213,9 @@ impl Client {
                 }
                 answer => answer,
             };
-            let changes = content!(answer, Answer::Changes)?;
-            if changes.revision > after || end.has_passed() {
-                return Ok(changes);
+            let part = content!(answer, Answer::Changes)?;
+            if part.next > from || end.has_passed() {
+                return Ok(part);
             }
         }
     }

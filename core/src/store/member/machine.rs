@@ -12,10 +12,10 @@ use crate::machine::{
     SnapshotWriter,
 };
 use crate::os::lock::{Mutex, RwLock};
-use crate::store::state::{restore, Grant, Snapshot, State, Summary};
+use crate::store::state::{restore, Grant, HistoryView, Snapshot, State, Summary};
 use crate::store::waiting::Latch;
 use crate::store::{LeaseId, StoreStatus};
-use crate::{Bytes, Registration};
+use crate::{Bytes, Registration, Scheduler};
 
 /// Readers get a turn after this many entries.
 const STEP_ENTRIES: usize = 256;
@@ -26,7 +26,10 @@ const STEP_ENTRIES: usize = 256;
 ///
 /// [`Command`]: crate::store::Command
 /// [`Response`]: crate::store::Response
-pub struct StoreMachine(pub(super) Arc<Applied>);
+pub struct StoreMachine {
+    pub(super) applied: Arc<Applied>,
+    pub(super) scheduler: Scheduler,
+}
 
 /// A view of a [`StoreMachine`], which is saved while entries are applied.
 pub struct StoreSnapshot {
@@ -116,6 +119,10 @@ impl Applied {
         self.current.lock().summary.clone()
     }
 
+    pub fn history(&self) -> HistoryView {
+        self.current.lock().summary.history.clone()
+    }
+
     pub fn status(&self) -> StoreStatus {
         let status = self.current.lock().summary.status;
         StoreStatus { watchers: self.watchers.count(), ..status }
@@ -143,35 +150,38 @@ impl ConcurrentStateMachine for StoreMachine {
     type Snapshot = StoreSnapshot;
 
     fn apply(&mut self, entries: &[AppliedEntry]) -> MachineResult<Vec<Bytes>> {
-        let (applied, lock) = (&self.0, self.0.state());
+        let (applied, lock) = (&self.applied, self.applied.state());
         let mut results = Vec::with_capacity(entries.len());
         for step in entries.chunks(STEP_ENTRIES) {
             let mut state = lock.write();
             let (before, formation) = (state.keyspace.revision(), state.formation());
             results.extend(step.iter().map(|entry| state.apply(entry.index, &entry.data)));
 
+            let mut current = applied.current.lock();
+            current.summary = state.summary();
+            current.leases.changed.append(&mut state.leases.take_changed());
+            drop(current);
+
             let (revision, mut changes) = (state.keyspace.revision(), 0);
             let wakeups = match state.formation() == formation {
                 true => {
-                    let all = state.keyspace.changes_after(before).inspect(|_| changes += 1);
-                    let keys = all.map(|new| (new.record.mod_revision(), new.record.key()));
+                    let history = state.keyspace.history();
+                    let all = history.after(before).inspect(|_| changes += 1);
+                    let keys = all.map(|new| (new.cursor(), new.record.key()));
                     applied.watchers.advance(keys, revision)
                 }
                 false => applied.watchers.jump(revision),
             };
             state.keyspace.sweep(2 * changes.max(step.len()));
-            let mut current = applied.current.lock();
-            current.summary = state.summary();
-            current.leases.changed.append(&mut state.leases.take_changed());
-            drop((current, state));
-            wakeups.send();
+            drop(state);
+            wakeups.send(&self.scheduler);
             applied.wake_readers();
         }
         Ok(results)
     }
 
     fn prepare_snapshot(&mut self) -> MachineResult<StoreSnapshot> {
-        let state = self.0.state();
+        let state = self.applied.state();
         let snapshot = Snapshot::of(&state.read());
         Ok(StoreSnapshot { snapshot, state })
     }
@@ -179,9 +189,9 @@ impl ConcurrentStateMachine for StoreMachine {
     fn restore_snapshot(&mut self, reader: &mut SnapshotReader) -> MachineResult<()> {
         let restored = Current::of(restore(reader)?);
         let revision = restored.summary.status.revision;
-        let replaced = std::mem::replace(&mut *self.0.current.lock(), restored);
+        let replaced = std::mem::replace(&mut *self.applied.current.lock(), restored);
         if !is_on(Bug::LetWatchersSleepThroughASnapshot) {
-            self.0.watchers.jump(revision).send();
+            self.applied.watchers.jump(revision).send(&self.scheduler);
         }
         drop(replaced);
         Ok(())
@@ -190,11 +200,11 @@ impl ConcurrentStateMachine for StoreMachine {
 
 impl Drop for StoreMachine {
     fn drop(&mut self) {
-        self.0.ended.set();
-        let handlers = std::mem::take(&mut *self.0.handlers.lock());
+        self.applied.ended.set();
+        let handlers = std::mem::take(&mut *self.applied.handlers.lock());
         drop(handlers);
         // A panic may have unlocked the state.
-        self.0.wake_readers();
+        self.applied.wake_readers();
     }
 }
 
@@ -206,7 +216,7 @@ impl PreparedSnapshot for StoreSnapshot {
 
 impl fmt::Debug for StoreMachine {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_tuple("StoreMachine").field(&self.0.status()).finish()
+        f.debug_tuple("StoreMachine").field(&self.applied.status()).finish()
     }
 }
 

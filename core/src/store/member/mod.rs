@@ -83,7 +83,8 @@ impl Member {
             )));
         }
         let (scheduler, applied) = (node.scheduler()?, Arc::new(Applied::new()));
-        let machine = wrap(StoreMachine(applied.clone())).on_reserved_threads();
+        let machine = StoreMachine { applied: applied.clone(), scheduler: scheduler.clone() };
+        let machine = wrap(machine).on_reserved_threads();
         let member = Arc::new(Member {
             node: node.clone(),
             scheduler,
@@ -183,11 +184,11 @@ impl Member {
                 let (applied, scheduler) = (&self.applied, &self.scheduler);
                 Answer::Range(reads::range(applied, scheduler, query, part_bytes).await?)
             }
-            Request::Changes { range, after, wait } => {
+            Request::Changes { range, from, wait } => {
                 let end = Deadline::after(&self.scheduler, *wait);
                 self.wait_replayed(deadline).await?;
                 let (applied, scheduler) = (&self.applied, &self.scheduler);
-                Answer::Changes(reads::changes(applied, scheduler, range, *after, end).await?)
+                Answer::Changes(reads::changes(applied, scheduler, range, *from, end).await?)
             }
             Request::Status(freshness) => {
                 self.reach(*freshness, deadline).await?;

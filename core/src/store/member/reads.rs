@@ -1,42 +1,19 @@
 //! Reads of ranges and of the history, beside `apply`.
 //!
 //! A read usually begins on the event loop, so its first step is short. Further steps run on the
-//! scheduler's thread, or between two steps of `apply`.
+//! scheduler's thread. Those of a range need the state, and may run between two steps of `apply`.
 
 use std::time::Duration;
 
 use super::machine::Applied;
-use crate::os::lock::RwLock;
 use crate::store::state::State;
 use crate::store::waiting::Deadline;
-use crate::store::{Changes, KeyRange, Page, Query, Revision};
+use crate::store::{Cursor, KeyRange, Page, Part, Query};
 use crate::{Code, Error, Result, Scheduler};
 
 /// How many keys or changes a step examines.
 const FIRST_STEP: usize = 128;
 const LATER_STEP: usize = 2048;
-
-struct Steps<'a> {
-    applied: &'a Applied,
-    scheduler: &'a Scheduler,
-    is_first: bool,
-}
-
-impl Steps<'_> {
-    /// Calls `step` with the state and the number of things that it may examine.
-    async fn next<T>(
-        &mut self,
-        state: &RwLock<State>,
-        step: impl FnOnce(&State, usize) -> T,
-    ) -> Result<T> {
-        let mut size = FIRST_STEP;
-        if !std::mem::take(&mut self.is_first) {
-            self.scheduler.sleep(Duration::ZERO).await?;
-            size = LATER_STEP;
-        }
-        Ok(self.applied.read(state, |state| step(state, size)).await)
-    }
-}
 
 /// Returns items of about `bytes_max`.
 pub(super) async fn range(
@@ -46,60 +23,73 @@ pub(super) async fn range(
     bytes_max: usize,
 ) -> Result<Page> {
     query.range.check()?;
-    let (state, mut steps) = (applied.state(), Steps { applied, scheduler, is_first: true });
-    let begin = |state: &State, keys_max| -> Result<_> {
+    let begin = |state: &State| -> Result<_> {
         let mut scan = state.keyspace.begin_scan(query)?;
         scan.bytes_left = bytes_max;
-        let is_complete = state.keyspace.continue_scan(&mut scan, keys_max);
+        let is_complete = state.keyspace.continue_scan(&mut scan, FIRST_STEP);
         Ok((scan, (!is_complete).then(|| state.keyspace.pin())))
     };
-    let (mut scan, mut pin) = steps.next(&state, begin).await??;
+    let state = applied.state();
+    let (mut scan, mut pin) = applied.read(&state, begin).await?;
     while pin.is_some() {
-        let step = |state: &State, keys_max| state.keyspace.continue_scan(&mut scan, keys_max);
-        if steps.next(&state, step).await? {
+        scheduler.sleep(Duration::ZERO).await?;
+        let step = |state: &State| state.keyspace.continue_scan(&mut scan, LATER_STEP);
+        if applied.read(&state, step).await {
             pin = None;
         }
     }
     Ok(scan.page)
 }
 
-/// Waits until there are events, or until `deadline`. Reports progress before it reports an error.
+/// Waits until there are events, the revision that `start` is within has ended, or `deadline` has
+/// passed. Reports progress before it reports an error.
 pub(super) async fn changes(
     applied: &Applied,
     scheduler: &Scheduler,
     range: &KeyRange,
-    start: Revision,
+    start: Cursor,
     deadline: Deadline<'_>,
-) -> Result<Changes> {
+) -> Result<Part> {
     range.check()?;
-    let (mut steps, mut after) = (Steps { applied, scheduler, is_first: true }, start);
+    // A client in this process asks for the parts of a revision in one task, which has to yield.
+    let (mut cursor, mut is_first_step) = (start, !start.is_within_revision());
     // Even without a wait, an empty result covers what was applied before the call.
-    let known = applied.status().revision;
-    let progress = |revision| Changes { events: Vec::new(), revision };
+    let known = applied.history().revision();
+    let progress = |next| Part { events: Vec::new(), next };
     let error = loop {
-        let step = |state: &State, changes_max| state.keyspace.changes(range, after, changes_max);
-        match steps.next(&applied.state(), step).await.and_then(|changes| changes) {
-            Ok(changes) if changes.events.is_empty() => after = changes.revision,
-            Ok(changes) => return Ok(changes),
-            Err(error) if error.code == Code::Compacted => return Err(error),
-            Err(error) => break error,
+        let mut changes_max = FIRST_STEP;
+        if !std::mem::take(&mut is_first_step) {
+            if let Err(error) = scheduler.sleep(Duration::ZERO).await {
+                break error;
+            }
+            changes_max = LATER_STEP;
         }
-        let mut waiting = match applied.watchers.wait(range, after) {
+        let history = applied.history();
+        let part = history.read(range, cursor, changes_max)?;
+        cursor = part.next;
+        if !part.events.is_empty()
+            || (start.is_within_revision() && cursor.revision > start.revision)
+        {
+            return Ok(part);
+        }
+        let is_at_end = cursor.revision >= history.revision();
+        let waiting = is_at_end.then(|| applied.watchers.wait(range, cursor.revision));
+        let mut waiting = match waiting.unwrap_or(Ok(None)) {
             Ok(Some(waiting)) => waiting,
-            Ok(None) if after >= known && deadline.has_passed() => return Ok(progress(after)),
+            Ok(None) if cursor.revision >= known && deadline.has_passed() => return Ok(part),
             Ok(None) => continue,
             Err(error) => break error,
         };
         let woken = match deadline.limit(&mut waiting.woken).await {
             Ok(Some(woken)) => woken,
-            ended => match waiting.give_up() {
-                Some(revision) if revision > start => return Ok(progress(revision)),
-                Some(revision) => return ended.map(|_| progress(revision)),
+            ended => match waiting.give_up().map(|revision| cursor.max(Cursor::after(revision))) {
+                Some(next) if next > start => return Ok(progress(next)),
+                Some(next) => return ended.map(|_| progress(next)),
                 None => (&mut waiting.woken).await,
             },
         };
-        after = woken.map_err(|_| Error::rejected(Code::Internal, "a watcher was dropped"))?;
-        steps.is_first = true;
+        let woken = woken.map_err(|_| Error::rejected(Code::Internal, "a watcher was dropped"))?;
+        (cursor, is_first_step) = (cursor.max(woken), true);
     };
-    (after > start).then(|| progress(after)).ok_or(error)
+    (cursor > start).then(|| progress(cursor)).ok_or(error)
 }

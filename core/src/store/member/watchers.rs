@@ -1,20 +1,24 @@
 //! The watchers that have read all of the history, and wait for more.
 //!
-//! A watcher has no queue. It is told the revision up to which nothing in its range has changed,
+//! A watcher has no queue. It is told the place up to which nothing in its range has changed,
 //! and reads the history from there. So it spends no time on the changes of other keys, and their
 //! compaction does not fail it.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;
+use std::time::Duration;
 
 use futures_channel::oneshot;
 
 use crate::os::lock::Mutex;
 use crate::store::range::common_prefix;
-use crate::store::{KeyRange, Revision};
-use crate::{Code, Error, Result};
+use crate::store::waiting::detach;
+use crate::store::{Cursor, KeyRange, Revision};
+use crate::{Code, Error, Result, Scheduler};
 
 const WATCHERS_MAX: u64 = 1 << 20;
+/// Timers get a turn after this many watchers have run.
+const WOKEN_PER_TURN: usize = 32;
 
 pub(super) struct Watchers(Mutex<Table>);
 
@@ -57,29 +61,42 @@ struct Watcher {
     sender: Sender,
 }
 
-type Sender = oneshot::Sender<Revision>;
+type Sender = oneshot::Sender<Cursor>;
 
 /// A place among the watchers. Dropping it gives it up.
 pub(super) struct Waiting<'a> {
     watchers: &'a Watchers,
     range: &'a KeyRange,
     number: u64,
-    /// Yields the revision after which to read the history.
-    pub woken: oneshot::Receiver<Revision>,
+    /// Yields the place from which to read the history.
+    pub woken: oneshot::Receiver<Cursor>,
 }
 
-/// Watchers to wake. They run at once and read the state, so release its lock first.
+/// Watchers to wake.
 #[must_use]
 #[derive(Default)]
-pub(super) struct Wakeups(Vec<(Sender, Revision)>);
+pub(super) struct Wakeups(Vec<(Sender, Cursor)>);
 
 impl Wakeups {
-    pub fn send(self) {
-        for (sender, after) in self.0 {
-            // The watcher may have just given up.
-            let _ = sender.send(after);
+    /// A task runs on the thread that wakes it. So this leaves that to the scheduler's thread.
+    pub fn send(self, scheduler: &Scheduler) {
+        if self.0.is_empty() {
+            return;
         }
+        let (mut rest, clock) = (self.0.into_iter(), scheduler.clone());
+        detach(scheduler, async move {
+            while rest.len() > 0 {
+                // If the scheduler has closed, the watchers find that out themselves.
+                let _ = clock.sleep(Duration::ZERO).await;
+                rest.by_ref().take(WOKEN_PER_TURN).for_each(wake);
+            }
+        });
     }
+}
+
+fn wake((sender, cursor): (Sender, Cursor)) {
+    // The watcher may have just given up.
+    let _ = sender.send(cursor);
 }
 
 impl Watchers {
@@ -115,17 +132,17 @@ impl Watchers {
         Ok(Some(Waiting { watchers: self, range, number, woken }))
     }
 
-    /// These keys have changed, in the order of their revisions, and the store is at `revision`.
+    /// These keys have changed, in this order and at these places, and the store is at `revision`.
     pub fn advance<'a>(
         &self,
-        changes: impl Iterator<Item = (Revision, &'a [u8])>,
+        changes: impl Iterator<Item = (Cursor, &'a [u8])>,
         revision: Revision,
     ) -> Wakeups {
         let (mut table, mut wakeups) = (self.0.lock(), Wakeups::default());
-        for (revision, key) in changes {
-            for (kind, prefix, number) in table.matching(revision, key) {
+        for (cursor, key) in changes {
+            for (kind, prefix, number) in table.matching(cursor.revision + 1, key) {
                 let watcher = table.remove(kind, prefix, number);
-                wakeups.0.extend(watcher.map(|watcher| (watcher.sender, revision - 1)));
+                wakeups.0.extend(watcher.map(|watcher| (watcher.sender, cursor)));
             }
         }
         table.revision = revision;
@@ -146,7 +163,7 @@ impl Watchers {
         let wakeups = outage.is_some().then(|| table.remove_all(revision));
         table.outage = outage;
         drop(table);
-        wakeups.unwrap_or_default().send();
+        wakeups.unwrap_or_default().0.into_iter().for_each(wake);
     }
 
     /// Whether a watcher has depended on this member since the last call, or an outage lasts.
@@ -204,7 +221,7 @@ impl Table {
         let buckets = [std::mem::take(&mut self.keys), std::mem::take(&mut self.ranges)];
         let all =
             buckets.into_iter().flat_map(Buckets::into_values).flat_map(BTreeMap::into_values);
-        Wakeups(all.map(|watcher| (watcher.sender, watcher.after.max(revision))).collect())
+        Wakeups(all.map(|it| (it.sender, Cursor::after(it.after.max(revision)))).collect())
     }
 }
 

@@ -1,21 +1,38 @@
 //! All changes in the order of their application. Watches are cursors over it.
+//!
+//! It has a lock of its own, which is held only to add a change or to copy a few pointers. So
+//! watchers and `apply` run side by side.
 
 use std::collections::VecDeque;
+use std::sync::Arc;
 
 use super::record::Record;
-use crate::store::{Changes, Event, EventKind, KeyRange, Revision};
+use crate::os::lock::RwLock;
+use crate::store::{Cursor, Event, EventKind, KeyRange, Part, Revision};
+use crate::{Code, Error, Result};
 
-/// One result has about this many events and bytes at most, or else a single revision.
+/// A part ends with the event that reaches one of these.
 const EVENTS_MAX: usize = 1000;
 const EVENT_BYTES_MAX: usize = 1 << 20;
 
+/// The history through a committed revision.
+#[derive(Clone)]
+pub(in crate::store) struct HistoryView {
+    history: Arc<RwLock<History>>,
+    revision: Revision,
+}
+
 #[derive(Default)]
-pub(super) struct History {
+pub(in crate::store) struct History {
     changes: VecDeque<Change>,
+    compacted: Revision,
+    /// The total as of `compacted`.
+    compacted_bytes: u64,
     /// `total_bytes` of the last change that was removed from the front.
     removed_bytes: u64,
 }
 
+#[derive(Clone)]
 pub(in crate::store) struct Change {
     pub record: Record,
     /// Never a tombstone.
@@ -25,34 +42,91 @@ pub(in crate::store) struct Change {
     total_bytes: u64,
 }
 
+impl HistoryView {
+    pub(super) fn new(history: Arc<RwLock<History>>, revision: Revision) -> HistoryView {
+        HistoryView { history, revision }
+    }
+
+    pub fn revision(&self) -> Revision {
+        self.revision
+    }
+
+    /// The next events of `range`, among at most `examined_max` changes. A part that begins within
+    /// a revision does not go beyond it. As in etcd, the events of the compacted revision itself
+    /// are still there (etcd #18089). **Errors**: `Compacted`.
+    pub fn read(&self, range: &KeyRange, from: Cursor, examined_max: usize) -> Result<Part> {
+        let (first, history) = (from.revision.saturating_add(1), self.history.read());
+        history.check_retained(first)?;
+        let last = if from.is_within_revision() { first.min(self.revision) } else { self.revision };
+        let change_at = |at| history.changes.get(at).filter(|it| it.record.mod_revision() <= last);
+        let mut at = history.changes.partition_point(|change| change.cursor() < from);
+        let (mut found, mut bytes) = (Vec::new(), 0);
+        for _ in 0..examined_max {
+            let has_room = found.len() < EVENTS_MAX && bytes < EVENT_BYTES_MAX;
+            let Some(change) = change_at(at).filter(|_| has_room) else { break };
+            at += 1;
+            if range.contains(change.record.key()) {
+                let records = [&change.record].into_iter().chain(&change.previous);
+                bytes += records.map(|record| record.as_bytes().len()).sum::<usize>();
+                found.push(change.clone());
+                // A revision changes a key only once.
+                if let KeyRange::Key(_) = range {
+                    at = history.count_through(change.record.mod_revision());
+                }
+            }
+        }
+        let next = change_at(at).map_or(from.max(Cursor::after(last)), Change::cursor);
+        drop(history);
+        Ok(Part { events: found.iter().map(Change::to_event).collect(), next })
+    }
+}
+
 impl History {
-    pub fn push(&mut self, record: Record, previous: Option<Record>) {
+    pub(super) fn push(&mut self, record: Record, previous: Option<Record>) {
         let tombstone_bytes = if record.is_tombstone() { record.cost_bytes() } else { 0 };
         let superseded_bytes = previous.as_ref().map_or(0, Record::cost_bytes);
         let total_bytes = self.total_bytes() + tombstone_bytes + superseded_bytes;
         self.changes.push_back(Change { record, previous, total_bytes });
     }
 
-    pub fn pop_newest(&mut self) -> Option<Change> {
+    pub(super) fn pop_newest(&mut self) -> Option<Change> {
         self.changes.pop_back()
     }
 
-    /// Removes the oldest change, if it precedes `revision`.
-    pub fn pop_before(&mut self, revision: Revision) -> Option<Change> {
-        self.changes.front().filter(|change| change.record.mod_revision() < revision)?;
+    /// Removes the oldest change, if it precedes the compacted revision.
+    pub(super) fn pop_compacted(&mut self) -> Option<Change> {
+        self.changes.front().filter(|change| change.record.mod_revision() < self.compacted)?;
         if self.changes.len() < self.changes.capacity() / 4 {
             self.changes.shrink_to(2 * self.changes.len());
         }
         self.changes.pop_front().inspect(|change| self.removed_bytes = change.total_bytes)
     }
 
-    pub fn total_bytes(&self) -> u64 {
-        self.bytes_before(self.changes.len())
+    pub(super) fn compact(&mut self, revision: Revision) {
+        self.compacted = revision;
+        self.compacted_bytes = self.bytes_before(self.count_through(revision));
     }
 
-    /// `total_bytes` as of `revision`.
-    pub fn bytes_through(&self, revision: Revision) -> u64 {
-        self.bytes_before(self.count_through(revision))
+    pub fn compacted(&self) -> Revision {
+        self.compacted
+    }
+
+    /// **Errors**: `Compacted`.
+    pub fn check_retained(&self, revision: Revision) -> Result<()> {
+        if revision >= self.compacted {
+            return Ok(());
+        }
+        let message = format!(
+            "revision {revision} was compacted, and the oldest is now {}: read the current state, \
+             and continue from its revision",
+            self.compacted
+        );
+        Err(Error::rejected(Code::Compacted, message))
+    }
+
+    /// What the revisions after the compacted one have made history.
+    pub fn bytes(&self) -> u64 {
+        self.total_bytes() - self.compacted_bytes
     }
 
     /// The oldest revision whose successors have made at most `bytes` of history.
@@ -66,24 +140,8 @@ impl History {
         self.changes.range(self.count_through(revision)..)
     }
 
-    /// The events of `range` after the revision `after`. Stops between two revisions, once it has
-    /// examined `examined_max` changes or found enough.
-    pub fn changes(&self, range: &KeyRange, after: Revision, examined_max: usize) -> Changes {
-        let (mut found, mut bytes) = (Changes { events: Vec::new(), revision: after }, 0);
-        for (examined, change) in self.after(after).enumerate() {
-            let revision = change.record.mod_revision();
-            let is_enough = found.events.len() >= EVENTS_MAX || bytes >= EVENT_BYTES_MAX;
-            if revision > found.revision && (is_enough || examined >= examined_max) {
-                break;
-            }
-            found.revision = revision;
-            if range.contains(change.record.key()) {
-                let records = [&change.record].into_iter().chain(&change.previous);
-                bytes += records.map(|record| record.as_bytes().len()).sum::<usize>();
-                found.events.push(change.to_event());
-            }
-        }
-        found
+    fn total_bytes(&self) -> u64 {
+        self.bytes_before(self.changes.len())
     }
 
     fn count_through(&self, revision: Revision) -> usize {
@@ -96,6 +154,11 @@ impl History {
 }
 
 impl Change {
+    /// The place just before it.
+    pub fn cursor(&self) -> Cursor {
+        Cursor { revision: self.record.mod_revision() - 1, position: self.record.position() }
+    }
+
     fn to_event(&self) -> Event {
         Event {
             kind: if self.record.is_tombstone() { EventKind::Delete } else { EventKind::Put },

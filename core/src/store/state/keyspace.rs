@@ -7,28 +7,25 @@ use std::collections::{BTreeSet, VecDeque};
 use std::ops::RangeInclusive;
 use std::sync::{Arc, Weak};
 
-use super::history::{Change, History};
+use super::history::{Change, History, HistoryView};
 use super::index::Index;
 use super::key::Key;
 use super::record::{Header, Record};
 use super::versions::Versions;
 use crate::deliberate::{is_on, Bug};
-use crate::os::lock::Mutex;
-use crate::store::{Changes, KeyRange, LeaseId, Page, Query, Revision};
+use crate::os::lock::{Mutex, RwLock, RwLockReadGuard};
+use crate::store::{KeyRange, LeaseId, Page, Query, Revision};
 use crate::{Code, Error, Result};
 
 pub(in crate::store) struct Keyspace {
     keys: Index,
-    history: History,
+    history: Arc<RwLock<History>>,
     /// The keys that have a lease.
     attached: BTreeSet<(LeaseId, Box<[u8]>)>,
     /// That of the last commit.
     revision: Revision,
     /// How many changes were made since. They have the next revision.
     uncommitted: u32,
-    compacted: Revision,
-    /// The history's total as of `compacted`.
-    compacted_bytes: u64,
     live_keys: u64,
     live_bytes: u64,
     pins: Mutex<Vec<Weak<RangeInclusive<Revision>>>>,
@@ -61,12 +58,10 @@ impl Default for Keyspace {
     fn default() -> Keyspace {
         Keyspace {
             keys: Index::default(),
-            history: History::default(),
+            history: Arc::default(),
             attached: BTreeSet::new(),
             revision: 1,
             uncommitted: 0,
-            compacted: 0,
-            compacted_bytes: 0,
             live_keys: 0,
             live_bytes: 0,
             pins: Mutex::default(),
@@ -82,8 +77,12 @@ impl Keyspace {
         self.revision + u64::from(self.uncommitted > 0)
     }
 
-    pub fn compacted(&self) -> Revision {
-        self.compacted
+    pub fn history(&self) -> RwLockReadGuard<'_, History> {
+        self.history.read()
+    }
+
+    pub fn history_view(&self) -> HistoryView {
+        HistoryView::new(self.history.clone(), self.revision)
     }
 
     pub fn live_keys(&self) -> u64 {
@@ -92,15 +91,6 @@ impl Keyspace {
 
     pub fn live_bytes(&self) -> u64 {
         self.live_bytes
-    }
-
-    pub fn history_bytes(&self) -> u64 {
-        self.history.total_bytes() - self.compacted_bytes
-    }
-
-    /// The revision to compact to, so that at most `bytes` of history remain.
-    pub fn revision_leaving(&self, bytes: u64) -> Option<Revision> {
-        self.history.revision_leaving(bytes)
     }
 
     pub fn get(&self, key: &[u8]) -> Option<&Record> {
@@ -117,9 +107,8 @@ impl Keyspace {
     pub fn begin_scan<'a>(&self, query: &'a Query) -> Result<Scan<'a>> {
         let revision = match query.revision {
             0 => self.revision(),
-            past if past < self.compacted => return Err(self.compacted_error(past)),
             future if future > self.revision => return Err(self.future_error(future)),
-            revision => revision,
+            past => self.history().check_retained(past).map(|()| past)?,
         };
         let page = Page { revision: self.revision(), ..Page::default() };
         Ok(Scan { query, revision, next: None, bytes_left: usize::MAX, page })
@@ -147,31 +136,9 @@ impl Keyspace {
 
     /// Keeps all that can be read now from being swept.
     pub fn pin(&self) -> Pin {
-        let revisions = Arc::new(self.compacted..=self.revision);
+        let revisions = Arc::new(self.history().compacted()..=self.revision);
         self.pins.lock().push(Arc::downgrade(&revisions));
         Pin(revisions)
-    }
-
-    /// The events of `range` after the revision `after`, or the first of them. As in etcd, those of
-    /// the compacted revision itself are still there (etcd #18089). **Errors**: `Compacted`.
-    pub fn changes(
-        &self,
-        range: &KeyRange,
-        after: Revision,
-        examined_max: usize,
-    ) -> Result<Changes> {
-        if after.saturating_add(1) < self.compacted {
-            return Err(self.compacted_error(after + 1));
-        }
-        let mut changes = self.history.changes(range, after, examined_max);
-        if self.history.after(changes.revision).next().is_none() {
-            changes.revision = after.max(self.revision);
-        }
-        Ok(changes)
-    }
-
-    pub fn changes_after(&self, revision: Revision) -> impl Iterator<Item = &Change> {
-        self.history.after(revision)
     }
 
     /// For a snapshot: each key from `start` on, with its versions.
@@ -188,15 +155,6 @@ impl Keyspace {
     ) -> impl Iterator<Item = (&'a [u8], &'a Versions)> {
         let keys = self.keys.keys_from(start, revision < self.revision());
         keys.take_while(|(key, _)| range.contains(key))
-    }
-
-    fn compacted_error(&self, revision: Revision) -> Error {
-        let message = format!(
-            "revision {revision} was compacted, and the oldest is now {}: read the current state, \
-             and continue from its revision",
-            self.compacted
-        );
-        Error::rejected(Code::Compacted, message)
     }
 
     fn future_error(&self, revision: Revision) -> Error {
@@ -235,7 +193,8 @@ impl Keyspace {
 
     pub(super) fn roll_back(&mut self) {
         for _ in 0..std::mem::take(&mut self.uncommitted) {
-            let Some(Change { record, previous, .. }) = self.history.pop_newest() else { break };
+            let newest = self.history.write().pop_newest();
+            let Some(Change { record, previous, .. }) = newest else { break };
             self.keys.update(record.key(), Versions::pop);
             self.replace_live(Some(&record), previous.as_ref());
         }
@@ -243,40 +202,40 @@ impl Keyspace {
 
     /// **Errors**: `Compacted`, also for the compacted revision itself; `FutureRevision`.
     pub(super) fn compact(&mut self, revision: Revision) -> Result<()> {
-        if revision <= self.compacted {
+        let oldest = self.history().compacted();
+        if revision <= oldest {
             let message = format!(
-                "there is nothing to compact before revision {revision}: the oldest is {}",
-                self.compacted
+                "there is nothing to compact before revision {revision}: the oldest is {oldest}"
             );
             return Err(Error::rejected(Code::Compacted, message));
         }
         if revision > self.revision {
             return Err(self.future_error(revision));
         }
-        self.set_compacted(revision);
+        self.history.write().compact(revision);
         Ok(())
     }
 
     /// Raises the revision to at least `revision`, and compacts it, so that every watch fails.
     pub(super) fn jump_to(&mut self, revision: Revision) {
         self.revision = revision.max(self.revision + 2);
-        self.set_compacted(self.revision);
+        self.history.write().compact(self.revision);
     }
 
     /// Frees what up to `changes_max` compacted changes have superseded.
     pub fn sweep(&mut self, changes_max: usize) {
-        let mut pins = Vec::new();
+        let (compacted, mut pins) = (self.history().compacted(), Vec::new());
         self.pins.lock().retain(|pin| pin.upgrade().map(|pin| pins.push(pin)).is_some());
-        let floor = pins.iter().map(|pin| *pin.start()).fold(self.compacted, Revision::min);
-        let is_ignored = floor < self.compacted && is_on(Bug::SweepWhatIsPinned);
-        let floor = if is_ignored { self.compacted } else { floor };
+        let floor = pins.iter().map(|pin| *pin.start()).fold(compacted, Revision::min);
+        let is_ignored = floor < compacted && is_on(Bug::SweepWhatIsPinned);
+        let floor = if is_ignored { compacted } else { floor };
         for _ in 0..changes_max {
             if self.unswept.front().is_some_and(|change| change.revision < floor) {
                 let Some(change) = self.unswept.pop_front() else { break };
                 self.free_before(&change.key, change.revision, change.is_tombstone);
                 continue;
             }
-            let Some(change) = self.history.pop_before(self.compacted) else { break };
+            let Some(change) = self.history.write().pop_compacted() else { break };
             let Some(previous) = change.previous.map(|it| it.mod_revision()) else { continue };
             let record = change.record;
             let (key, revision) = (record.key(), record.mod_revision());
@@ -343,14 +302,11 @@ impl Keyspace {
         }
         keyspace.keys = keys.into_iter().collect();
         changes.sort_by_cached_key(|(record, _)| (record.mod_revision(), record.position()));
-        changes.into_iter().for_each(|(record, previous)| keyspace.history.push(record, previous));
-        keyspace.set_compacted(compacted);
+        let mut history = History::default();
+        changes.into_iter().for_each(|(record, previous)| history.push(record, previous));
+        history.compact(compacted);
+        keyspace.history = Arc::new(RwLock::new(history));
         Some(keyspace)
-    }
-
-    fn set_compacted(&mut self, revision: Revision) {
-        self.compacted = revision;
-        self.compacted_bytes = self.history.bytes_through(revision);
     }
 
     fn delete(&mut self, previous: Record) {
@@ -369,7 +325,7 @@ impl Keyspace {
     fn note_change(&mut self, record: Record, previous: Option<Record>) {
         debug_assert!(previous.as_ref().is_none_or(|old| old.mod_revision() <= self.revision));
         self.replace_live(previous.as_ref(), Some(&record));
-        self.history.push(record, previous);
+        self.history.write().push(record, previous);
         self.uncommitted += 1;
     }
 

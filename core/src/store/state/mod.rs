@@ -17,6 +17,7 @@ mod versions;
 mod tests;
 
 pub(super) use self::clock::Clock;
+pub(super) use self::history::HistoryView;
 pub(super) use self::leases::Grant;
 pub(super) use self::snapshot::{restore, Snapshot};
 
@@ -60,6 +61,7 @@ struct Refused {
 #[derive(Clone)]
 pub(super) struct Summary {
     pub status: StoreStatus,
+    pub history: HistoryView,
     pub clock: Clock,
     pub formation: [u8; 16],
     /// That of the oldest idempotency key.
@@ -118,13 +120,15 @@ impl State {
         let live_bytes = status.used_bytes - status.history_bytes;
         let budget_bytes = self.limits.quota_bytes.saturating_sub(live_bytes) / 2;
         let is_over = status.history_bytes > budget_bytes;
-        let crowded = is_over.then(|| self.keyspace.revision_leaving(budget_bytes / 2)).flatten();
+        let halved = || self.keyspace.history().revision_leaving(budget_bytes / 2);
+        let crowded = is_over.then(halved).flatten();
         let (formation, oldest_key_index) = (self.formation, self.idempotency.oldest_index());
         let (clock, crowded_revision) = (self.clock.clone(), crowded.unwrap_or(0));
         let (refused, withholds_locks) =
             (self.refused, self.leases.get(self.lock_barrier).is_some());
         Summary {
             status,
+            history: self.keyspace.history_view(),
             clock,
             formation,
             oldest_key_index,
@@ -136,13 +140,15 @@ impl State {
 
     /// All but the watchers, which are not part of the state.
     pub fn status(&self) -> StoreStatus {
+        let compacted_revision = self.keyspace.history().compacted();
+        let history_bytes = self.keyspace.history().bytes();
         StoreStatus {
             revision: self.keyspace.revision(),
-            compacted_revision: self.keyspace.compacted(),
+            compacted_revision,
             applied_index: self.applied_index,
             keys: self.keyspace.live_keys(),
             used_bytes: self.used_bytes(),
-            history_bytes: self.keyspace.history_bytes(),
+            history_bytes,
             leases: self.leases.count(),
             watchers: 0,
             idempotency_keys: self.idempotency.count(),
@@ -204,7 +210,7 @@ impl State {
     /// accepts those, so that a consumer can still delete an item and count it.
     fn frees_space(&self, revision: Revision) -> bool {
         let (mut put_bytes, mut deleted_bytes) = (0, 0);
-        for change in self.keyspace.changes_after(revision) {
+        for change in self.keyspace.history().after(revision) {
             match change.previous.as_ref().filter(|_| change.record.is_tombstone()) {
                 Some(deleted) => deleted_bytes += deleted.cost_bytes(),
                 None => put_bytes += change.record.cost_bytes(),
@@ -307,7 +313,7 @@ impl State {
     }
 
     fn used_bytes(&self) -> u64 {
-        let keys = self.keyspace.live_bytes() + self.keyspace.history_bytes();
+        let keys = self.keyspace.live_bytes() + self.keyspace.history().bytes();
         keys + self.leases.count() * LEASE_BYTES
     }
 
@@ -319,7 +325,7 @@ impl State {
         let message = format!(
             "the store would take {needed} bytes, {} of them for history, and its quota is \
              {quota}: delete keys, compact, or raise `quota_bytes`",
-            self.keyspace.history_bytes()
+            self.keyspace.history().bytes()
         );
         Error::rejected(Code::QuotaExceeded, message)
     }

@@ -56,7 +56,7 @@ impl Snapshot {
             formation: state.formation,
             limits: state.limits,
             revision: state.keyspace.revision(),
-            compacted: state.keyspace.compacted(),
+            compacted: state.keyspace.history().compacted(),
             last_lease: state.leases.last_id(),
             lock_barrier: state.lock_barrier,
             keys_expired_through: receipts.expired_through,

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::*;
 use crate::os::lock::RwLock;
-use crate::store::{Changes, Compare, EventKind, Item, KeyRange, Operation, Page, Query, Revision};
+use crate::store::{Compare, Cursor, EventKind, Item, KeyRange, Operation, Page, Part, Query};
 use crate::Outcome;
 
 /// A state, and the index of its last entry.
@@ -52,8 +52,12 @@ impl Log {
         scan.page.items
     }
 
-    fn changes(&self, after: Revision) -> Result<Changes> {
-        self.state.read().keyspace.changes(&KeyRange::all(), after, usize::MAX)
+    fn changes(&self, after: Revision) -> Result<Part> {
+        self.part(&KeyRange::all(), Cursor::after(after), usize::MAX)
+    }
+
+    fn part(&self, range: &KeyRange, from: Cursor, examined_max: usize) -> Result<Part> {
+        self.state.read().keyspace.history_view().read(range, from, examined_max)
     }
 
     fn prepare(&self) -> Snapshot {
@@ -195,7 +199,7 @@ fn a_sweep_frees_what_was_compacted() {
     let mut state = log.state.write();
     state.keyspace.sweep(usize::MAX);
     assert_eq!(state.keyspace.versions_from(b"").count(), 1);
-    assert_eq!(state.keyspace.changes_after(0).count(), 1);
+    assert_eq!(state.keyspace.history().after(0).count(), 1);
 }
 
 #[test]
@@ -279,15 +283,26 @@ fn a_deletion_at_the_compacted_revision_is_still_an_event_also_after_a_restore()
 }
 
 #[test]
-fn a_result_of_changes_is_limited_but_never_splits_a_revision() {
+fn a_large_revision_is_read_in_limited_parts_also_if_another_member_continues() {
     let mut log = Log::default();
-    for round in 0..20 {
-        let puts = (0..128).map(|number| Operation::put(format!("{round}/{number}"), ""));
-        log.txn(Txn::new().then(puts)).unwrap();
+    for key in 0..2500_u16 {
+        log.txn(Operation::put(key.to_be_bytes(), vec![0; if key < 5 { 600_000 } else { 0 }]))
+            .unwrap();
     }
     log.txn(Operation::Delete(KeyRange::all())).unwrap();
-    let size = |after| log.changes(after).map(|it| (it.events.len(), it.revision)).unwrap();
-    assert_eq!((size(1), size(21)), ((8 * 128, 9), (20 * 128, 22)));
+    log.txn(Operation::put("later", "")).unwrap();
+    let (mut cursor, mut parts, mut keys) = (Cursor::after(2501), Vec::new(), Vec::new());
+    for log in [&log, &log.restored()].into_iter().cycle().take(6) {
+        let Part { events, next } = log.part(&KeyRange::all(), cursor, usize::MAX).unwrap();
+        parts.push((events.len(), next.revision));
+        keys.extend(events.into_iter().map(|event| event.item.key));
+        cursor = next;
+    }
+    assert_eq!(parts, [(2, 2501), (2, 2501), (1000, 2501), (1000, 2501), (496, 2502), (1, 2503)]);
+    assert!(keys.is_sorted_by(|one, next| one < next));
+
+    let one_key = log.part(&KeyRange::key([0, 0]), Cursor::after(2501), 1).unwrap();
+    assert_eq!((one_key.events.len(), one_key.next), (1, Cursor::after(2502)));
 }
 
 /// etcd #15247.

@@ -1,3 +1,5 @@
+use std::sync::mpsc;
+
 use libraft::store::*;
 use libraft::Code;
 
@@ -48,6 +50,62 @@ fn under_load_no_event_is_lost_and_progress_never_overtakes_one() {
     }
     assert_eq!(versions, (1..=2_000).collect::<Vec<_>>());
     drop(calls);
+}
+
+#[test]
+fn a_watcher_that_takes_its_time_holds_up_no_write() {
+    let folder = Folder::new();
+    let store = alone(&folder);
+    put(&store, "k", "");
+    let ((entered, has_entered), (release, released)) = (mpsc::channel(), mpsc::channel::<()>());
+    let watcher = move |_| {
+        entered.send(()).unwrap();
+        released.recv().unwrap_err();
+    };
+    store.changes(KeyRange::all(), 2, TIMEOUT).on_complete_quick(watcher).unwrap();
+    wait_for_watchers(&store, 1);
+    let _first = store.put("k", "wakes it").submit().unwrap();
+    has_entered.recv_timeout(TIMEOUT).unwrap();
+    let second = store.put("k", "passes it").submit().unwrap().wait_timeout(TIMEOUT);
+    drop(release);
+    assert_eq!(second.map(Result::unwrap), Some(4));
+}
+
+#[test]
+fn a_large_revision_is_one_result_of_changes_and_a_watch_passes_it_only_at_its_end() {
+    let folder = Folder::new();
+    let (owner, worker) = (alone(&folder), alone(&folder));
+    let key = |number: usize| format!("k/{number:04}");
+    for first in (0..3000).step_by(100) {
+        let puts = (first..first + 100).map(|number| Operation::put(key(number), [0; 1000]));
+        owner.txn(Txn::new().then(puts)).wait().unwrap();
+    }
+    let (before, middle) = (put(&owner, "l", ""), KeyRange::between(key(200), key(1700)));
+    let woken = worker.changes(middle.clone(), before, TIMEOUT).submit().unwrap();
+    wait_for_watchers(&owner, 1);
+    owner.delete_range(KeyRange::all()).wait().unwrap();
+    let deleted = |changes: Changes| {
+        assert_eq!(changes.revision, before + 1);
+        assert!(changes
+            .events
+            .iter()
+            .map(|it| &it.item.key)
+            .eq(&Vec::from_iter((200..1700).map(key))));
+    };
+    deleted(woken.wait().unwrap());
+    for store in [&owner, &worker] {
+        deleted(store.changes(middle.clone(), before, Duration::ZERO).wait().unwrap());
+    }
+
+    let mut watch = worker.watch_after(KeyRange::prefix("k/"), before);
+    for number in 0..3000 {
+        assert_eq!(watch.revision(), before);
+        assert_eq!(watch.next().unwrap().unwrap().item.key, key(number));
+        if number == 1500 {
+            owner.close().wait().unwrap();
+        }
+    }
+    assert_eq!(watch.revision(), before + 1);
 }
 
 /// etcd #20221, and #15271: a member that is behind must not send older events.
