@@ -1,7 +1,8 @@
-//! One version of one key, in one allocation.
+//! One version of one key, in contiguous bytes.
 
 use triomphe::ThinArc;
 
+use crate::os::slabs::Slot;
 use crate::store::{Item, LeaseId, Revision};
 use crate::Bytes;
 
@@ -18,10 +19,13 @@ const HEADER_BYTES: usize = 40;
 /// and the history. It decides results, so it is part of the format.
 const OVERHEAD_BYTES: u64 = 200;
 
+/// A longer record lies in a slab, so that its memory returns to the system after a compaction.
+const INLINE_BYTES_MAX: usize = 512;
+
 /// An immutable version. The index, the history, snapshots and readers share it. The pointer is
 /// one word, since there are about three of them for each version.
 #[derive(Clone)]
-pub(in crate::store) struct Record(ThinArc<(), u8>);
+pub(in crate::store) struct Record(ThinArc<Option<Slot>, u8>);
 
 /// The numbers of a record. Version 0 marks a deletion.
 #[derive(Default)]
@@ -36,26 +40,22 @@ pub(super) struct Header {
 
 impl Record {
     pub(super) fn new(header: Header, key: &[u8], value: &[u8]) -> Record {
-        let mut bytes = Vec::with_capacity(HEADER_BYTES + key.len() + value.len());
-        for number in [header.create_revision, header.mod_revision, header.version, header.lease] {
-            bytes.extend_from_slice(&number.to_le_bytes());
-        }
-        bytes.extend_from_slice(&header.position.to_le_bytes());
-        bytes.extend_from_slice(&(key.len() as u32).to_le_bytes());
-        bytes.extend_from_slice(key);
-        bytes.extend_from_slice(value);
-        Record(ThinArc::from_header_and_slice((), &bytes))
+        let numbers = [header.create_revision, header.mod_revision, header.version, header.lease];
+        let [create_revision, mod_revision, version, lease] = numbers.map(u64::to_le_bytes);
+        let [position, length] = [header.position, key.len() as u32].map(u32::to_le_bytes);
+        let parts: [&[u8]; 8] =
+            [&create_revision, &mod_revision, &version, &lease, &position, &length, key, value];
+        Record::of_parts(&parts)
     }
 
     /// `None` if `bytes` are not those of a record.
     pub(super) fn from_bytes(bytes: &[u8]) -> Option<Record> {
-        let record = (bytes.len() > HEADER_BYTES)
-            .then(|| Record(ThinArc::from_header_and_slice((), bytes)))?;
+        let record = (bytes.len() > HEADER_BYTES).then(|| Record::of_parts(&[bytes]))?;
         (record.key_end() <= bytes.len()).then_some(record)
     }
 
     pub fn as_bytes(&self) -> &[u8] {
-        &self.0.slice
+        self.0.header.header.as_deref().unwrap_or(&self.0.slice)
     }
 
     pub fn key(&self) -> &[u8] {
@@ -107,6 +107,13 @@ impl Record {
             version: self.version(),
             lease: self.lease(),
         }
+    }
+
+    fn of_parts(parts: &[&[u8]]) -> Record {
+        let is_long = parts.iter().map(|part| part.len()).sum::<usize>() > INLINE_BYTES_MAX;
+        let slot = is_long.then(|| Slot::new(parts)).flatten();
+        let inline = if slot.is_some() { Vec::new() } else { parts.concat() };
+        Record(ThinArc::from_header_and_slice(slot, &inline))
     }
 
     fn key_end(&self) -> usize {
