@@ -32,7 +32,7 @@
  *                                                .transfer NODE: only on the leader
  *
  * An error is: error CODE OUTCOME retriable|final MESSAGE. After the outcome `unknown` the change
- * may still take effect.
+ * may still take effect. Sorts, also that of CREATE INDEX, must fit into memory.
  *
  * You may read the file while the program runs: sqlite3 -readonly data-1/sql.db. Never write to it.
  *
@@ -69,7 +69,10 @@ enum {
     RESULT_BYTES_MAX = 1 << 20, /* of a change, such as INSERT ... RETURNING */
     ROWS_BYTES_MAX = 64 << 20,  /* of a SELECT */
     COPY_BYTES = 1 << 20,
-    BUSY_TIMEOUT_MS = 10000
+    BUSY_TIMEOUT_MS = 10000,
+    CHECKPOINT_FRAMES = 1000,
+    LOG_FRAMES_MAX = 16000, /* 64 MiB */
+    TRUNCATE_WAIT_MS = 2000
 };
 
 static char directory[PATH_MAX - 32], database[PATH_MAX];
@@ -443,6 +446,32 @@ static int32_t sync_log(void *context, libraft_request *request)
     return code == SQLITE_OK ? LIBRAFT_OK : LIBRAFT_ERR_SYNC_FAILED;
 }
 
+/* Runs after each commit, in place of SQLite's automatic checkpoint. That ignores errors, and never
+ * restarts the write-ahead log while reads overlap. So a long log waits for the open reads. */
+static int checkpoint(void *context, sqlite3 *db, const char *name, int frames)
+{
+    (void)context;
+    static int truncate_at_frames = LOG_FRAMES_MAX;
+    int code = SQLITE_OK;
+    if (frames < LOG_FRAMES_MAX)
+        truncate_at_frames = LOG_FRAMES_MAX;
+    if (frames >= truncate_at_frames) {
+        /* The busy handler could wait for a lock that has passed to a newer read. */
+        sqlite3_busy_timeout(db, 0);
+        for (int ms = 0; ms < TRUNCATE_WAIT_MS; ms += sqlite3_sleep(10)) {
+            code = sqlite3_wal_checkpoint_v2(db, name, SQLITE_CHECKPOINT_TRUNCATE, NULL, NULL);
+            if (code != SQLITE_BUSY)
+                break;
+        }
+        sqlite3_busy_timeout(db, BUSY_TIMEOUT_MS);
+        if (code == SQLITE_BUSY) /* a snapshot or a long read must not delay every commit */
+            truncate_at_frames = 2 * frames;
+    } else if (frames >= CHECKPOINT_FRAMES) {
+        code = sqlite3_wal_checkpoint_v2(db, name, SQLITE_CHECKPOINT_PASSIVE, NULL, NULL);
+    }
+    return code == SQLITE_BUSY ? SQLITE_OK : code;
+}
+
 static int read_index(sqlite3 *db, uint64_t *index)
 {
     sqlite3_stmt *statement = NULL;
@@ -477,8 +506,11 @@ static int32_t open_machine(void *context, libraft_request *request)
     int code = sqlite3_open_v2(database, &writer, flags, vfs.zName);
     sqlite3_busy_timeout(writer, BUSY_TIMEOUT_MS);
     sqlite3_extended_result_codes(writer, 1);
+    sqlite3_wal_hook(writer, checkpoint, NULL);
+    /* A temporary folder that is missing or full would stop all processes at one statement. */
     if (code == SQLITE_OK)
         code = run_own("PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL;"
+                       "PRAGMA temp_store = MEMORY; PRAGMA journal_size_limit = 4194304;"
                        "PRAGMA foreign_keys = ON; BEGIN IMMEDIATE;"
                        "CREATE TABLE IF NOT EXISTS libraft_applied(entry INTEGER NOT NULL);"
                        "INSERT INTO libraft_applied"
@@ -675,6 +707,7 @@ static sqlite3 *reader_of(struct client *client)
     if (!db) {
         sqlite3_open_v2(database, &db, SQLITE_OPEN_READONLY, NULL);
         sqlite3_busy_timeout(db, BUSY_TIMEOUT_MS);
+        sqlite3_exec(db, "PRAGMA temp_store = MEMORY", NULL, NULL, NULL);
         sqlite3_set_authorizer(db, authorize, NULL);
     }
     return client->state = db;
