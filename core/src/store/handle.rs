@@ -257,7 +257,8 @@ impl Store {
     /// **Errors**: `LeaseLost`.
     pub fn renew_lease(&self, id: LeaseId) -> Pending<'static, Duration> {
         self.run(move |client, timeout| async move {
-            client.renew_by(id, client.within(timeout)).await?.ok_or_else(|| lease_ended(id))
+            let renewed = client.renew_by(id, client.within(timeout)).await?;
+            renewed.map(|renewed| renewed.ttl).ok_or_else(|| lease_ended(id))
         })
     }
 

@@ -3,6 +3,8 @@
 //! A member ends a lease no earlier than its TTL after it applied the last renewal. The holder
 //! counts from when it sent that renewal, which was earlier, and subtracts a tenth for the drift of
 //! clocks. So it learns of the loss first, and without the network.
+//!
+//! A renewal counts however late its answer comes, unless the lease has been lost by then.
 
 use std::fmt;
 use std::future::Future;
@@ -10,7 +12,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::client::{Client, Pauses};
+use futures_channel::oneshot;
+
+use super::client::{closed, renewal_timed_out, Client, Pauses};
 use super::request::{content, WriteKind};
 use super::state::lease_ended;
 use super::waiting::{detach, unless, Deadline, Latch};
@@ -76,15 +80,15 @@ impl Lease {
     /// **Errors**: `LeaseLost`, also if the renewal came too late; `Timeout`.
     pub fn renew(&self) -> Pending<'static, ()> {
         self.run(|holder, timeout| async move {
-            let sent_at = holder.client.scheduler.uptime();
             if holder.valid_for().is_zero() {
                 return Err(holder.lost_error());
             }
-            let renewal = holder.client.renew_by(holder.id, holder.client.within(timeout));
-            match unless(holder.lost.wait(), renewal).await {
-                Ok(renewed) => holder.on_renewal(sent_at, renewed?.is_some()),
-                Err(()) => Err(holder.lost_error()),
-            }
+            let (end, (sender, renewed)) = (holder.client.within(timeout), oneshot::channel());
+            // In a task of its own, so that it outlasts the call.
+            let renewal = holder.clone().renew(end.left());
+            detach(&holder.client.scheduler, async move { drop(sender.send(renewal.await)) });
+            let renewed = end.limit(renewed).await?.ok_or_else(renewal_timed_out)?;
+            renewed.unwrap_or_else(|_| Err(closed()))
         })
     }
 
@@ -222,19 +226,25 @@ impl Holder {
     async fn keep(self: Arc<Holder>, renewal: Renewal) {
         let (client, scheduler) = (&self.client, &self.client.scheduler);
         let interval = (self.ttl / 8).min(CHECK_INTERVAL_MAX);
+        // This bounds the renewals that are in flight.
+        let spacing = self.ttl / 20;
         let keeping = async {
+            let mut due_at = Duration::ZERO;
             loop {
                 // Leases with similar TTLs wake together, and share an entry.
                 let past = scheduler.uptime().as_nanos() % interval.as_nanos();
                 let pause = (interval - Duration::from_nanos(past as u64)).min(self.valid_for());
                 let check = Deadline::after(scheduler, pause).limit(self.lost.wait()).await;
-                let left = self.valid_for();
+                let (left, now) = (self.valid_for(), scheduler.uptime());
                 if check.is_err() || left.is_zero() {
                     return check.is_ok_and(|lost| lost.is_none());
                 }
-                // An earlier attempt may be lost with a leader, so this one does not wait for it.
-                if renewal == Renewal::Automatic && left <= self.ttl * 13 / 20 {
-                    detach(scheduler, self.clone().renew_within(interval));
+                // It does not wait for earlier ones, so commits may take most of the TTL.
+                if renewal == Renewal::Automatic && left <= self.ttl * 13 / 20 && now >= due_at {
+                    due_at = now + spacing;
+                    let renewal = self.clone().renew(spacing.max(interval));
+                    // A loss is reported below.
+                    detach(scheduler, async move { drop(renewal.await) });
                 }
             }
         };
@@ -246,21 +256,22 @@ impl Holder {
         self.give_up();
     }
 
-    /// Repeats an attempt that fails early, as all do during a takeover.
-    async fn renew_within(self: Arc<Holder>, interval: Duration) {
-        let scheduler = &self.client.scheduler;
-        let (sent_at, deadline) = (scheduler.uptime(), Deadline::after(scheduler, interval));
-        if let Ok(renewed) = self.client.renew(self.id, deadline).await {
-            // The keeper reports a loss.
-            let _ = self.on_renewal(sent_at, renewed.is_some());
+    /// An attempt lasts for as long as its success could count. One that fails early, as all do
+    /// during a takeover, is repeated for `retry_for`.
+    async fn renew(self: Arc<Holder>, retry_for: Duration) -> Result<()> {
+        let retry_until = Deadline::after(&self.client.scheduler, retry_for);
+        match unless(self.lost.wait(), self.client.renew(self.id, self.ttl, retry_until)).await {
+            Ok(Ok(Some(renewed))) => self.on_renewal(renewed.sent_at),
+            Ok(Ok(None)) => {
+                self.give_up();
+                Err(lease_ended(self.id))
+            }
+            Ok(Err(error)) => Err(error),
+            Err(()) => Err(self.lost_error()),
         }
     }
 
-    fn on_renewal(&self, sent_at: Duration, exists: bool) -> Result<()> {
-        if !exists {
-            self.give_up();
-            return Err(lease_ended(self.id));
-        }
+    fn on_renewal(&self, sent_at: Duration) -> Result<()> {
         let mut renewed_at = self.renewed_at.lock();
         if self.left_since(*renewed_at).is_zero() {
             return Err(self.lost_error());

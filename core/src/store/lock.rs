@@ -200,7 +200,8 @@ impl Contender {
     }
 
     async fn queue(&self, end: Deadline<'_>, obstacle: &mut String) -> Result<Lock> {
-        let lock = self.enqueue(end.at_most(self.client.timeout)).await?;
+        // Until the TTL has passed, a slow attempt may still succeed.
+        let lock = self.enqueue(end.at_most(self.client.timeout.max(self.options.ttl))).await?;
         let holder = &lock.claim.lease.holder;
         let waiting = async {
             while let Some((key, revision)) =

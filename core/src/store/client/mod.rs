@@ -1,5 +1,6 @@
 //! A store as one process sees it. Its requests go to the member, which runs in this process or in
-//! another, and are repeated where that is safe.
+//! another, and are repeated where that is safe. An attempt is repeated only when it has failed,
+//! never because it is slow.
 
 mod direct;
 mod renewals;
@@ -14,6 +15,7 @@ use std::time::Duration;
 use futures_channel::oneshot;
 
 pub(super) use self::direct::Extract;
+pub(super) use self::renewals::renewal_timed_out;
 pub(super) use self::site::Site;
 
 use self::renewals::Renewals;

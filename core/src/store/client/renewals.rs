@@ -15,42 +15,67 @@ use crate::{Code, Error, Result};
 /// So that a batch fits into the smallest `proposal_bytes_max` of a store.
 const BATCH_MAX: usize = 400;
 
-/// The TTL of a lease that was renewed; `None` if it has ended.
-type Renewed = Result<Option<Duration>>;
+/// A renewal that was applied.
+pub(in crate::store) struct Renewed {
+    pub ttl: Duration,
+    /// The uptime before the successful attempt was sent.
+    pub sent_at: Duration,
+}
 
 #[derive(Default)]
-pub(super) struct Renewals(Mutex<Vec<(LeaseId, oneshot::Sender<Renewed>)>>);
+pub(super) struct Renewals(Mutex<Vec<Attempt>>);
+
+struct Attempt {
+    id: LeaseId,
+    timeout: Duration,
+    /// Gets the TTL; `None` if the lease has ended.
+    answer: oneshot::Sender<Result<Option<Duration>>>,
+}
 
 impl Client {
-    /// Makes attempts until one is answered, or `deadline` has passed.
-    pub async fn renew(self: &Arc<Client>, id: LeaseId, deadline: Deadline<'_>) -> Renewed {
+    /// Returns `None` if the lease has ended. Each attempt may take `timeout`. One that fails is
+    /// repeated until `retry_until`.
+    pub async fn renew(
+        self: &Arc<Client>,
+        id: LeaseId,
+        timeout: Duration,
+        retry_until: Deadline<'_>,
+    ) -> Result<Option<Renewed>> {
         let mut pauses = Pauses::new(&self.scheduler);
         loop {
-            match self.renew_once(id).await {
-                Err(error) if is_transient(&error) && pauses.next(deadline).await => {}
-                renewed => return renewed,
+            let sent_at = self.scheduler.uptime();
+            match self.renew_once(id, timeout).await {
+                Err(error) if is_transient(&error) && pauses.next(retry_until).await => {}
+                ttl => return Ok(ttl?.map(|ttl| Renewed { ttl, sent_at })),
             }
         }
     }
 
-    /// Like [`Client::renew`], but does not wait for an attempt beyond `deadline`.
-    pub async fn renew_by(self: &Arc<Client>, id: LeaseId, deadline: Deadline<'_>) -> Renewed {
-        let late = "the renewal was not committed in time: the group may have no quorum";
-        let renewed = deadline.limit(Box::pin(self.renew(id, deadline))).await?;
-        renewed.unwrap_or_else(|| Err(Error::unknown(Code::Timeout, late)))
+    /// Like [`Client::renew`], but does not wait for an attempt beyond `end`.
+    pub async fn renew_by(
+        self: &Arc<Client>,
+        id: LeaseId,
+        end: Deadline<'_>,
+    ) -> Result<Option<Renewed>> {
+        let renewed = end.limit(Box::pin(self.renew(id, end.left(), end))).await?;
+        renewed.unwrap_or_else(|| Err(renewal_timed_out()))
     }
 
-    async fn renew_once(self: &Arc<Client>, id: LeaseId) -> Renewed {
-        let (sender, renewed) = oneshot::channel();
+    async fn renew_once(
+        self: &Arc<Client>,
+        id: LeaseId,
+        timeout: Duration,
+    ) -> Result<Option<Duration>> {
+        let (answer, answered) = oneshot::channel();
         let is_first = {
             let mut queue = self.renewals.0.lock();
-            queue.push((id, sender));
+            queue.push(Attempt { id, timeout, answer });
             queue.len() == 1
         };
         if is_first {
             detach(&self.scheduler, self.clone().flush_renewals());
         }
-        renewed.await.unwrap_or_else(|_| Err(closed()))
+        answered.await.unwrap_or_else(|_| Err(closed()))
     }
 
     async fn flush_renewals(self: Arc<Client>) {
@@ -58,24 +83,30 @@ impl Client {
         let _ = self.scheduler.sleep(Duration::ZERO).await;
         let mut queue = std::mem::take(&mut *self.renewals.0.lock());
         while !queue.is_empty() {
-            let (ids, senders): (_, Vec<_>) = queue.drain(..queue.len().min(BATCH_MAX)).unzip();
+            let batch: Vec<_> = queue.drain(..queue.len().min(BATCH_MAX)).collect();
             let client = self.clone();
             detach(&self.scheduler, async move {
-                let ttls = client.send_renewals(ids).await;
-                for (position, sender) in senders.into_iter().enumerate() {
+                let ttls = client.send_renewals(&batch).await;
+                for (position, attempt) in batch.into_iter().enumerate() {
                     let ttl_ms = ttls.as_ref().map(|ttls| ttls.get(position).filter(|ms| **ms > 0));
                     let ttl = ttl_ms.map(|ms| ms.copied().map(Duration::from_millis));
-                    // The lease may have been lost meanwhile.
-                    let _ = sender.send(ttl.map_err(Clone::clone));
+                    // The call may have timed out.
+                    let _ = attempt.answer.send(ttl.map_err(Clone::clone));
                 }
             });
         }
     }
 
-    async fn send_renewals(&self, ids: Vec<LeaseId>) -> Result<Vec<u64>> {
-        let command = Command::Renew(ids).encode()?;
+    async fn send_renewals(&self, batch: &[Attempt]) -> Result<Vec<u64>> {
+        let command = Command::Renew(batch.iter().map(|attempt| attempt.id).collect()).encode()?;
         let request = Request::Write { command, kind: WriteKind::Urgent };
-        let answer = self.route.send(&self.scheduler, &request, self.deadline()).await;
+        let end = self.within(batch.iter().map(|attempt| attempt.timeout).max());
+        let answer = self.route.send(&self.scheduler, &request, end).await;
         content!(Response::decode(&content!(answer, Answer::Write)?), Response::Renewed)
     }
+}
+
+pub(in crate::store) fn renewal_timed_out() -> Error {
+    let message = "the renewal was not committed in time: the group may have no quorum";
+    Error::unknown(Code::Timeout, message)
 }

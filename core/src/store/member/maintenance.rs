@@ -208,7 +208,8 @@ impl Maintenance {
         if is_quiet && self.probing.is_idle() && watchers.take_demand() {
             self.progress.1 = self.now;
             self.probing.start(member, |member| async move {
-                let deadline = Deadline::after(&member.scheduler, member.attempt_timeout());
+                // Long enough for an election.
+                let deadline = Deadline::after(&member.scheduler, 3 * member.election_timeout);
                 let outage = member.read_index(deadline).await.err().and_then(outage_of);
                 let is_cut_off = member.applied.status().applied_index == applied_index;
                 if !member.applied.ended.is_set() {

@@ -164,7 +164,7 @@ impl Member {
             // If the time runs out here, the write has certainly had no effect.
             Box::pin(self.read_index(deadline)).await.map_err(without_effect)?;
         }
-        self.propose_admitted(command, kind, permit, deadline).await.map(Answer::Write)
+        self.propose_admitted(command, permit, deadline).await.map(Answer::Write)
     }
 
     async fn serve_in_parts(
@@ -251,13 +251,12 @@ impl Member {
 
     /// Proposes a command of the member itself. Returns the encoded response.
     async fn propose(&self, command: &Command, end: Deadline<'_>) -> Result<Bytes> {
-        self.propose_admitted(&command.encode()?, WriteKind::Urgent, None, end).await
+        self.propose_admitted(&command.encode()?, None, end).await
     }
 
     async fn propose_admitted(
         &self,
         command: &[u8],
-        kind: WriteKind,
         permit: Option<Permit>,
         end: Deadline<'_>,
     ) -> Result<Bytes> {
@@ -280,8 +279,7 @@ impl Member {
             }
         };
         drop(permit);
-        // A proposal can be lost with a leader. One that may be repeated need not wait for long.
-        let end = if kind == WriteKind::Once { end } else { end.at_most(self.attempt_timeout()) };
+        // The group repeats a proposal that was lost, and no other could overtake this one.
         match end.limit(completed).await {
             Ok(Some(Ok(completion))) => completion.map(|completion| completion.result),
             Ok(_) => Err(self.timed_out(
@@ -394,11 +392,6 @@ impl Member {
 
     fn deadline(&self) -> Deadline<'_> {
         Deadline::after(&self.scheduler, self.timeout)
-    }
-
-    /// Long enough for an election.
-    fn attempt_timeout(&self) -> Duration {
-        3 * self.election_timeout
     }
 
     fn timed_out(&self, outcome: Outcome, what: &str) -> Error {

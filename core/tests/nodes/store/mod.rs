@@ -5,6 +5,7 @@ mod leases;
 mod locks;
 mod neighbours;
 mod sharing;
+mod slow_commits;
 mod watches;
 
 use std::time::Duration;
