@@ -93,6 +93,8 @@ pub struct Connection {
     pub drained: bool,
     /// The longest frame body that the peer accepts.
     pub peer_frame_bytes_max: usize,
+    /// The limit that the socket has for unsent bytes; 0 before the first write.
+    unsent_bytes_max: usize,
     /// The socket's buffer is full: write nothing until the socket is writable.
     pub write_blocked: bool,
     /// Something was queued since the last flush: the connection is in the transport's `dirty`
@@ -145,6 +147,7 @@ impl Connection {
             dials_back: false,
             drained: false,
             peer_frame_bytes_max: 0,
+            unsent_bytes_max: 0,
             write_blocked: false,
             dirty: false,
             unread: false,
@@ -279,7 +282,10 @@ impl Connection {
         if self.write_blocked || self.has_sent_all() {
             return Ok(0);
         }
-        let socket = &mut *self.socket;
+        let (socket, burst_bytes) = (&mut *self.socket, self.outgoing.burst_bytes());
+        if std::mem::replace(&mut self.unsent_bytes_max, burst_bytes) != burst_bytes {
+            socket.limit_unsent(burst_bytes)?;
+        }
         let bytes = match self.session.as_mut() {
             None => {
                 let (written, bytes) = self.outgoing.write_to(|slices| socket.send(slices))?;

@@ -1,20 +1,29 @@
 //! The send queue of one connection.
 //!
-//! Short messages overtake long ones, because a heartbeat, vote or acknowledgement stuck behind
-//! megabytes of entries causes an election. There are two lanes, each with complete (*sealed*)
-//! frames and one *open* frame that still accepts envelopes. Large frames are sent in parts, so
-//! that they can be overtaken too. Only the few frames in `next` have a fixed order.
+//! Bulk must not hold up other messages: a heartbeat behind megabytes of entries causes an
+//! election. So messages wait in *lanes*, which are served in this order:
+//!
+//! 1. The *urgent* lane has heartbeats, votes and acknowledgements.
+//! 2. The *shared* lane has all other messages, up to one burst.
+//! 3. A group whose message does not fit there has a *backlog*: a lane of its own, until that is
+//!    empty. Backlogs take turns, and their large frames travel in parts of one burst.
+//!
+//! Only the frames in `next`, and the bytes in the kernel, cannot be overtaken. Each holds about
+//! one *burst*: a small fraction of what the connection has carried in the last second.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::io::{self, IoSlice};
+use std::iter::once;
 
+use bytes::Bytes;
 use raft::eraftpb::MessageType;
 
 use crate::log::Lsn;
 use crate::types::chain::{Chain, SHARED_BYTES_MIN};
+use crate::types::ids::GroupId;
 use crate::types::message::{Envelope, PeerMessage};
 use crate::wire::frame::{self, FrameKind, HEADER_BYTES};
-use crate::wire::message::{self, ENVELOPES_PER_FRAME_MAX, ITEMS_PER_FRAME_MAX};
+use crate::wire::message::{self, Piece, ENVELOPES_PER_FRAME_MAX, ITEMS_PER_FRAME_MAX};
 use crate::wire::WireError;
 
 /// A frame is sealed when it reaches this size: large enough to make its header and checksum cheap,
@@ -25,10 +34,13 @@ const SPARE_BUFFERS_MAX: usize = 4;
 const SPARE_BYTES_MAX: usize = 64 << 10;
 /// Maximum number of slices in one system call. A frame with one large entry has two.
 const SLICES_MAX: usize = 64;
-/// Longer frames are sent in parts of this size. A link of 100 Mbit/s needs 21 ms for one.
-const PART_BYTES: usize = 256 << 10;
-/// Frames are moved to `next` until it holds this many bytes.
-const NEXT_BYTES: usize = 256 << 10;
+/// A link of 10 Mbit/s needs 26 ms for the smallest burst. Larger ones cost less processor time.
+const BURST_BYTES_MIN: usize = 32 << 10;
+const BURST_BYTES_MAX: usize = 256 << 10;
+const BURSTS_PER_PERIOD: usize = 32;
+const PERIOD_MS: u64 = 1_000;
+/// Backlogs leave this fraction of the queue to the other lanes.
+const RESERVED_DIVISOR: usize = 16;
 
 /// The result of writing to the socket.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -46,17 +58,24 @@ pub struct Outgoing {
     next_bytes: usize,
     /// How many bytes of the first frame in `next` were written.
     first_written: usize,
-    /// The priority lane: heartbeats, votes and acknowledgements.
-    short: Lane,
-    /// Entries, proposals and all other messages, in FIFO order.
-    long: Lane,
+    urgent: Lane,
+    shared: Lane,
+    backlogs: BTreeMap<GroupId, Lane>,
+    /// The first backlog from this id on is served next.
+    turn: GroupId,
+    /// The rest of a frame that travels in parts, and whose backlog it belongs to.
+    unfinished: Option<(GroupId, VecDeque<Bytes>)>,
     /// Total number of unwritten bytes.
     pub(super) bytes: usize,
     /// This node's journal is durable up to this position. Every frame carries it.
     pub position: Lsn,
     spare: Vec<Chain>,
+    /// The bytes written in the current period, and in the one before.
+    written_bytes: [usize; 2],
+    period_end_ms: u64,
 }
 
+/// Messages in FIFO order: complete (*sealed*) frames, and one *open* frame.
 #[derive(Default)]
 struct Lane {
     sealed: VecDeque<Chain>,
@@ -65,9 +84,10 @@ struct Lane {
     open: Chain,
     open_items: usize,
     open_envelopes: usize,
+    bytes: usize,
 }
 
-/// Whether a message may overtake others to the same peer. All other messages keep their order: an
+/// Whether a message may overtake others of its group. All other messages keep their order: an
 /// append may carry only a commit index, but a replica ignores it once it has been asked to
 /// campaign (`PeerMessage::Offer`).
 fn may_overtake(message: &PeerMessage) -> bool {
@@ -96,13 +116,55 @@ fn may_overtake(message: &PeerMessage) -> bool {
 }
 
 impl Lane {
-    fn seal(&mut self, position: Lsn) {
-        if self.open.len() > HEADER_BYTES {
-            frame::seal(&mut self.open, FrameKind::Messages, position);
-            self.sealed.push_back(std::mem::take(&mut self.open));
+    fn push(
+        &mut self,
+        envelope: &Envelope,
+        piece: Piece,
+        position: Lsn,
+        spare: &mut Vec<Chain>,
+    ) -> Result<(), WireError> {
+        if self.open.len() + piece.bytes > FRAME_BYTES_TARGET
+            || self.open_items + piece.items() > ITEMS_PER_FRAME_MAX
+            || self.open_envelopes == ENVELOPES_PER_FRAME_MAX
+        {
+            self.seal(position);
         }
-        self.open_items = 0;
-        self.open_envelopes = 0;
+        let (before, end) = (self.open.len(), self.open.end());
+        if before == 0 {
+            self.open = spare.pop().unwrap_or_default();
+            reserve(&mut self.open, piece);
+            frame::begin(&mut self.open);
+        }
+        message::encode(envelope, piece, &mut self.open)
+            .inspect_err(|_| self.open.truncate(end))?;
+        self.bytes += self.open.len() - before;
+        self.open_items += piece.items();
+        self.open_envelopes += 1;
+        Ok(())
+    }
+
+    fn seal(&mut self, position: Lsn) {
+        let frame = self.take_open(position);
+        self.sealed.extend(frame);
+    }
+
+    fn first_bytes(&self) -> usize {
+        self.sealed.front().unwrap_or(&self.open).len()
+    }
+
+    fn pop(&mut self, position: Lsn) -> Option<Chain> {
+        let frame = self.sealed.pop_front().or_else(|| self.take_open(position))?;
+        self.bytes -= frame.len();
+        Some(frame)
+    }
+
+    fn take_open(&mut self, position: Lsn) -> Option<Chain> {
+        if self.open.is_empty() {
+            return None;
+        }
+        frame::seal(&mut self.open, FrameKind::Messages, position);
+        (self.open_items, self.open_envelopes) = (0, 0);
+        Some(std::mem::take(&mut self.open))
     }
 }
 
@@ -111,104 +173,126 @@ impl Outgoing {
         self.bytes == 0
     }
 
-    /// Queues an encoded handshake or ping frame.
-    pub fn push_frame(&mut self, frame: Vec<u8>) {
-        self.short.seal(self.position);
-        self.bytes += frame.len();
-        self.short.sealed.push_back(Chain::from(frame));
+    /// How many bytes each queue may hold in which nothing can be overtaken.
+    pub fn burst_bytes(&self) -> usize {
+        let recent_bytes = self.written_bytes[0].max(self.written_bytes[1]);
+        1 << (recent_bytes / BURSTS_PER_PERIOD).clamp(BURST_BYTES_MIN, BURST_BYTES_MAX).ilog2()
     }
 
-    /// Encodes an envelope at the end of the queue. Returns `Ok(false)` if the queue would then
-    /// exceed `queue_bytes_max`, and an error if the envelope cannot be sent on any connection. In
-    /// both cases nothing of it is queued.
+    /// Forgets what was written long ago. Call it about once a second, or more often.
+    pub fn advance(&mut self, now_ms: u64) {
+        if now_ms >= self.period_end_ms {
+            self.written_bytes = [0, self.written_bytes[0]];
+            self.period_end_ms = now_ms + PERIOD_MS;
+        }
+    }
+
+    /// Queues an encoded handshake or ping frame.
+    pub fn push_frame(&mut self, frame: Vec<u8>) {
+        self.urgent.seal(self.position);
+        self.bytes += frame.len();
+        self.urgent.bytes += frame.len();
+        self.urgent.sealed.push_back(Chain::from(frame));
+    }
+
+    /// Encodes an envelope at the end of its lane. Returns `Ok(false)`, and queues nothing, if the
+    /// queue has no room within `queue_bytes_max`. An error means that the envelope cannot be sent
+    /// on any connection.
     pub fn push(
         &mut self,
         envelope: &Envelope,
         frame_bytes_max: usize,
         queue_bytes_max: usize,
     ) -> Result<bool, WireError> {
-        let count = message::item_count(&envelope.body);
         let first = message::next_piece(envelope, 0, frame_bytes_max)?;
-        if first.end == count && first.bytes + HEADER_BYTES <= PART_BYTES {
-            if self.bytes + first.bytes + HEADER_BYTES > queue_bytes_max {
-                return Ok(false);
-            }
-            self.push_piece(envelope, first)?;
-            return Ok(true);
+        let (mut others, mut end, mut bytes) = (Vec::new(), first.end, first.bytes + HEADER_BYTES);
+        while end < message::item_count(&envelope.body) {
+            let piece = message::next_piece(envelope, end, frame_bytes_max)?;
+            (end, bytes) = (piece.end, bytes + piece.bytes + HEADER_BYTES);
+            others.push(piece);
         }
-        self.push_pieces(envelope, first, frame_bytes_max, queue_bytes_max)
-    }
-
-    /// Queues an envelope that is too large for one frame, or for one part. All its frames are
-    /// encoded first, so that either all of them are queued or none.
-    fn push_pieces(
-        &mut self,
-        envelope: &Envelope,
-        first: message::Piece,
-        frame_bytes_max: usize,
-        queue_bytes_max: usize,
-    ) -> Result<bool, WireError> {
-        let count = message::item_count(&envelope.body);
-        let mut frames = Vec::new();
-        let mut bytes = self.bytes;
-        let mut piece = first;
-        loop {
-            bytes += piece.bytes + HEADER_BYTES;
-            if bytes > queue_bytes_max {
-                return Ok(false);
-            }
-            let mut frame = Chain::default();
-            reserve(&mut frame, piece);
-            frame::begin(&mut frame);
-            message::encode(envelope, piece, &mut frame)?;
-            frame::seal(&mut frame, FrameKind::Messages, self.position);
-            if frame.len() > PART_BYTES {
-                frames.extend(in_parts(&frame, self.position));
-            } else {
-                frames.push(frame);
-            }
-            if piece.end == count {
-                break;
-            }
-            piece = message::next_piece(envelope, piece.end, frame_bytes_max)?;
-        }
-        // The parts of a frame must stay in order, so they all use the same lane.
-        self.long.seal(self.position);
-        self.bytes += frames.iter().map(Chain::len).sum::<usize>();
-        self.long.sealed.extend(frames);
-        Ok(true)
-    }
-
-    fn push_piece(&mut self, envelope: &Envelope, piece: message::Piece) -> Result<(), WireError> {
-        let lane = if may_overtake(&envelope.body) { &mut self.short } else { &mut self.long };
-        if lane.open.len() + piece.bytes > FRAME_BYTES_TARGET
-            || lane.open_items + piece.items() > ITEMS_PER_FRAME_MAX
-            || lane.open_envelopes == ENVELOPES_PER_FRAME_MAX
+        let (group_id, total_bytes) = (envelope.group_id, self.bytes + bytes);
+        let lane = if total_bytes > queue_bytes_max {
+            return Ok(false);
+        } else if may_overtake(&envelope.body) {
+            &mut self.urgent
+        } else if self.shared.bytes + bytes <= self.burst_bytes()
+            && !self.backlogs.contains_key(&group_id)
         {
-            lane.seal(self.position);
-        }
-        if lane.open.is_empty() {
-            lane.open = self.spare.pop().unwrap_or_default();
-            reserve(&mut lane.open, piece);
-            frame::begin(&mut lane.open);
-            self.bytes += HEADER_BYTES;
-        }
-        let before = lane.open.len();
-        message::encode(envelope, piece, &mut lane.open)?;
-        self.bytes += lane.open.len() - before;
-        lane.open_items += piece.items();
-        lane.open_envelopes += 1;
-        Ok(())
+            &mut self.shared
+        } else if total_bytes <= queue_bytes_max - queue_bytes_max / RESERVED_DIVISOR {
+            self.backlogs.entry(group_id).or_default()
+        } else {
+            return Ok(false);
+        };
+        let before = lane.bytes;
+        let push = |piece| lane.push(envelope, piece, self.position, &mut self.spare);
+        let pushed = once(first).chain(others).try_for_each(push);
+        self.bytes += lane.bytes - before;
+        pushed.map(|()| true)
     }
 
-    /// Moves frames to `next` until it is full, short lane first.
+    /// Moves frames to `next` until it holds a burst.
     fn order_next(&mut self) {
-        while self.next_bytes < NEXT_BYTES {
-            let short = self.short.sealed.pop_front();
-            let Some(frame) = short.or_else(|| self.long.sealed.pop_front()) else { return };
+        let (burst_bytes, position) = (self.burst_bytes(), self.position);
+        while self.next_bytes < burst_bytes.min(self.bytes) {
+            let frame = self.urgent.pop(position).or_else(|| self.shared.pop(position));
+            let Some(frame) = frame.or_else(|| self.pop_backlog(burst_bytes)) else { return };
             self.next_bytes += frame.len();
             self.next.push_back(frame);
         }
+    }
+
+    /// The next frame or part of the backlog whose turn it is.
+    fn pop_backlog(&mut self, burst_bytes: usize) -> Option<Chain> {
+        loop {
+            // The receiver reassembles one frame at a time.
+            let owner = self.unfinished.as_ref().map(|(group_id, _)| *group_id);
+            let is_ready = |(group_id, lane): &(&GroupId, &Lane)| {
+                owner.is_none_or(|owner| owner == **group_id) || lane.first_bytes() <= burst_bytes
+            };
+            let group_id =
+                *self.backlogs.range(self.turn..).chain(&self.backlogs).find(is_ready)?.0;
+            self.turn = group_id.wrapping_add(1);
+            let lane = self.backlogs.get_mut(&group_id)?;
+            let whole = if owner == Some(group_id) { None } else { lane.pop(self.position) };
+            let is_drained = lane.bytes == 0;
+            let frame = match whole {
+                Some(whole) if whole.len() > burst_bytes => {
+                    self.unfinished = Some((group_id, whole.pieces().collect()));
+                    self.cut_part(burst_bytes)
+                }
+                None if owner == Some(group_id) => self.cut_part(burst_bytes),
+                whole => whole,
+            };
+            if is_drained && self.unfinished.as_ref().is_none_or(|(owner, _)| *owner != group_id) {
+                self.backlogs.remove(&group_id);
+            }
+            // A backlog is empty if its only envelope could not be encoded.
+            if frame.is_some() {
+                return frame;
+            }
+        }
+    }
+
+    /// The next part of the unfinished frame: see [`crate::wire::PartReader`].
+    fn cut_part(&mut self, part_bytes: usize) -> Option<Chain> {
+        let (_, rest) = self.unfinished.as_mut()?;
+        let mut part = Chain::default();
+        frame::begin(&mut part);
+        while let Some(piece) = rest.front_mut() {
+            part.push(&piece.split_to(piece.len().min(HEADER_BYTES + part_bytes - part.len())));
+            if !piece.is_empty() {
+                break;
+            }
+            rest.pop_front();
+        }
+        if rest.is_empty() {
+            self.unfinished = None;
+        }
+        frame::seal(&mut part, FrameKind::Part, self.position);
+        self.bytes += HEADER_BYTES;
+        Some(part)
     }
 
     /// Writes as much as `send` accepts; `send` returns the number of bytes it wrote. Also returns
@@ -217,8 +301,6 @@ impl Outgoing {
         &mut self,
         mut send: impl FnMut(&[IoSlice<'_>]) -> io::Result<usize>,
     ) -> io::Result<(Written, usize)> {
-        self.short.seal(self.position);
-        self.long.seal(self.position);
         let mut total = 0;
         loop {
             self.order_next();
@@ -265,6 +347,7 @@ impl Outgoing {
     fn written(&mut self, mut count: usize) {
         self.bytes -= count;
         self.next_bytes -= count;
+        self.written_bytes[0] = self.written_bytes[0].saturating_add(count);
         while let Some(first) = self.next.front() {
             let left = first.len() - self.first_written;
             if count < left {
@@ -284,33 +367,9 @@ impl Outgoing {
 }
 
 /// Reserves memory for a piece, but not for large entries, whose data is shared instead of copied.
-fn reserve(frame: &mut Chain, piece: message::Piece) {
+fn reserve(frame: &mut Chain, piece: Piece) {
     let of_each = piece.bytes / piece.items().max(1);
     if of_each < SHARED_BYTES_MIN {
         frame.copied().reserve(piece.bytes + HEADER_BYTES);
     }
-}
-
-/// Splits a large frame into parts that can be overtaken individually. The receiver reassembles
-/// them with [`crate::wire::PartReader`].
-fn in_parts(frame: &Chain, position: Lsn) -> Vec<Chain> {
-    let mut parts = Vec::new();
-    let mut part = Chain::default();
-    frame::begin(&mut part);
-    for mut piece in frame.pieces() {
-        while !piece.is_empty() {
-            let room = PART_BYTES + HEADER_BYTES - part.len();
-            part.push(&piece.split_to(room.min(piece.len())));
-            if part.len() == PART_BYTES + HEADER_BYTES {
-                frame::seal(&mut part, FrameKind::Part, position);
-                parts.push(std::mem::take(&mut part));
-                frame::begin(&mut part);
-            }
-        }
-    }
-    if part.len() > HEADER_BYTES {
-        frame::seal(&mut part, FrameKind::Part, position);
-        parts.push(part);
-    }
-    parts
 }

@@ -64,6 +64,10 @@ pub trait Socket: Send {
     fn is_connected(&self) -> io::Result<bool>;
     /// Makes it send small writes at once, and fail after about `dead_after` if the peer vanishes.
     fn configure(&self, dead_after: Duration) -> io::Result<()>;
+    /// Limits the bytes that the system accepts before it can send them, if it has such a limit.
+    fn limit_unsent(&self, _bytes: usize) -> io::Result<()> {
+        Ok(())
+    }
     /// Returns 0 at the end of the stream.
     fn receive(&mut self, room: &mut [u8]) -> io::Result<usize>;
     /// Like `receive`, but appends to `buffer`, up to its capacity.

@@ -104,6 +104,13 @@ impl Socket for AdoptedSocket {
         }
     }
 
+    fn limit_unsent(&self, bytes: usize) -> io::Result<()> {
+        match self.is_tcp {
+            true => self.inner.limit_unsent(bytes),
+            false => Ok(()),
+        }
+    }
+
     fn receive(&mut self, room: &mut [u8]) -> io::Result<usize> {
         let served = self.already_read.len().min(room.len());
         self.already_read.copy_to_slice(&mut room[..served]);

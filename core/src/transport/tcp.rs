@@ -37,10 +37,6 @@ const CROWDED: Duration = Duration::from_micros(20);
 /// How long to sleep after a poll has failed, so that the loop does not spin.
 pub(crate) const POLL_AGAIN: Duration = Duration::from_millis(10);
 
-/// Limit on unsent bytes in the kernel's socket buffer. More would delay heartbeats on a slow link,
-/// because they cannot overtake data in that buffer.
-const UNSENT_BYTES_MAX: u32 = 256 << 10;
-
 pub struct TcpSockets {
     poll: mio::Poll,
     registry: Arc<Registry>,
@@ -326,7 +322,11 @@ impl Socket for TcpSocket {
         let after = dead_after.max(Duration::from_secs(1));
         let keepalive = socket2::TcpKeepalive::new().with_time(after);
         socket.set_tcp_keepalive(&keepalive.with_interval(Duration::from_secs(1)))?;
-        socket::limit_backlog(&socket, Some((dead_after, UNSENT_BYTES_MAX)))
+        socket::limit_unacknowledged(&socket, Some(dead_after))
+    }
+
+    fn limit_unsent(&self, bytes: usize) -> io::Result<()> {
+        socket::limit_unsent(&SockRef::from(&self.stream), bytes.try_into().ok())
     }
 
     fn receive(&mut self, room: &mut [u8]) -> io::Result<usize> {
@@ -368,7 +368,8 @@ impl Socket for TcpSocket {
     fn into_stream(self: Box<Self>) -> io::Result<Box<dyn Stream>> {
         // Snapshot transfers have their own deadlines, and the application may take long to produce
         // or take the data.
-        socket::limit_backlog(&SockRef::from(&self.stream), None)?;
+        socket::limit_unacknowledged(&SockRef::from(&self.stream), None)?;
+        socket::limit_unsent(&SockRef::from(&self.stream), None)?;
         Ok(stream::of_socket(self.stream.convert()))
     }
 }

@@ -2,6 +2,7 @@
 
 mod addresses;
 mod hostile;
+mod order;
 mod refusals;
 mod reverted;
 mod secure;

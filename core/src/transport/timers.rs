@@ -70,6 +70,7 @@ impl Transport {
             }
             return Err("the handshake took too long");
         }
+        connection.outgoing.advance(now_ms);
         // On a connection that we dialed, only data that waits to be sent must move.
         let sending = matches!(connection.phase, Phase::Sending { .. });
         let nothing_due = sending && connection.has_sent_all();

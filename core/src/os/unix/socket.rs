@@ -81,15 +81,19 @@ pub(super) fn register(socket: &Socket, watch: &Watch) -> io::Result<()> {
     watch.register(&mut *ManuallyDrop::new(source))
 }
 
-/// Limits how long sent bytes may stay unacknowledged, and how many the kernel holds unsent. `None`
-/// lifts both limits. Only Linux has them.
-pub fn limit_backlog(socket: &Socket, limits: Option<(Duration, u32)>) -> io::Result<()> {
+/// Limits how long sent bytes may stay unacknowledged; `None` lifts the limit. Only Linux has one.
+pub fn limit_unacknowledged(socket: &Socket, timeout: Option<Duration>) -> io::Result<()> {
     #[cfg(target_os = "linux")]
-    {
-        socket.set_tcp_user_timeout(limits.map(|(timeout, _)| timeout))?;
-        socket.set_tcp_notsent_lowat(limits.map_or(0, |(_, bytes)| bytes))?;
-    }
-    let _ = (socket, limits);
+    socket.set_tcp_user_timeout(timeout)?;
+    let _ = (socket, timeout);
+    Ok(())
+}
+
+/// Limits how many bytes the kernel holds unsent; `None` lifts the limit. Only Linux is told.
+pub fn limit_unsent(socket: &Socket, bytes: Option<u32>) -> io::Result<()> {
+    #[cfg(target_os = "linux")]
+    socket.set_tcp_notsent_lowat(bytes.unwrap_or(0))?;
+    let _ = (socket, bytes);
     Ok(())
 }
 

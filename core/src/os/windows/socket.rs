@@ -88,7 +88,11 @@ fn wait(socket: &impl AsSocket, events: i16, timeout: Duration) -> io::Result<bo
     }
 }
 
-pub fn limit_backlog(_socket: &Socket, _limits: Option<(Duration, u32)>) -> io::Result<()> {
+pub fn limit_unacknowledged(_socket: &Socket, _timeout: Option<Duration>) -> io::Result<()> {
+    Ok(())
+}
+
+pub fn limit_unsent(_socket: &Socket, _bytes: Option<u32>) -> io::Result<()> {
     Ok(())
 }
 
