@@ -1,15 +1,22 @@
 //! Limits the writes that a member has in flight. The others wait here, in order, and not in the
-//! group's own queue. Renewals pass by, so overload does not delay them for long.
+//! group's own queue. Renewals pass by, but nothing passes an entry in the log. So a member has no
+//! more in flight than it has completed in about the last election timeout.
+//!
+//! Small and large writes have a queue each, so that taking a lock does not wait for all of a bulk.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures_channel::oneshot;
 
 use crate::os::lock::Mutex;
 use crate::{Code, Error, GroupOptions, Result};
 
+const SMALL_BYTES_MAX: u64 = 4 << 10;
 const IN_FLIGHT_MAX: Load = Load { count: 4096, bytes: 4 << 20 };
+/// What may be in flight in addition to the bytes that have completed recently.
+const IN_FLIGHT_BYTES_MIN: u64 = 64 << 10;
 
 #[derive(Clone, Copy, Default)]
 struct Load {
@@ -33,6 +40,11 @@ impl Load {
 }
 
 pub(super) struct Admission {
+    small: Arc<Queue>,
+    large: Arc<Queue>,
+}
+
+struct Queue {
     in_flight_max: Load,
     waiting_max: Load,
     state: Mutex<State>,
@@ -41,14 +53,16 @@ pub(super) struct Admission {
 #[derive(Default)]
 struct State {
     in_flight: Load,
+    /// The bytes of the writes that have completed. They fade with age.
+    recent_bytes: u64,
     waiting: Load,
-    queue: VecDeque<(u64, oneshot::Sender<Permit>)>,
+    waiters: VecDeque<(u64, oneshot::Sender<Permit>)>,
 }
 
 /// Counts a write as in flight, until it is dropped.
 pub(super) struct Permit {
     /// `None` if it was never delivered, and has been taken back.
-    admission: Option<Arc<Admission>>,
+    queue: Option<Arc<Queue>>,
     bytes: u64,
 }
 
@@ -56,14 +70,43 @@ impl Admission {
     pub fn new(options: &GroupOptions) -> Admission {
         let pending = Load { count: options.pending_count_max, bytes: options.pending_bytes_max };
         let in_flight_max = Load {
-            count: IN_FLIGHT_MAX.count.min(pending.count / 2),
-            bytes: IN_FLIGHT_MAX.bytes.min(pending.bytes / 2),
+            count: IN_FLIGHT_MAX.count.min(pending.count / 3),
+            bytes: IN_FLIGHT_MAX.bytes.min(pending.bytes / 3),
         };
-        Admission { in_flight_max, waiting_max: pending, state: Mutex::default() }
+        let queue = || Queue { in_flight_max, waiting_max: pending, state: Mutex::default() };
+        Admission { small: Arc::new(queue()), large: Arc::new(queue()) }
     }
 
     /// **Errors**: `Busy` if too many writes are waiting.
-    pub async fn admit(self: &Arc<Admission>, bytes: u64) -> Result<Permit> {
+    pub async fn admit(&self, bytes: u64) -> Result<Permit> {
+        self.queue_of(bytes).admit(bytes).await
+    }
+
+    /// `None` if the write would have to wait.
+    pub fn try_admit(&self, bytes: u64) -> Option<Permit> {
+        let queue = self.queue_of(bytes);
+        queue.take_room(&mut queue.state.lock(), bytes)
+    }
+
+    /// Lets the completed writes fade, at a rate that leaves about those of the last `window`.
+    pub fn advance(&self, elapsed: Duration, window: Duration) {
+        let kept = window.saturating_sub(elapsed).div_duration_f64(window);
+        for queue in [&self.small, &self.large] {
+            let mut state = queue.state.lock();
+            state.recent_bytes = (state.recent_bytes as f64 * kept) as u64;
+        }
+    }
+
+    fn queue_of(&self, bytes: u64) -> &Arc<Queue> {
+        match bytes <= SMALL_BYTES_MAX {
+            true => &self.small,
+            false => &self.large,
+        }
+    }
+}
+
+impl Queue {
+    async fn admit(self: &Arc<Queue>, bytes: u64) -> Result<Permit> {
         let admitted = {
             let mut state = self.state.lock();
             if let Some(permit) = self.take_room(&mut state, bytes) {
@@ -74,41 +117,42 @@ impl Admission {
             }
             let (sender, admitted) = oneshot::channel();
             state.waiting.add(bytes);
-            state.queue.push_back((bytes, sender));
+            state.waiters.push_back((bytes, sender));
             admitted
         };
         admitted.await.map_err(|_| busy(Load::default()))
     }
 
-    /// `None` if the write would have to wait.
-    pub fn try_admit(self: &Arc<Admission>, bytes: u64) -> Option<Permit> {
-        self.take_room(&mut self.state.lock(), bytes)
+    fn has_room(&self, state: &State, bytes: u64) -> bool {
+        let bytes_max = self.in_flight_max.bytes.min(IN_FLIGHT_BYTES_MIN + state.recent_bytes);
+        state.in_flight.has_room(bytes, Load { bytes: bytes_max, ..self.in_flight_max })
     }
 
-    fn take_room(self: &Arc<Admission>, state: &mut State, bytes: u64) -> Option<Permit> {
-        (state.queue.is_empty() && state.in_flight.has_room(bytes, self.in_flight_max)).then(|| {
+    fn take_room(self: &Arc<Queue>, state: &mut State, bytes: u64) -> Option<Permit> {
+        (state.waiters.is_empty() && self.has_room(state, bytes)).then(|| {
             state.in_flight.add(bytes);
-            Permit { admission: Some(self.clone()), bytes }
+            Permit { queue: Some(self.clone()), bytes }
         })
     }
 
-    fn release(self: &Arc<Admission>, bytes: u64) {
+    fn release(self: &Arc<Queue>, bytes: u64) {
         let mut state = self.state.lock();
         state.in_flight.remove(bytes);
+        state.recent_bytes += bytes;
         loop {
-            let fits = |(bytes, _): &(u64, _)| state.in_flight.has_room(*bytes, self.in_flight_max);
-            if !state.queue.front().is_some_and(fits) {
+            let fits = |(bytes, _): &(u64, _)| self.has_room(&state, *bytes);
+            if !state.waiters.front().is_some_and(fits) {
                 return;
             }
-            let Some((bytes, sender)) = state.queue.pop_front() else { return };
+            let Some((bytes, sender)) = state.waiters.pop_front() else { return };
             state.waiting.remove(bytes);
             state.in_flight.add(bytes);
             drop(state);
-            let undelivered = sender.send(Permit { admission: Some(self.clone()), bytes }).err();
+            let undelivered = sender.send(Permit { queue: Some(self.clone()), bytes }).err();
             state = self.state.lock();
             // Its call has timed out. Dropping the permit would recurse, once for each such call.
             if let Some(mut permit) = undelivered {
-                permit.admission = None;
+                permit.queue = None;
                 state.in_flight.remove(bytes);
             }
         }
@@ -117,8 +161,8 @@ impl Admission {
 
 impl Drop for Permit {
     fn drop(&mut self) {
-        if let Some(admission) = self.admission.take() {
-            admission.release(self.bytes);
+        if let Some(queue) = self.queue.take() {
+            queue.release(self.bytes);
         }
     }
 }

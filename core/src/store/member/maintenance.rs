@@ -158,6 +158,7 @@ impl Maintenance {
         let now = self.member.scheduler.now();
         let elapsed = now.saturating_duration_since(std::mem::replace(&mut self.last_round, now));
         self.now += elapsed.min(2 * self.period);
+        self.member.admission.advance(elapsed, self.member.election_timeout);
     }
 
     /// Renewals could not be committed while the group had no leader, so a new one waits for them.

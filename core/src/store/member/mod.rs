@@ -49,7 +49,7 @@ pub(super) struct Member {
     proposal_bytes_max: u64,
     is_shared: bool,
     applied: Arc<Applied>,
-    admission: Arc<Admission>,
+    admission: Admission,
     lease_deadlines: Mutex<LeaseDeadlines>,
     /// The commit index that the member knew at its start.
     start_index: OnceLock<Index>,
@@ -92,7 +92,7 @@ impl Member {
             election_timeout: node.election_timeout(),
             proposal_bytes_max: options.proposal_bytes_max,
             is_shared,
-            admission: Arc::new(Admission::new(&options)),
+            admission: Admission::new(&options),
             group: node.start_group(options, machine)?,
             applied,
             lease_deadlines: Mutex::default(),

@@ -79,3 +79,19 @@ fn a_renewal_that_succeeds_after_the_loss_does_not_count() {
     put(&store, "after the renewals", "");
     assert_eq!(lease.valid_for(), Duration::ZERO);
 }
+
+#[test]
+fn small_writes_wait_for_one_large_write_until_more_have_proved_to_be_fast() {
+    let folder = Folder::new();
+    let (_node, store, gate) = gated(&folder);
+    let large_writes_before_a_small_one = || {
+        let closed = gate.lock.write().unwrap();
+        let put = |bytes| store.put("key", vec![0; bytes]).submit().unwrap();
+        let puts: Vec<_> = [500_000; 6].into_iter().chain([1]).map(put).collect();
+        drop(closed);
+        let revisions: Vec<_> = puts.into_iter().map(|put| put.wait().unwrap()).collect();
+        revisions.iter().filter(|revision| **revision < revisions[6]).count()
+    };
+    assert_eq!(large_writes_before_a_small_one(), 1);
+    assert!(large_writes_before_a_small_one() > 1);
+}
