@@ -33,6 +33,9 @@
 //! again. If the log or the state machine fails, it steps [`Event::StorageFailed`] or
 //! [`Event::MachineFailed`].
 //!
+//! While [`Replica::withholds_commit`], the driver should step [`Event::AnnounceCommit`] soon.
+//! Otherwise the followers learn of the commit only with the next heartbeat.
+//!
 //! A driver may let an idle replica sleep instead of ticking it: see [`Replica::try_sleep`].
 //!
 //! The loop of a driver looks like this:
@@ -129,7 +132,7 @@ pub(crate) use self::data::meta::Meta;
 pub use self::data::options::ReplicaOptions;
 pub use self::data::sleep::{Liveness, NodeState, Sleep};
 pub use self::data::snapshot::{InitialState, SnapshotMeta, SnapshotTaken, FORMATION_INDEX};
-pub use self::health::{Condition, ConditionKey};
+pub use self::health::{Condition, ConditionKey, Indexes, Outline};
 pub use self::machine::released_log::has_released_log;
 pub use self::machine::skipping::Trust;
 pub(crate) use self::members::eviction::{exemption, Exemption};

@@ -80,6 +80,11 @@ impl<C> Outbox<C> {
         self.synced
     }
 
+    /// Whether the next drain requests a sync.
+    pub fn must_sync(&self) -> bool {
+        self.effects.must_sync
+    }
+
     fn next_ticket(&self) -> Ticket {
         Ticket(self.issued.0 + 1)
     }
@@ -119,8 +124,8 @@ impl<C> Outbox<C> {
         self.effects.messages.push((to, envelope));
     }
 
-    pub fn has_messages(&self) -> bool {
-        !self.effects.messages.is_empty()
+    pub fn take_messages(&mut self, messages: &mut Vec<(NodeId, Envelope)>) {
+        messages.append(&mut self.effects.messages);
     }
 
     pub fn send_snapshot(&mut self, send: SendSnapshot) {

@@ -4,8 +4,11 @@ use std::future::IntoFuture;
 use std::sync::{mpsc, Arc};
 use std::task::{Context, Poll, Wake, Waker};
 
-use crate::support::{cluster, Behaviour, Folder, TIMEOUT};
-use libraft::{Code, GroupEvent, Outcome};
+use crate::support::{
+    cluster, group_options, leader, members_of, node_options, same_texts, start, Behaviour, Folder,
+    TIMEOUT,
+};
+use libraft::{Code, GroupEvent, Node, NodeOptions, Outcome};
 
 /// A minimal executor. It polls again only after a wake-up, so a lost one fails the test.
 fn block_on<F: IntoFuture>(future: F) -> F::Output {
@@ -96,4 +99,24 @@ fn iterators_and_streams_each_get_every_event_and_end_with_the_group() {
         assert!(reader.join().unwrap().iter().any(is_taken));
     }
     assert_eq!(group.events().unwrap().next(), None);
+}
+
+#[test]
+fn followers_apply_the_last_write_without_a_heartbeat() {
+    let folder = Folder::new();
+    // Heartbeats are further apart than a test waits.
+    let (heartbeat_ticks, election_ticks) = (10_000, 20_000);
+    let options = |id| NodeOptions { heartbeat_ticks, election_ticks, ..node_options(&folder, id) };
+    let nodes = [1, 2, 3].map(|node_id| Node::open(options(node_id)).unwrap());
+    let group = group_options(&members_of(&nodes));
+    let members = nodes.map(|node| start(node, group.clone(), Behaviour::default()));
+    for member in &members {
+        member.group.wait_ready(TIMEOUT).wait().unwrap();
+    }
+    let leader = &members[leader(&members)];
+    for text in ["first", "second", "last"] {
+        let index = leader.group.propose(text).wait().unwrap().index;
+        assert!(leader.group.status().unwrap().applied_index >= index);
+    }
+    members.iter().for_each(|member| same_texts(&member.probe, &leader.probe));
 }

@@ -4,10 +4,10 @@ use std::sync::{mpsc, Arc, Mutex};
 use std::time::Instant;
 
 use crate::support::{
-    callback, cluster, group_options, members_of, node_options, propose, recorder, Behaviour,
-    Folder, TIMEOUT,
+    callback, change, cluster, cluster_to_grow, eventually, group_options, members_of,
+    node_options, propose, recorder, reopen, Behaviour, Folder, TIMEOUT,
 };
-use libraft::{Code, GroupOptions, Node};
+use libraft::{Change, Code, GroupOptions, Node};
 
 /// A state machine that blocks in `apply`. The receiver signals that it has entered, and the
 /// sender releases it.
@@ -210,4 +210,21 @@ fn a_group_that_could_not_start_blocks_none_of_its_callers() {
         }
     }
     stopping.join().unwrap();
+}
+
+#[test]
+fn a_learner_applies_the_last_write_of_a_leader_that_stops_at_once() {
+    for closes_node in [false, true] {
+        let folder = Folder::new();
+        let leader = cluster_to_grow(&folder, Behaviour::default(), |options| options).remove(0);
+        let learner = reopen(&folder, 2, group_options(&[]), Behaviour::default());
+        change(&leader.group, vec![Change::add_learner(2, folder.address(2))]).unwrap();
+        let (node, group) = (leader.node.clone(), leader.group.clone());
+        let stop = move |_| {
+            let stopping = if closes_node { node.close() } else { group.stop() };
+            stopping.on_complete(drop).unwrap();
+        };
+        leader.group.propose("last").on_complete_quick(stop).unwrap();
+        eventually("it is applied", || (learner.probe.texts() == ["last"]).then_some(()));
+    }
 }

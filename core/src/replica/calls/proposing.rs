@@ -9,7 +9,7 @@ use super::room::fits;
 use super::{lags, overload, Calls};
 use crate::deliberate::{is_on, Bug};
 use crate::log::Admission;
-use crate::replica::consensus::Consensus;
+use crate::replica::consensus::{Consensus, Proposer};
 use crate::replica::context::Context;
 use crate::replica::data::entry::{ProposalId, PROPOSAL_ID_BYTES_MAX};
 use crate::replica::data::event::Wanted;
@@ -141,7 +141,7 @@ impl<C> CallHandler<'_, C> {
             let (first, bytes_max) = (proposals.next_sequence(), room_bytes.min(LEAVING_BYTES_MAX));
             let data = proposals.leave(own, self.calls.boot, term, own, bytes_max);
             room_bytes = room_bytes.saturating_sub(total_bytes(&data));
-            if !self.consensus.append(data) {
+            if !self.consensus.append(data, Proposer::Own) {
                 let error = Error::rejected(Code::Busy, "the leader did not accept the proposal");
                 proposals.reject_from(first, done, &error);
             }
@@ -152,7 +152,7 @@ impl<C> CallHandler<'_, C> {
         while !self.calls.forwarded.is_empty() && room_bytes > 0 {
             let (ids, data) = self.calls.forwarded.take(room_bytes.min(LEAVING_BYTES_MAX));
             room_bytes = room_bytes.saturating_sub(total_bytes(&data));
-            if !self.consensus.append(data) {
+            if !self.consensus.append(data, Proposer::Other) {
                 let ids = self.calls.forwarded.revoke(ids);
                 self.refuse(&ids, Code::Busy);
             }
@@ -349,6 +349,8 @@ impl<C> CallHandler<'_, C> {
         } else if self.consensus.pending_reads() >= READS_MAX {
             Code::Busy
         } else {
+            // The follower waits until it has applied up to the commit index.
+            self.consensus.announce_commit();
             let context = self.calls.reads.new_context(from, boot, sequence);
             return self.consensus.request_read_index(context);
         };

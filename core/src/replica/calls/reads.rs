@@ -92,7 +92,9 @@ impl<C> Reads<C> {
     }
 
     pub fn release(&mut self) {
-        self.fresh.extend(std::mem::take(&mut self.held));
+        if !self.held.is_empty() {
+            self.fresh.extend(std::mem::take(&mut self.held));
+        }
     }
 
     fn count_in(&mut self, completion: C, deadline: u64) -> Read<C> {

@@ -3,6 +3,7 @@
 //! [`Consensus`] exists from the moment the group has formed, or has added this replica. Each
 //! method that reaches into the internals of raft-rs says which behaviour it works around.
 
+mod commit_updates;
 mod entry_cache;
 mod flow;
 mod logger;
@@ -15,6 +16,7 @@ use bytes::Bytes;
 use raft::eraftpb::{self, Entry, EntryType, Message, MessageType};
 use raft::{Config, ProgressState, RawNode, ReadState, SnapshotStatus, StateRole};
 
+use self::commit_updates::CommitUpdates;
 use self::flow::Flow;
 use self::read_failures::ReadFailures;
 pub use self::ready::Output;
@@ -44,6 +46,7 @@ pub struct Consensus {
     group_id: GroupId,
     readies: ReadyQueue,
     flow: Flow,
+    commit_updates: CommitUpdates,
     read_failures: ReadFailures,
     /// The state for which `election_timeout_ticks` was drawn; `None` before the first draw.
     settled: Option<Leadership>,
@@ -57,6 +60,14 @@ pub struct Leadership {
     pub term: Term,
     /// [`RaftId::NONE`] if no leader is known.
     pub leader: RaftId,
+}
+
+/// Whose entries a leader appends.
+#[derive(Clone, Copy)]
+pub enum Proposer {
+    /// No other member waits for them.
+    Own,
+    Other,
 }
 
 /// The state with which raft-rs starts.
@@ -77,6 +88,7 @@ impl Consensus {
             group_id: cx.group_id(),
             readies: ReadyQueue::default(),
             flow,
+            commit_updates: CommitUpdates::default(),
             read_failures: ReadFailures::default(),
             settled: None,
             election_timeout_ticks: 0,
@@ -89,7 +101,7 @@ impl Consensus {
     /// **Errors**: `Corrupted`; this part must then be dropped.
     pub fn restart<C>(&mut self, cx: &Context<C>, start: Start<'_>) -> Result<()> {
         assert!(self.readies.is_empty(), "the new node starts from what is on the disk");
-        self.flow = Flow::new(&cx.options);
+        (self.flow, self.commit_updates) = (Flow::new(&cx.options), CommitUpdates::default());
         self.node = new_node(cx, self.node.mut_store().take(), &self.flow, start)?;
         Ok(())
     }
@@ -212,19 +224,20 @@ impl Consensus {
     /// random generator; this overrides them, so that the same events always produce the same
     /// effects.
     pub fn settle(&mut self, clock: &mut Clock) -> Leadership {
-        let raft = &mut self.node.raft;
+        let raft = &self.node.raft;
         let role = match raft.state {
             StateRole::Leader => Role::Leader,
             StateRole::Candidate => Role::Candidate,
             StateRole::PreCandidate => Role::PreCandidate,
-            StateRole::Follower if raft.prs().conf().voters().contains(raft.id) => Role::Follower,
+            StateRole::Follower if raft.promotable() => Role::Follower,
             StateRole::Follower => Role::Learner,
         };
         let leadership = Leadership { role, term: raft.term, leader: RaftId::new(raft.leader_id) };
         if self.settled.replace(leadership) != Some(leadership) {
             self.election_timeout_ticks = clock.draw_election_timeout();
+            self.note_awaited_entries();
         }
-        raft.set_randomized_election_timeout(self.election_timeout_ticks as usize);
+        self.node.raft.set_randomized_election_timeout(self.election_timeout_ticks as usize);
         leadership
     }
 
@@ -251,6 +264,7 @@ impl Consensus {
         (self.commit_index(), self.persisted_index()) == (last_index, last_index)
             && self.waits_since(outbox).is_none()
             && self.pending_reads() == 0
+            && !self.withholds_commit()
             && self.transferee().is_none()
             && self.log().running_reads().is_empty()
     }
@@ -340,6 +354,9 @@ impl Consensus {
     }
 
     pub fn transfer_to(&mut self, voter: RaftId) {
+        // A replica that has been asked to campaign drops the messages of the old term.
+        self.announce_commit();
+        self.note_awaited_entries();
         self.node.transfer_leader(voter.raw());
     }
 
@@ -369,10 +386,10 @@ impl Consensus {
     }
 
     /// Appends normal entries to the leader's log, all or none. Returns whether it did.
-    pub fn append(&mut self, data: Vec<Bytes>) -> bool {
+    pub fn append(&mut self, data: Vec<Bytes>, proposer: Proposer) -> bool {
         let entries: Vec<Entry> = data.into_iter().map(entry_of).collect();
         self.fit_flow(&entries);
-        self.propose(entries)
+        self.propose(entries, proposer)
     }
 
     /// Appends a configuration entry. Returns its index and term, or `None` if raft-rs refuses it.
@@ -384,14 +401,20 @@ impl Consensus {
         }
         let entry =
             Entry { entry_type: EntryType::EntryConfChangeV2, ..entry_of(change.to_bytes()) };
-        self.propose(vec![entry]).then(|| (self.last_index(), self.term()))
+        self.propose(vec![entry], Proposer::Other).then(|| (self.last_index(), self.term()))
     }
 
-    fn propose(&mut self, entries: Vec<Entry>) -> bool {
+    fn propose(&mut self, entries: Vec<Entry>, proposer: Proposer) -> bool {
         let mut message = Message { from: self.node.raft.id, ..Message::default() };
         message.set_msg_type(MessageType::MsgPropose);
         message.set_entries(entries.into());
-        self.node.step(message).is_ok()
+        let is_appended = self.node.step(message).is_ok();
+        match proposer {
+            _ if !is_appended => {}
+            Proposer::Own => self.note_own_entries(),
+            Proposer::Other => self.note_awaited_entries(),
+        }
+        is_appended
     }
 
     /// Applies the committed configuration entry at `index`, which must lead to `next`.

@@ -24,7 +24,7 @@ pub struct Ready {
     ready: raft::Ready,
     /// A snapshot that replaces the log, and the hard state that belongs in its record. The caller
     /// writes that record first.
-    pub reset: Option<(SnapshotMeta, HardState)>,
+    pub reset: Option<Box<(SnapshotMeta, HardState)>>,
 }
 
 /// The output of a ready that need not wait for the disk.
@@ -67,21 +67,18 @@ impl Consensus {
         (!outbox.is_durable(first.durable_with)).then_some(first.since)
     }
 
-    /// Takes the next ready, if there is one.
-    pub fn take_ready(&mut self) -> Result<Option<Ready>> {
-        if !self.has_ready() {
-            return Ok(None);
-        }
+    /// Takes the next ready. There must be one.
+    pub fn take_ready(&mut self) -> Result<Ready> {
         let ready = self.node.ready();
         if ready.snapshot().is_empty() {
-            return Ok(Some(Ready { ready, reset: None }));
+            return Ok(Ready { ready, reset: None });
         }
         let damaged = || Error::unknown(Code::Internal, "a snapshot in raft is damaged");
         let snapshot = SnapshotMeta::from_raft(ready.snapshot()).ok_or_else(damaged)?;
         // Entries of the same ready may be committed too, but their record follows this one.
         let hard_state = HardState { commit: snapshot.index, ..self.hard_state() };
         self.log_mut().reset(snapshot.index, snapshot.term);
-        Ok(Some(Ready { ready, reset: Some((snapshot, hard_state)) }))
+        Ok(Ready { ready, reset: Some(Box::new((snapshot, hard_state))) })
     }
 
     /// Records the entries and the hard state of a ready.
@@ -236,13 +233,13 @@ impl ReadyQueue {
     }
 }
 
-/// Merges appends to the same peer. raft-rs sends an append without entries whenever the commit
-/// index moves, which is redundant right before or after an append with entries.
+/// Merges appends to the same peer. A commit update is redundant right before or after an append
+/// with entries.
 fn join_appends(messages: Vec<Message>) -> Vec<Message> {
-    if messages.len() < 2 {
+    let is_append = |message: &Message| message.get_msg_type() == MessageType::MsgAppend;
+    if !messages.iter().any(|message| is_append(message) && message.entries.is_empty()) {
         return messages;
     }
-    let is_append = |message: &Message| message.get_msg_type() == MessageType::MsgAppend;
     let mut kept: Vec<Message> = Vec::with_capacity(messages.len());
     for message in messages {
         if is_append(&message) {

@@ -7,7 +7,7 @@ use super::Replica;
 use crate::deliberate::{is_on, Bug};
 use crate::log::{HardState, Record};
 use crate::replica::calls::overload;
-use crate::replica::consensus::{Consensus, Output, Start};
+use crate::replica::consensus::{Consensus, Output, Proposer, Start};
 use crate::replica::data::conf_change::ConfChange;
 use crate::replica::data::entry::{asks_for_comparison, COMPARE_STATES};
 use crate::replica::data::snapshot::SnapshotMeta;
@@ -25,6 +25,7 @@ impl<C> Replica<C> {
             forming.repeat(&mut self.cx);
             self.finish_forming()?;
         }
+        let was_fed = self.machine.submitted() >= self.machine.applying();
         while self.advance_consensus()? {}
         if !self.changes.is_empty() {
             self.with_reports(|cx, changes, reports, own| changes.complete(cx, reports, own));
@@ -32,7 +33,9 @@ impl<C> Replica<C> {
         if !self.diagnosis().is_out_of_service() {
             self.begin_with_first_snapshot()?;
             self.accept_offered_state();
-            self.feed_machine();
+            if !(was_fed && self.writes_first()) {
+                self.feed_machine();
+            }
             self.with_snapshots(|snapshots| snapshots.compact_if_deferred());
             if self.changes.check_not_leaving(self.cx.now()).is_ok() {
                 self.with_calls(|calls| calls.complete_waiters());
@@ -46,6 +49,12 @@ impl<C> Replica<C> {
         }
         self.cx.outbox.assert_sync_has_records();
         Ok(())
+    }
+
+    /// Whether newly committed entries wait for the next drain, which follows the sync. A leader
+    /// waits for a follower's write, but only the follower's own calls wait for its state machine.
+    fn writes_first(&self) -> bool {
+        self.cx.outbox.must_sync() && !self.phase.leads() && self.calls.is_idle()
     }
 
     fn take_snapshot_if_due(&mut self) {
@@ -63,15 +72,19 @@ impl<C> Replica<C> {
             calls.propose_all();
             calls.request_reads();
         });
-        while self.handle_ready()? {
+        while self.has_ready() {
+            self.handle_ready()?;
             self.release_readies();
         }
         self.health_handler().drive_transfers();
         if !self.changes.is_empty() || self.members.membership().is_joint() {
             self.with_changes(|changes| changes.advance());
         }
-        Ok(self.phase.consensus().is_some_and(Consensus::has_ready)
-            || self.call_handler().is_some_and(|calls| calls.can_propose()))
+        Ok(self.has_ready() || self.call_handler().is_some_and(|calls| calls.can_propose()))
+    }
+
+    fn has_ready(&self) -> bool {
+        self.phase.consensus().is_some_and(Consensus::has_ready)
     }
 
     /// Starts the group once all initial members are ready.
@@ -91,25 +104,23 @@ impl<C> Replica<C> {
         let Some(consensus) = self.phase.consensus_mut() else { return };
         let reports = Roster::new(&self.cx, consensus, &self.members).with_own_report(own_report);
         if self.machine.comparisons_mut().begin(&self.cx, &reports, last_user_index) {
-            consensus.append(vec![Bytes::from_static(COMPARE_STATES)]);
+            consensus.append(vec![Bytes::from_static(COMPARE_STATES)], Proposer::Own);
         }
     }
 
-    /// Handles the next ready of raft-rs. Returns whether there was one.
-    fn handle_ready(&mut self) -> Result<bool> {
-        let ready = self.phase.consensus_mut().map(Consensus::take_ready).transpose()?;
-        let Some(mut ready) = ready.flatten() else { return Ok(false) };
-        if let Some((snapshot, hard_state)) = ready.reset.take() {
-            self.install_from_leader(snapshot, hard_state)?;
+    fn handle_ready(&mut self) -> Result<()> {
+        let Some(consensus) = self.phase.consensus_mut() else { return Ok(()) };
+        let mut ready = consensus.take_ready()?;
+        if let Some(reset) = ready.reset.take() {
+            self.install_from_leader(reset.0, reset.1)?;
         }
-        let Some(consensus) = self.phase.consensus_mut() else { return Ok(false) };
+        let Some(consensus) = self.phase.consensus_mut() else { return Ok(()) };
         let Output { read_states, messages, committed } = consensus.persist(&mut self.cx, ready);
         for state in read_states {
             self.with_calls(|calls| calls.on_read_confirmed(&state.request_ctx, state.index));
         }
         self.send(messages);
-        self.commit(&committed)?;
-        Ok(true)
+        self.commit(&committed)
     }
 
     /// Tells raft-rs which readies are durable, and sends the messages that have waited for them.

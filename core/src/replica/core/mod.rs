@@ -22,7 +22,7 @@ use super::data::memory::{Memory, MemoryShares};
 use super::data::options::ReplicaOptions;
 use super::data::sleep::{Liveness, Sleep};
 use super::data::snapshot::SnapshotMeta;
-use super::health::{Condition, ConditionKey, Diagnosis, Health, HealthHandler};
+use super::health::{Condition, ConditionKey, Diagnosis, Health, HealthHandler, Indexes, Outline};
 use super::machine::Machine;
 use super::members::formation::{self, Unformed};
 use super::members::removal::{self, Removal};
@@ -119,6 +119,15 @@ impl<C> Replica<C> {
     pub(crate) fn status_and_key(&self) -> (GroupStatus, ConditionKey) {
         let key = self.condition_key();
         (self.diagnosis().status(key), key)
+    }
+
+    /// See [`Outline`].
+    pub(crate) fn outline(&self) -> Outline {
+        self.diagnosis().outline()
+    }
+
+    pub(crate) fn indexes(&self) -> Indexes {
+        self.diagnosis().indexes()
     }
 
     pub fn condition(&self) -> Condition {
@@ -238,10 +247,16 @@ impl<C> Replica<C> {
         matches!(self.phase, Phase::Fetching(None))
     }
 
-    /// Whether the next drain has a message to send, such as the acknowledgement of entries that
-    /// have just become durable.
-    pub(crate) fn has_messages(&self) -> bool {
-        self.cx.outbox.has_messages()
+    /// Takes the messages of the next drain that are ready, such as the acknowledgement of entries
+    /// that have just become durable. The drain must still follow.
+    pub(crate) fn take_messages(&mut self, messages: &mut Vec<(NodeId, Envelope)>) {
+        self.cx.outbox.take_messages(messages);
+    }
+
+    /// Whether this leader keeps its commit index for its next append: see
+    /// [`Event::AnnounceCommit`].
+    pub fn withholds_commit(&self) -> bool {
+        self.phase.consensus().is_some_and(Consensus::withholds_commit)
     }
 
     /// The bytes of the proposals that are yet to be appended to a log.

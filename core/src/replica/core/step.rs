@@ -81,6 +81,9 @@ impl<C> Replica<C> {
             }
             Event::TakeSnapshot { completion } => self.request_snapshot(completion),
             Event::Formations(formations) => self.cx.options.formations = Some(formations),
+            Event::AnnounceCommit => {
+                self.phase.consensus_mut().into_iter().for_each(Consensus::announce_commit)
+            }
             Event::HandOver => self.health_handler().on_stopping(),
             Event::Drain { is_drained } => self.health_handler().on_drain(is_drained),
             Event::Balance { to } => self.health_handler().on_balance(to),

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use raft::eraftpb::MessageType::{MsgAppend, MsgAppendResponse};
 
 use super::entry::Payload;
 use super::snapshot::{InitialState, SnapshotMeta, SnapshotTaken};
@@ -12,7 +13,7 @@ use crate::types::change::Change;
 use crate::types::charter::Formations;
 use crate::types::error::{Error, Result};
 use crate::types::ids::{Index, NodeId, RaftId, Term, Uuid};
-use crate::types::message::{Envelope, PeerIdentity};
+use crate::types::message::{Envelope, PeerIdentity, PeerMessage};
 
 /// An input to a replica. `C` is the caller's completion, which the replica returns with the
 /// result.
@@ -79,6 +80,8 @@ pub enum Event<C> {
     /// This node is about to stop. If the replica leads, it transfers leadership to a member that
     /// is ready.
     HandOver,
+    /// No append has carried the commit index that this leader withholds, so it sends it now.
+    AnnounceCommit,
     /// Every record of the effects numbered up to `number` is durable.
     Persisted {
         number: u64,
@@ -243,6 +246,25 @@ pub enum Event<C> {
     Stop {
         error: Error,
     },
+}
+
+impl<C> Event<C> {
+    /// Whether it is a step on the ordinary path of a proposal.
+    pub(crate) fn is_routine(&self) -> bool {
+        match self {
+            Event::Message { envelope, .. } => match &envelope.body {
+                PeerMessage::Raft(message) => {
+                    matches!(message.msg_type, MsgAppend | MsgAppendResponse)
+                }
+                body => matches!(body, PeerMessage::Propose { .. }),
+            },
+            Event::Propose { .. }
+            | Event::Persisted { .. }
+            | Event::Applied { .. }
+            | Event::AnnounceCommit => true,
+            _ => false,
+        }
+    }
 }
 
 /// What a caller wants to propose: usually what was refused last.

@@ -24,6 +24,7 @@ pub use self::problems::{Condition, ConditionKey};
 pub use self::rivals::Rivalry;
 use self::rivals::Rivals;
 use self::sleep::Rest;
+pub use self::status::{Indexes, Outline};
 use super::calls::{overload, Calls};
 use super::consensus::Leadership;
 use super::context::Context;

@@ -2,10 +2,48 @@
 
 use super::diagnosis::Diagnosis;
 use super::problems::ConditionKey;
-use crate::types::ids::RaftId;
+use crate::replica::consensus::Leadership;
+use crate::types::ids::{Index, RaftId};
 use crate::types::status::{GroupStatus, Member};
 
+/// What every proposal changes in the status.
+#[derive(Clone, Copy)]
+pub struct Indexes {
+    pub last: Index,
+    pub commit: Index,
+    pub applied: Index,
+}
+
+/// Changes whenever routine events change more of the status of a healthy replica than its
+/// [`Indexes`]. They do not change its problems at once: those must last, or need another event.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub struct Outline {
+    leadership: Leadership,
+    membership_index: Index,
+    snapshot_index: Index,
+    compacted_index: Index,
+    changes: usize,
+    was_removed: bool,
+}
+
 impl<C> Diagnosis<'_, C> {
+    pub fn indexes(&self) -> Indexes {
+        let of_log = self.phase.consensus().map(|raft| (raft.last_index(), raft.commit_index()));
+        let (last, commit) = of_log.unwrap_or_default();
+        Indexes { last, commit, applied: self.machine.applied() }
+    }
+
+    pub fn outline(&self) -> Outline {
+        Outline {
+            leadership: self.health.announced.leadership,
+            membership_index: self.members.changed_at(),
+            snapshot_index: self.snapshots.last_index(),
+            compacted_index: self.phase.consensus().map_or(0, |raft| raft.log().compacted_index()),
+            changes: self.changes.count(),
+            was_removed: self.cx.meta.was_removed,
+        }
+    }
+
     /// `key` is the current one, so that the problems are not looked for twice.
     pub fn status(&self, key: ConditionKey) -> GroupStatus {
         let (membership, leadership) =

@@ -1,6 +1,7 @@
 //! Tests of whole replicas, in the simulated cluster of `world.rs`.
 
 mod calls;
+mod commit_updates;
 mod comparison;
 mod confirmation;
 mod flow;

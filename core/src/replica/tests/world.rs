@@ -185,6 +185,8 @@ pub struct World {
     pub traces: bool,
     /// Draws the share for batches before each drain, so that many entries exceed it.
     pub scarcity: Option<Chance>,
+    /// Otherwise the time for which a leader may withhold its commit index ends at once.
+    pub delays_commits: bool,
 }
 
 fn drain_with_little_memory(
@@ -366,6 +368,9 @@ impl World {
     pub fn drain(&mut self, node_id: NodeId) {
         let Some(node) = self.nodes.get_mut(&node_id) else { return };
         let Some(replica) = node.replica.as_mut() else { return };
+        if replica.withholds_commit() && !self.delays_commits {
+            replica.step(Event::AnnounceCommit);
+        }
         let mut effects = Effects::new();
         match &mut self.scarcity {
             Some(chance) => drain_with_little_memory(replica, chance, &mut effects),

@@ -15,7 +15,7 @@ use crate::diagnostics::overview::GroupView;
 use crate::machine::ThreadPool;
 use crate::options::GroupOptions;
 use crate::os::lock::{Mutex, MutexGuard};
-use crate::replica::{Condition, Wanted, FORMATION_INDEX};
+use crate::replica::{Condition, Indexes, Wanted, FORMATION_INDEX};
 use crate::types::charter::{Charter, Formations, Generation, Mandate};
 use crate::types::error::{Code, Error, Outcome, Result};
 use crate::types::event::GroupEvent;
@@ -311,11 +311,6 @@ impl GroupHandle {
         self.room_waiters.fetch_sub(1, Ordering::Relaxed);
     }
 
-    /// Whether the program has no call to the group in flight.
-    pub(crate) fn is_idle(&self) -> bool {
-        self.pending_count.load(Ordering::Relaxed) == 0
-    }
-
     pub(crate) fn release(&self, count: usize, bytes: usize) {
         self.pending_count.fetch_sub(count, Ordering::Relaxed);
         self.pending_bytes.remove(bytes as u64);
@@ -463,6 +458,21 @@ impl GroupHandle {
         if had_failed != view.status.failure.is_some() || was_leading != view.leader_term() {
             self.note_problems(&mut view);
         }
+    }
+
+    /// Stands in for `publish` when nothing else has changed.
+    pub(crate) fn publish_indexes(&self, Indexes { last, commit, applied }: Indexes) {
+        let status = &mut self.view().status;
+        (status.last_index, status.commit_index, status.applied_index) = (last, commit, applied);
+    }
+
+    /// Whether `publish` would change nothing that is shown, apart from a new problem.
+    pub(crate) fn shows(&self, status: GroupStatus) -> bool {
+        let shown = &self.view().status;
+        let GroupStatus { pending_proposals, pending_bytes, .. } = *shown;
+        let status = GroupStatus { pending_proposals, pending_bytes, warning: None, ..status };
+        self.out_of_service.load(Ordering::Acquire)
+            || postcard::to_allocvec(shown) == postcard::to_allocvec(&status)
     }
 
     pub(crate) fn publish_condition(&self, condition: Condition) {

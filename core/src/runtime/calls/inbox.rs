@@ -372,12 +372,17 @@ impl Inbox {
         self.filled.store(false, Ordering::Release);
         std::mem::swap(&mut waiting.submissions, &mut taken.submissions);
         std::mem::swap(&mut waiting.commands, &mut taken.commands);
-        let mut blocks = std::mem::take(&mut waiting.full_blocks);
-        blocks.push(waiting.block.split().freeze());
+        if taken.submissions.is_empty() {
+            return;
+        }
+        let (full_blocks, last) = (std::mem::take(&mut waiting.full_blocks), waiting.block.split());
         drop(waiting);
+        let last = last.freeze();
         for submission in taken.submissions.drain(..) {
             let payload = match submission.payload {
-                Submitted::At { block, start, end } => blocks[block].slice(start..end).into(),
+                Submitted::At { block, start, end } => {
+                    full_blocks.get(block).unwrap_or(&last).slice(start..end).into()
+                }
                 Submitted::Long(payload) => payload,
             };
             let proposal = (payload, submission.call);

@@ -9,8 +9,6 @@
 //! the loop lends the parts that it needs for one step.
 
 pub(super) mod assembly;
-mod call_spin;
-mod commit_updates;
 mod core;
 mod disk;
 mod groups;

@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;
 
-use super::commit_updates::CommitUpdates;
 use super::groups::{Groups, Listing};
 use super::missed_groups::MissedGroups;
 use crate::replica::Event;
@@ -31,8 +30,6 @@ pub struct Peers {
     /// For each member, the ticks since a heartbeat of its node showed that it hears this one.
     silent_ticks: BTreeMap<PeerIdentity, u64>,
     missed_groups: MissedGroups,
-    /// Of the groups that have some to send at the end of the turn.
-    commit_updates: BTreeMap<GroupKey, CommitUpdates>,
 }
 
 /// A node whose directory was emptied. A leader stays connected to it even if it does not take it
@@ -65,7 +62,6 @@ impl Peers {
             emptied: Vec::new(),
             silent_ticks: BTreeMap::new(),
             missed_groups: MissedGroups::default(),
-            commit_updates: BTreeMap::new(),
         }
     }
 
@@ -77,7 +73,8 @@ impl Peers {
         &mut self.network
     }
 
-    /// Sends the messages of a replica, except for commit updates.
+    /// Queues the messages of a replica, and tells it which ones the network dropped. Otherwise
+    /// raft-rs would consider them in flight.
     pub fn send(
         &mut self,
         groups: &mut Groups,
@@ -87,39 +84,9 @@ impl Peers {
         if messages.is_empty() {
             return;
         }
-        let mut updates = self.commit_updates.remove(&key).unwrap_or_default();
-        let mut leaving = Vec::with_capacity(messages.len());
-        for (node_id, envelope) in messages.drain(..) {
-            updates.sort(node_id, envelope, &mut leaving);
-        }
-        if !updates.is_empty() {
-            self.commit_updates.insert(key, updates);
-        }
-        self.transmit(groups, key, leaving);
-    }
-
-    pub fn has_commit_updates(&self) -> bool {
-        !self.commit_updates.is_empty()
-    }
-
-    /// Sends the commit updates that no later message has replaced.
-    pub fn send_commit_updates(&mut self, groups: &mut Groups) {
-        while let Some((key, updates)) = self.commit_updates.pop_first() {
-            self.transmit(groups, key, updates.into_messages());
-        }
-    }
-
-    /// Tells the replica which messages the network dropped. Otherwise raft-rs would consider them
-    /// in flight.
-    fn transmit(
-        &mut self,
-        groups: &mut Groups,
-        key: GroupKey,
-        mut messages: Vec<(NodeId, Envelope)>,
-    ) {
         messages.retain(|(node_id, envelope)| !self.network.send(*node_id, envelope));
         let mut unreachable = Vec::new();
-        for (node_id, envelope) in messages {
+        for (node_id, envelope) in messages.drain(..) {
             if !unreachable.contains(&node_id) {
                 unreachable.push(node_id);
             }
@@ -133,14 +100,14 @@ impl Peers {
     }
 
     /// Ends a turn by sending all pending messages.
-    pub fn flush(&mut self, groups: &mut Groups) {
-        // Do this before the peers change: a leader that removed itself has no peers any more, but
-        // must still send them the last commit index.
-        self.send_commit_updates(groups);
+    pub fn flush(&mut self) {
+        // Before the peers change: a leader that removed itself has no peers any more, but must
+        // still send them the last commit index.
+        self.network.flush();
         if std::mem::take(&mut self.changed) {
             self.update_peers();
+            self.network.flush();
         }
-        self.network.flush();
     }
 
     /// Tells the network which peers to be connected to: those of all groups together.

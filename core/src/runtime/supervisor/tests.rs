@@ -39,10 +39,6 @@ impl System for ManualSystem {
         signal.wait(Duration::from_millis(1));
     }
 
-    fn spin(&self, _: Duration, came: &dyn Fn() -> bool) -> bool {
-        came()
-    }
-
     fn join(&self) {
         self.real.join();
     }

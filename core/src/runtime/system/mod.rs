@@ -48,9 +48,6 @@ pub trait System: Send + Sync {
         signal.wait(most);
     }
 
-    /// Spins until `came` returns true, but no longer than `most`. Returns whether it did.
-    fn spin(&self, most: Duration, came: &dyn Fn() -> bool) -> bool;
-
     /// Joins the threads that were started. Their bodies must have returned, or be about to.
     fn join(&self) {}
 }
@@ -110,18 +107,6 @@ impl System for OperatingSystem {
 
     fn sleep(&self, length: Duration) {
         std::thread::sleep(length);
-    }
-
-    fn spin(&self, most: Duration, came: &dyn Fn() -> bool) -> bool {
-        let end = Instant::now() + most;
-        while !came() {
-            if Instant::now() >= end {
-                return came();
-            }
-            // The other thread may need this processor.
-            std::thread::yield_now();
-        }
-        true
     }
 
     fn join(&self) {

@@ -94,11 +94,6 @@ impl System for SimulatedSystem {
             tasks::pause();
         }
     }
-
-    /// Does not wait, because nothing else runs at the same time.
-    fn spin(&self, _most: Duration, came: &dyn Fn() -> bool) -> bool {
-        came()
-    }
 }
 
 /// Wakes a node's event loop.

@@ -5,7 +5,7 @@ use super::super::snapshots::delete_if_unused;
 use super::EventLoop;
 use crate::directory::Mark;
 use crate::log::FinishedBarrier;
-use crate::replica::{Effects, Event, MachineWork};
+use crate::replica::{Effects, MachineWork};
 use crate::runtime::calls::completions::Call;
 use crate::runtime::calls::inbox::MachineAnswer;
 use crate::runtime::calls::GroupKey;
@@ -17,11 +17,14 @@ use crate::types::ids::Index;
 impl EventLoop {
     /// Drains every replica that was stepped, until none has effects.
     pub(super) fn execute_effects(&mut self) {
-        let mut effects = std::mem::take(&mut self.intake.effects);
+        if !self.groups.has_stepped() {
+            return;
+        }
+        let mut effects = self.intake.effects.take().unwrap_or_default();
         while let Some(key) = self.groups.drain_next(&mut effects) {
             self.execute(key, &mut effects);
         }
-        self.intake.effects = effects;
+        self.intake.effects = Some(effects);
     }
 
     pub(super) fn execute(&mut self, key: GroupKey, effects: &mut Effects<Call>) {
@@ -51,6 +54,7 @@ impl EventLoop {
             self.groups.group_event(key, group_event);
         }
         self.groups.publish(key);
+        self.groups.time_commit(key);
     }
 
     fn submit_to_machine(&mut self, key: GroupKey, work: MachineWork) {
@@ -126,15 +130,14 @@ impl EventLoop {
         // this node returns without those entries.
         self.peers.network_mut().set_position(durable);
         while let Some((key, number)) = self.disk.next_persisted(durable) {
-            self.groups.step(key, Event::Persisted { number });
+            let messages = &mut self.intake.released;
+            self.groups.on_persisted(key, number, messages);
+            self.peers.send(&mut self.groups, key, messages);
         }
+        self.peers.network_mut().flush();
         self.stopped.on_persisted(durable);
         self.deliver_deletions();
         self.open_waiting_groups();
-        if self.groups.has_messages() {
-            self.execute_effects();
-            self.peers.network_mut().flush();
-        }
     }
 
     pub(super) fn maintain_log(&mut self) {

@@ -167,10 +167,13 @@ impl EventLoop {
             ),
             None => stopped(),
         };
+        if self.groups.replica(key).is_some_and(Replica::withholds_commit) {
+            self.groups.step(key, Event::AnnounceCommit);
+            self.execute_effects();
+        }
         let is_released = self.groups.replica(key).is_some_and(Replica::is_released);
         self.groups.step(key, Event::Stop { error: error.clone() });
         self.execute_effects();
-        self.peers.send_commit_updates(&mut self.groups);
         self.withdraw(key, error);
         let Some(hosted) = self.groups.remove(key) else { return };
         self.peers.replace_listing(hosted.peers(), &[]);

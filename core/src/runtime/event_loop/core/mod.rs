@@ -4,11 +4,10 @@ mod effects;
 mod lifecycle;
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-use super::call_spin::CallSpin;
 use super::disk::Disk;
-use super::groups::{Called, Groups};
+use super::groups::Groups;
 use super::openings::Openings;
 use super::peers::Peers;
 use super::reads::UnclaimedReads;
@@ -30,6 +29,7 @@ use crate::runtime::control::Origin;
 use crate::runtime::node::NodeHandle;
 use crate::runtime::system::random::Random;
 use crate::transport::{Inbound, Transport};
+use crate::types::ids::NodeId;
 use crate::types::message::{Envelope, PeerIdentity, PeerMessage};
 
 /// How many times a turn picks up the calls made by its own completions before it reads the sockets
@@ -59,9 +59,11 @@ pub struct EventLoop {
 struct Intake {
     inbound: Vec<Inbound>,
     taken: Taken,
-    effects: Effects<Call>,
+    /// `None` while they are being executed.
+    effects: Option<Box<Effects<Call>>>,
+    /// The messages that a barrier releases.
+    released: Vec<(NodeId, Envelope)>,
     reads: UnclaimedReads,
-    call_spin: CallSpin,
 }
 
 impl EventLoop {
@@ -86,9 +88,9 @@ impl EventLoop {
             intake: Intake {
                 inbound: Vec::new(),
                 taken: Taken::default(),
-                effects: Effects::new(),
+                effects: None,
+                released: Vec::new(),
                 reads: UnclaimedReads::default(),
-                call_spin: CallSpin::new(),
             },
             node,
         };
@@ -104,22 +106,24 @@ impl EventLoop {
             self.take_calls();
             self.open_due_groups();
             self.execute_effects();
-            match self.groups.deliveries().deliver_quick() {
-                Called::None => break,
-                Called::Last if !self.spin_for_calls() => break,
-                _ => {}
+            if !self.groups.deliveries().deliver_quick() {
+                break;
             }
         }
         if self.may_close() {
             // A completion may have closed the node. Still send this turn's messages, so that the
             // other members do not wait for them.
-            self.peers.flush(&mut self.groups);
+            self.groups.announce_commits(None);
+            self.execute_effects();
+            self.peers.flush();
             return Turn::Closing;
         }
-        self.tick();
+        let now = self.node.system().now();
+        self.groups.announce_commits(Some(now));
+        self.tick(now);
         self.execute_effects();
         self.groups.deliveries().deliver();
-        self.peers.flush(&mut self.groups);
+        self.peers.flush();
         self.maintain_log();
         self.space.update_backpressure(&self.disk, &mut self.groups);
         match self.disk.begin_barrier(self.peers.network_mut(), self.groups.ticks().count()) {
@@ -137,29 +141,18 @@ impl EventLoop {
 
     /// Returns how long the loop may sleep if nothing happens. From now on the inbox wakes it.
     pub(super) fn prepare_to_sleep(&mut self) -> Duration {
-        let (now, ticks) = (self.node.system().now(), self.groups.ticks());
-        if self.groups.has_work()
-            || self.peers.has_commit_updates()
-            || !self.node.inbox().may_sleep()
-        {
+        if self.groups.has_work() || !self.node.inbox().may_sleep() {
             return Duration::ZERO;
         }
+        let (now, ticks) = (self.node.system().now(), self.groups.ticks());
         let network_wants_ms =
             self.peers.network().next_deadline_ms().saturating_sub(ticks.elapsed_ms(now));
-        ticks.until_next(now).min(Duration::from_millis(network_wants_ms))
-    }
-
-    /// Returns whether the program has made another call.
-    fn spin_for_calls(&mut self) -> bool {
-        match self.disk.log().wants_barrier() {
-            true => self.node.inbox().has_pending(),
-            false => self.intake.call_spin.spin(&self.node),
-        }
+        let groups_want = ticks.until_next(now).min(self.groups.until_next_announcement(now));
+        groups_want.min(Duration::from_millis(network_wants_ms))
     }
 
     /// Runs the per-tick work, if a tick is due.
-    fn tick(&mut self) {
-        let now = self.node.system().now();
+    fn tick(&mut self, now: Instant) {
         if !self.groups.begin_tick(now, self.peers.network().has_backlog()) {
             return;
         }
@@ -309,6 +302,9 @@ impl EventLoop {
 impl EventLoop {
     /// Passes the program's calls, and the commands of other threads, to the replicas.
     fn take_calls(&mut self) {
+        if !self.node.inbox().has_pending() {
+            return;
+        }
         let mut taken = std::mem::take(&mut self.intake.taken);
         self.node.inbox().take(&mut taken);
         // Commands come first, since one may start the group that a proposal is for. Stops come
@@ -322,9 +318,6 @@ impl EventLoop {
                 Command::FetchedBackup { key, fetched } => fetched_backups.push((key, fetched)),
                 command => self.command(command),
             }
-        }
-        if !taken.proposals.is_empty() {
-            self.intake.call_spin.called(self.node.system().now());
         }
         for (key, timeout_ticks, proposals) in taken.proposals.drain(..) {
             self.propose(key, proposals, timeout_ticks);

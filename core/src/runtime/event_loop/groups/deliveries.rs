@@ -11,15 +11,6 @@ pub struct Deliveries {
     completions: Arc<Completions>,
 }
 
-/// Which completions the event loop called itself.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Called {
-    None,
-    Some,
-    /// Exactly one, and the program has no other call to that group in flight.
-    Last,
-}
-
 impl Deliveries {
     pub(super) fn new(completions: Arc<Completions>) -> Deliveries {
         Deliveries { waiting: Vec::new(), completions }
@@ -41,24 +32,22 @@ impl Deliveries {
         self.push(Delivered::Run(Box::new(move || done(result))));
     }
 
-    /// Invokes the completions that may run on the event loop. They may make new calls.
-    pub fn deliver_quick(&mut self) -> Called {
-        let mut outcome = Called::None;
-        let is_one = self.waiting.len() == 1;
+    /// Invokes the completions that may run on the event loop, and returns whether there was one.
+    /// They may make new calls.
+    pub fn deliver_quick(&mut self) -> bool {
+        let is_quick = |it: &Delivered| matches!(it, Delivered::Call(_, call) if call.is_quick());
+        if !self.waiting.iter().any(is_quick) {
+            return false;
+        }
         let mut others = Vec::new();
         for delivered in self.waiting.drain(..) {
-            match delivered {
-                Delivered::Call(ref group, ref delivery) if delivery.is_quick() => {
-                    let group = if is_one { group.clone() } else { None };
-                    delivered.call();
-                    let is_idle = group.is_some_and(|group| group.is_idle());
-                    outcome = if is_idle { Called::Last } else { Called::Some };
-                }
-                other => others.push(other),
+            match is_quick(&delivered) {
+                true => delivered.call(),
+                false => others.push(delivered),
             }
         }
-        self.waiting = others;
-        outcome
+        self.waiting.append(&mut others);
+        true
     }
 
     /// Calls the quick completions, and gives the others to the completion thread.

@@ -1,12 +1,13 @@
 //! A group that runs on this node, from its start until its state machine is dropped.
 
 use std::sync::Arc;
+use std::time::Instant;
 
 use super::sleep::Asleep;
 use super::waiting_calls::WaitingCalls;
 use crate::log::{Lsn, Record, RecoveredGroup};
 use crate::machine::{MachineKind, MachineResult, Opened};
-use crate::replica::{ConditionKey, Effects, Event, Liveness, Replica, Sleep};
+use crate::replica::{ConditionKey, Effects, Event, Liveness, Outline, Replica, Sleep};
 use crate::runtime::calls::completions::Call;
 use crate::runtime::calls::group_handle::GroupHandle;
 use crate::runtime::calls::inbox::{MachineAnswer, NewMachine};
@@ -40,6 +41,10 @@ pub struct HostedGroup {
     /// The tick at which the replica's health and the members' progress were last published, and
     /// the key of that health.
     pub(super) published: Option<(u64, ConditionKey)>,
+    /// That of the published status, while the replica was healthy and has had only routine events.
+    pub(super) outline: Option<Outline>,
+    /// When the replica is to send the commit index that it withholds.
+    pub(super) announce_at: Option<Instant>,
     pub(super) memory: Account,
     pub(super) waiting_calls: WaitingCalls,
     /// The other members, as last reported by the replica.
@@ -78,6 +83,8 @@ impl HostedGroup {
             leads: false,
             asleep: None,
             published: None,
+            outline: None,
+            announce_at: None,
             waiting_calls: WaitingCalls::default(),
             peers: Listing::default(),
             is_restoring: false,
@@ -213,6 +220,7 @@ impl HostedGroup {
             }
         }
         replica.step(Event::Tick { jitter });
+        self.outline = None;
     }
 
     /// Health can change without any event, and its descriptions include durations.

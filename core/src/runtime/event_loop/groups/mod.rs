@@ -12,12 +12,13 @@ mod sleep;
 mod starts;
 mod ticks;
 mod waiting_calls;
+mod withheld_commits;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Instant;
 
-pub use self::deliveries::{Called, Deliveries};
+pub use self::deliveries::Deliveries;
 pub use self::hosted::{HostedGroup, Listing, Stage};
 use self::identify::Identifications;
 use self::shares::Shares;
@@ -38,8 +39,7 @@ use crate::runtime::system::random::Random;
 use crate::types::error::{Error, Result};
 use crate::types::event::GroupEvent;
 use crate::types::ids::{GroupId, NodeId};
-use crate::types::message::Completion;
-use crate::types::message::PeerIdentity;
+use crate::types::message::{Completion, Envelope, PeerIdentity};
 use crate::types::status::NodeStatus;
 
 pub struct Groups {
@@ -48,6 +48,8 @@ pub struct Groups {
     keys: BTreeMap<GroupId, GroupKey>,
     /// Groups whose replicas may have effects.
     dirty: Vec<GroupKey>,
+    /// In order, each `announce_at` of a group, also if it was cancelled since.
+    announcements: VecDeque<(Instant, GroupKey)>,
     ticks: Ticks,
     sleepers: Sleepers,
     starts: Starts,
@@ -65,6 +67,7 @@ impl Groups {
             hosted: BTreeMap::new(),
             keys: BTreeMap::new(),
             dirty: Vec::new(),
+            announcements: VecDeque::new(),
             ticks: Ticks::new(node.system().now()),
             sleepers: Sleepers::new(node.options()),
             starts: Starts::default(),
@@ -98,6 +101,9 @@ impl Groups {
                         return;
                     }
                     hosted.offered_snapshot = Some(snapshot.snapshot);
+                }
+                if !event.is_routine() {
+                    hosted.outline = None;
                 }
                 replica.step(event);
                 hosted.mark_dirty(&mut self.dirty);
@@ -139,12 +145,25 @@ impl Groups {
 
     /// Whether the event loop must not sleep.
     pub fn has_work(&self) -> bool {
-        !self.dirty.is_empty() || self.starts.is_due(&self.ticks) || !self.deliveries.is_empty()
+        self.has_stepped() || self.starts.is_due(&self.ticks) || !self.deliveries.is_empty()
     }
 
-    /// Whether the next drains will give messages.
-    pub fn has_messages(&self) -> bool {
-        self.dirty.iter().any(|key| self.replica(*key).is_some_and(Replica::has_messages))
+    /// Whether a replica may have effects.
+    pub fn has_stepped(&self) -> bool {
+        !self.dirty.is_empty()
+    }
+
+    /// A group's records are durable. Adds the messages that have waited for them to `messages`.
+    pub fn on_persisted(
+        &mut self,
+        key: GroupKey,
+        number: u64,
+        messages: &mut Vec<(NodeId, Envelope)>,
+    ) {
+        self.step(key, Event::Persisted { number });
+        if let Some(Stage::Running(replica)) = self.hosted.get_mut(&key).map(|it| &mut it.stage) {
+            replica.take_messages(messages);
+        }
     }
 
     /// The node's budget may have room for what the group waits for.
@@ -446,7 +465,13 @@ impl Groups {
     pub fn publish(&mut self, key: GroupKey) {
         let Some(hosted) = self.hosted.get_mut(&key) else { return };
         let Stage::Running(replica) = &hosted.stage else { return };
+        let outline = replica.outline();
+        if hosted.outline == Some(outline) && hosted.published.is_some() {
+            hosted.group.publish_indexes(replica.indexes());
+            return debug_assert!(hosted.group.shows(replica.status()), "the outline lacks a part");
+        }
         let (status, condition_key) = replica.status_and_key();
+        hosted.outline = (!condition_key.has_problems()).then_some(outline);
         self.shares.count(&mut hosted.leads, replica.leads());
         if status.leader.is_some() {
             self.starts.finish(key);

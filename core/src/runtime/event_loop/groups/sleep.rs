@@ -146,6 +146,7 @@ impl Groups {
         *count -= 1;
         *woken_at = Some(self.ticks.count());
         awake.insert(key);
+        hosted.outline = None;
         if let Some(at) = asleep.alarm() {
             alarms.remove(&(at, key));
         }

@@ -35,10 +35,6 @@ impl System for OneThread {
     fn sleep(&self, _: Duration) {
         std::thread::yield_now();
     }
-
-    fn spin(&self, _: Duration, came: &dyn Fn() -> bool) -> bool {
-        came()
-    }
 }
 
 /// Its state is the concatenation of everything that it has applied.
