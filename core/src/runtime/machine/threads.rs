@@ -46,6 +46,8 @@ struct State {
     /// What `taken` was at the last tick, if a queue waited then.
     taken_at_tick: Option<u64>,
     threads: Vec<JoinHandle<()>>,
+    /// How many of them are in no callback.
+    idle: usize,
     stopped: bool,
 }
 
@@ -115,21 +117,24 @@ impl Pool {
     fn run(&self) {
         while let Some(queue) = self.next() {
             queue.work();
+            self.state.lock().idle += 1;
         }
     }
 
     fn add_thread(self: &Arc<Pool>) -> Result<()> {
         let threads = self.clone();
         // The caller runs the event loop, so it has the node's mask.
-        let thread = spawn("libraft-apply", SignalMask::current(), move || threads.run())?;
-        self.state.lock().threads.push(thread);
+        let mut state = self.state.lock();
+        state.threads.push(spawn("libraft-apply", SignalMask::current(), move || threads.run())?);
+        state.idle += 1;
         Ok(())
     }
 
-    /// Starts more threads if a queue waits and no thread has taken one since the last tick.
+    /// Starts more threads if a queue waits, and all have been in one callback since the last tick.
+    /// One that only lacks a processor is not helped by another.
     fn relieve(self: &Arc<Pool>) -> Result<()> {
         let mut state = self.state.lock();
-        let now = (!state.waiting.is_empty()).then_some(state.taken);
+        let now = (!state.waiting.is_empty() && state.idle == 0).then_some(state.taken);
         let is_stuck = now.is_some() && state.taken_at_tick == now;
         state.taken_at_tick = now;
         // A simulator has no threads at all, and does their work itself.
@@ -159,6 +164,7 @@ impl Pool {
         loop {
             if let Some(queue) = state.waiting.pop_front() {
                 state.taken += 1;
+                state.idle -= 1;
                 return Some(queue);
             }
             if state.stopped {
