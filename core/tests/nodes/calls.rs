@@ -104,16 +104,20 @@ fn iterators_and_streams_each_get_every_event_and_end_with_the_group() {
 #[test]
 fn followers_apply_the_last_write_without_a_heartbeat() {
     let folder = Folder::new();
-    // Heartbeats are further apart than a test waits.
-    let (heartbeat_ticks, election_ticks) = (10_000, 20_000);
-    let options = |id| NodeOptions { heartbeat_ticks, election_ticks, ..node_options(&folder, id) };
+    // Those of node 1 are further apart than a test waits.
+    let options = |node_id| NodeOptions {
+        heartbeat_ticks: if node_id == 1 { 10_000 } else { 1 },
+        election_ticks: 20_000,
+        ..node_options(&folder, node_id)
+    };
     let nodes = [1, 2, 3].map(|node_id| Node::open(options(node_id)).unwrap());
     let group = group_options(&members_of(&nodes));
     let members = nodes.map(|node| start(node, group.clone(), Behaviour::default()));
     for member in &members {
         member.group.wait_ready(TIMEOUT).wait().unwrap();
     }
-    let leader = &members[leader(&members)];
+    assert_eq!(leader(&members), 0);
+    let leader = &members[0];
     for text in ["first", "second", "last"] {
         let index = leader.group.propose(text).wait().unwrap().index;
         assert!(leader.group.status().unwrap().applied_index >= index);

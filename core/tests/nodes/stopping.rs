@@ -5,7 +5,7 @@ use std::time::Instant;
 
 use crate::support::{
     callback, change, cluster, cluster_to_grow, eventually, group_options, members_of,
-    node_options, propose, recorder, reopen, Behaviour, Folder, TIMEOUT,
+    node_options, propose, recorder, reopen, same_texts, Behaviour, Folder, TIMEOUT,
 };
 use libraft::{Change, Code, GroupOptions, Node};
 
@@ -219,12 +219,18 @@ fn a_learner_applies_the_last_write_of_a_leader_that_stops_at_once() {
         let leader = cluster_to_grow(&folder, Behaviour::default(), |options| options).remove(0);
         let learner = reopen(&folder, 2, group_options(&[]), Behaviour::default());
         change(&leader.group, vec![Change::add_learner(2, folder.address(2))]).unwrap();
+        propose(&leader.group, "first").unwrap();
+        same_texts(&learner.probe, &leader.probe);
         let (node, group) = (leader.node.clone(), leader.group.clone());
         let stop = move |_| {
             let stopping = if closes_node { node.close() } else { group.stop() };
             stopping.on_complete(drop).unwrap();
         };
         leader.group.propose("last").on_complete_quick(stop).unwrap();
-        eventually("it is applied", || (learner.probe.texts() == ["last"]).then_some(()));
+        let has_both = || (learner.probe.texts() == ["first", "last"]).then_some(());
+        eventually(
+            if closes_node { "applying after close" } else { "applying after stop" },
+            has_both,
+        );
     }
 }
