@@ -1226,9 +1226,10 @@ typedef struct libraft_credentials {
 //   is full, the library moves the entries that are still needed from the oldest segment to the
 //   checkpoint store, and reuses the segment. A burst of more than a quarter of a segment may
 //   exceed the limit until that is done. By default 8; from 2 to 4,096.
-// - `free_bytes_min`: How much free space the log leaves on its disk. On a small disk it leaves an
-//   eighth of the disk, but at least 36 MiB. Proposals that would use this space fail with
-//   LIBRAFT_ERR_NO_SPACE. The disk must have at least 64 MiB. By default 64 MiB.
+// - `free_bytes_min`: How much free space the journal leaves on its disk when it grows; with the
+//   default segments, at least 40 MiB. The log also allocates a reserve of about 60 MiB. When
+//   space runs out, proposals fail with LIBRAFT_ERR_NO_SPACE. The disk must have at least 256 MiB.
+//   By default 64 MiB.
 // - `snapshot_send_bytes_per_second`: How many bytes of snapshots per second this node may send,
 //   to all members together. 0 means no limit. By default 0.
 // - `snapshot_receive_bytes_per_second`: How many bytes of snapshots per second this node may

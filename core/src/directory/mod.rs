@@ -21,6 +21,7 @@ use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
 
 use crate::disk::{sync_name, Disk, FileSystem, Overlay};
+use crate::log::with_reserve;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{NodeId, Uuid};
 
@@ -141,7 +142,8 @@ impl Directory {
         if is_apart {
             check_only_log(&path.join("log"), &log_path)?;
         }
-        let identity = claim(&*data, log.as_deref(), &*snapshots, claim_by)?;
+        let claim = || claim(&*data, log.as_deref(), &*snapshots, claim_by);
+        let identity = with_reserve(&*access.disk(&log_path), claim)?;
         Ok(Directory { identity, path, log_path, snapshot_path, access, locks })
     }
 

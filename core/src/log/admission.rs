@@ -41,18 +41,14 @@ impl Log {
     /// This ignores [`Log::failure`], so that a failed disk is not reported as full.
     pub fn admission(&self, bytes: u64) -> Admission {
         let needed = self.missing_bytes(bytes, self.spare_bytes());
-        if needed > self.allocatable_bytes() {
+        if self.space.has_run_out || needed > 0 && needed > self.allocatable_bytes() {
             Admission::Full
         } else if needed > 0 && self.lacks_resources() {
             // The spare space must last until a segment can be created.
             Admission::Behind
         } else if self.headroom_bytes() < self.options.segment_bytes / 4 {
             // This does not depend on `bytes`, so an entry larger than the journal has its turn.
-            match self.maintenance.starved_at {
-                // The disk has no room for the checkpoint that would free a segment.
-                Some(_) => Admission::Full,
-                None => Admission::Behind,
-            }
+            Admission::Behind
         } else {
             Admission::Admitted
         }
@@ -62,6 +58,12 @@ impl Log {
     /// spare space.
     pub fn has_spare_for(&self, bytes: u64) -> bool {
         self.missing_bytes(bytes, self.spare_bytes() / 2) == 0
+    }
+
+    /// Whether entries have used up the segments, or nearly, and the disk has no room for another.
+    pub(super) fn is_used_up(&self) -> bool {
+        let spare_bytes = self.spare_bytes();
+        self.missing_bytes(spare_bytes / 4, spare_bytes) > 0 && self.allocatable_bytes() == 0
     }
 
     /// What must be allocated so that `left_bytes` remain after `bytes` of entries.
@@ -86,7 +88,7 @@ impl Log {
 
     /// Allocated space that entries leave to hard states and compactions when the disk is full.
     pub(super) fn spare_bytes(&self) -> u64 {
-        self.first_bytes
+        self.options.first_bytes()
     }
 
     /// How much more can be appended before the journal has reached its size.
@@ -104,10 +106,7 @@ impl Log {
 
     /// Bytes that the disk has room for, in multiples of the smallest segment.
     pub(super) fn allocatable_bytes(&self) -> u64 {
-        if self.maintenance.starved_at.is_some() {
-            return 0;
-        }
-        let free = self.maintenance.available_bytes.saturating_sub(self.options.free_bytes_min);
-        free - free % self.first_bytes
+        let bytes = if self.space.has_run_out { 0 } else { self.growth_bytes() };
+        bytes - bytes % self.options.first_bytes()
     }
 }

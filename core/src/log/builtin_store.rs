@@ -163,7 +163,7 @@ impl BuiltinStore {
             return Ok(false);
         }
         self.tree().close()?;
-        let tree = self.folder.reopen(self.generation())?;
+        let tree = self.folder.open(self.generation())?;
         if !space.digests.since_sync.contains(&digest_of(&*tree)?) {
             let message = format!("{} could not be read completely", tree.display());
             return tree.close().and(Err(Error::rejected(Code::Io, message)));
@@ -305,6 +305,13 @@ impl KeyValueStore for BuiltinStore {
 
     fn spare_bytes(&self) -> u64 {
         self.folder.spare_bytes()
+    }
+
+    /// An opening copies the tree, and may fill two segments of sled. A renewal, which may use the
+    /// same space, needs twice the size of the rows.
+    fn start_bytes(&self) -> Result<u64> {
+        let copy_bytes = self.tree().disk_bytes()?.max(2 * self.space.lock().tree_bytes);
+        Ok(copy_bytes + self.spare_bytes() / 2)
     }
 
     fn confirm(&self) -> Result<()> {

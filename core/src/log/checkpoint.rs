@@ -58,6 +58,11 @@ pub(super) trait KeyValueStore: Send + Sync {
         0
     }
 
+    /// Bytes that must be free on the log's disk to open the store again.
+    fn start_bytes(&self) -> Result<u64> {
+        Ok(self.spare_bytes() / 2)
+    }
+
     /// Fails with `Corrupted` if a file of the store is no longer the one that it has opened.
     fn check_files(&self) -> Result<()> {
         Ok(())

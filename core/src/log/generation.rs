@@ -17,13 +17,9 @@ const COPY_BYTES: usize = 512 << 10;
 pub(super) trait CheckpointFolder: Send + Sync {
     /// The generations that exist, in ascending order.
     fn generations(&self) -> Result<Vec<u64>>;
-    /// Opens a generation, or creates it.
-    fn open(&self, generation: u64) -> Result<Arc<dyn KeyValueStore>>;
-    /// Opens a generation while the log is running. Fails if that could not be undone: see
+    /// Opens a generation, or creates it. Fails if the disk has no room to undo the opening: see
     /// [`KeyValueStore::confirm`].
-    fn reopen(&self, generation: u64) -> Result<Arc<dyn KeyValueStore>> {
-        self.open(generation)
-    }
+    fn open(&self, generation: u64) -> Result<Arc<dyn KeyValueStore>>;
     /// Deletes a generation, if it exists. It is durably gone when this returns.
     fn delete(&self, generation: u64) -> Result<()>;
     /// See [`KeyValueStore::spare_bytes`].

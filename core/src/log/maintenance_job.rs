@@ -5,14 +5,17 @@ use std::sync::Arc;
 use super::checkpoint::{damaged, space_for, CheckpointState, KeyValueStore};
 use super::checkpointer::CheckpointPlan;
 use super::reclaim::{self, Deletion};
+use super::reserve::{self, with_reserve};
 use super::segment::{SegmentFile, SegmentFiles};
 use super::Lsn;
-use crate::types::error::Result;
+use crate::types::error::{Code, Error, Result};
 
 /// A piece of maintenance that may block: preparing a segment, moving entries into sled,
 /// recycling.
 pub struct MaintenanceJob {
     pub(super) work: Work,
+    /// The size that the reserve gets before the work, unless it has that.
+    pub(super) reserve_bytes: Option<u64>,
     pub(super) files: Arc<SegmentFiles>,
     pub(super) checkpoint: Arc<dyn KeyValueStore>,
     /// Large buffers. They are freed here, because freeing can be slow.
@@ -22,7 +25,11 @@ pub struct MaintenanceJob {
 /// A job that has run.
 pub struct FinishedMaintenance {
     pub(super) done: Done,
-    pub(super) available_bytes: Result<u64>,
+    /// The outcome of resizing the reserve.
+    pub(super) resized: Result<()>,
+    /// The free bytes and the size of the reserve afterwards. `None` if they could not be measured.
+    pub(super) available_bytes: Option<u64>,
+    pub(super) reserved_bytes: Option<u64>,
     /// See [`KeyValueStore::needs_reopening`].
     pub(super) has_store_failed: bool,
 }
@@ -38,8 +45,9 @@ pub(super) enum Work {
     Renew,
     /// Delete files that are not needed.
     Delete(Vec<SegmentFile>),
-    /// Create and delete a file, to find out whether the disk accepts that again.
-    Probe { bytes: u64 },
+    /// Allocate the whole reserve again, if the disk grants `margin_bytes` more. Only an allocation
+    /// shows that: a quota does not lower the free space.
+    Resume { bytes: u64, margin_bytes: u64 },
     /// Only measure the free space.
     Measure,
 }
@@ -51,11 +59,10 @@ pub(super) enum Done {
     Reclaimed(Result<(Lsn, Checkpointed)>),
     Renewed(Result<Checkpointed>),
     /// The disk has no room for the job, so it was not started.
-    NoRoom,
-    NoRoomToRenew,
+    NoRoom(Error),
     /// The files that are left, and why.
     Deleted(Vec<SegmentFile>, Result<()>),
-    Probed(Result<()>),
+    Resumed(Result<()>),
     Measured,
 }
 
@@ -68,72 +75,88 @@ pub(super) struct Checkpointed {
     pub excess_bytes: u64,
     /// See [`KeyValueStore::garbage_collection_bytes`].
     pub garbage_collection_bytes: Option<u64>,
+    /// See [`KeyValueStore::start_bytes`].
+    pub start_bytes: u64,
     pub generation: u64,
+}
+
+impl Checkpointed {
+    pub fn of(store: &dyn KeyValueStore, state: CheckpointState) -> Result<Checkpointed> {
+        Ok(Checkpointed {
+            state,
+            disk_bytes: store.disk_bytes()?,
+            excess_bytes: store.excess_bytes()?,
+            garbage_collection_bytes: store.garbage_collection_bytes(),
+            start_bytes: store.start_bytes()?,
+            generation: store.generation(),
+        })
+    }
 }
 
 impl MaintenanceJob {
     pub fn run(self) -> FinishedMaintenance {
-        let MaintenanceJob { work, files, checkpoint, garbage } = self;
+        let MaintenanceJob { work, reserve_bytes, files, checkpoint, garbage } = self;
         drop(garbage);
+        let (disk, store) = (files.disk(), &*checkpoint);
+        let resized = reserve_bytes.map_or(Ok(()), |bytes| reserve::resize(disk, bytes));
         let done = match work {
             Work::Prepare { bytes, zeroed_bytes } => {
                 Done::Prepared(files.create(bytes, zeroed_bytes))
             }
-            Work::Checkpoint(plan, bytes) => match has_space(&files, &*checkpoint, bytes) {
-                Ok(false) => Done::NoRoom,
-                Ok(true) => {
+            Work::Checkpoint(plan, bytes) => match check_room(store, &files, bytes) {
+                Ok(()) => {
                     let state = plan.run(Arc::clone(&checkpoint));
-                    Done::Checkpointed(
-                        plan,
-                        state.and_then(|state| checkpointed(&*checkpoint, state)),
-                    )
+                    Done::Checkpointed(plan, state.and_then(|state| Checkpointed::of(store, state)))
                 }
-                Err(error) => Done::Checkpointed(plan, Err(error)),
+                Err(error) => Done::NoRoom(error),
             },
             Work::Reclaim(deletions) => Done::Reclaimed(
-                reclaim::run(&*checkpoint, &files, &deletions)
-                    .and_then(|(lsn, state)| Ok((lsn, checkpointed(&*checkpoint, state)?))),
+                reclaim::run(store, &files, &deletions)
+                    .and_then(|(lsn, state)| Ok((lsn, Checkpointed::of(store, state)?))),
             ),
-            Work::Renew => match renew(&*checkpoint, &files).transpose() {
-                None => Done::NoRoomToRenew,
-                Some(renewed) => Done::Renewed(renewed),
-            },
+            Work::Renew => Done::Renewed(with_reserve(disk, || renew(store, &files))),
             Work::Delete(mut surplus) => {
                 let mut result = Ok(());
                 surplus.retain(|file| files.delete(file).map_err(|it| result = Err(it)).is_err());
                 Done::Deleted(surplus, result)
             }
-            Work::Probe { bytes } => {
-                Done::Probed(files.create(bytes, 0).and_then(|file| files.delete(&file)))
+            Work::Resume { bytes, margin_bytes } => {
+                let granted = reserve::resize(disk, bytes + margin_bytes);
+                Done::Resumed(granted.and_then(|()| reserve::resize(disk, bytes)))
             }
             Work::Measure => {
-                checkpoint.retry_deletions();
+                store.retry_deletions();
                 Done::Measured
             }
         };
-        let has_store_failed = checkpoint.needs_reopening();
-        FinishedMaintenance { done, available_bytes: files.available_bytes(), has_store_failed }
+        FinishedMaintenance {
+            done,
+            resized,
+            available_bytes: files.available_bytes().ok(),
+            reserved_bytes: reserve::bytes(disk).ok(),
+            has_store_failed: store.needs_reopening(),
+        }
     }
 }
 
-fn checkpointed(store: &dyn KeyValueStore, state: CheckpointState) -> Result<Checkpointed> {
-    let (disk_bytes, excess_bytes) = (store.disk_bytes()?, store.excess_bytes()?);
-    let (garbage_collection_bytes, generation) =
-        (store.garbage_collection_bytes(), store.generation());
-    Ok(Checkpointed { state, disk_bytes, excess_bytes, garbage_collection_bytes, generation })
+/// Fails unless there is room to write `bytes` into the checkpoint. Check before sled writes,
+/// because sled can hang forever on a full disk.
+fn check_room(store: &dyn KeyValueStore, files: &SegmentFiles, bytes: u64) -> Result<()> {
+    match space_for(bytes, store.spare_bytes()) <= files.available_bytes()? {
+        true => Ok(()),
+        false => Err(no_room("move a segment into", store, files)),
+    }
 }
 
-/// Whether there is room to write `bytes` into the checkpoint. Check before sled writes, because
-/// sled can hang forever on a full disk.
-fn has_space(files: &SegmentFiles, store: &dyn KeyValueStore, bytes: u64) -> Result<bool> {
-    Ok(space_for(bytes, store.spare_bytes()) <= files.available_bytes()?)
-}
-
-/// `None` if there is no room for the renewal.
-fn renew(store: &dyn KeyValueStore, files: &SegmentFiles) -> Result<Option<Checkpointed>> {
+fn renew(store: &dyn KeyValueStore, files: &SegmentFiles) -> Result<Checkpointed> {
     if !store.renew(files.available_bytes()?)? {
-        return Ok(None);
+        return Err(no_room("renew", store, files));
     }
     let missing = || damaged(store, "its progress row is missing");
-    checkpointed(store, CheckpointState::read(store)?.ok_or_else(missing)?).map(Some)
+    Checkpointed::of(store, CheckpointState::read(store)?.ok_or_else(missing)?)
+}
+
+fn no_room(action: &str, store: &dyn KeyValueStore, files: &SegmentFiles) -> Error {
+    let (folder, store) = (files.display(), store.display());
+    Error::rejected(Code::NoSpace, format!("{folder} has no room to {action} {store}: free space"))
 }

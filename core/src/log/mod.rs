@@ -40,6 +40,7 @@ mod reader;
 mod reclaim;
 pub mod record;
 mod recovery;
+mod reserve;
 mod segment;
 mod setback;
 mod sled_checkpoint;
@@ -57,6 +58,7 @@ pub use program_store::ProgramStore;
 pub use record::{HardState, LogId, Record, RecoveredGroup};
 pub use segment::check_journal_exists;
 
+pub(crate) use self::reserve::with_reserve;
 use self::sled_checkpoint::SledCheckpoints;
 pub(crate) use self::sled_process::check_sled_usable;
 use batch::{Batch, BLOCK_BYTES};
@@ -68,9 +70,11 @@ use generation::CheckpointFolder;
 use index::{GroupIndex, Location};
 use journal::{LiveSegment, Pending, PendingRun, Writer};
 use maintenance::Maintenance;
+use maintenance_job::Checkpointed;
 use newest::NewestFile;
 use reader::Reader;
-use reclaim::{Deletion, Reclaim};
+use reclaim::Deletion;
+use reserve::Space;
 use segment::{CheckpointMark, SegmentFile, SegmentFiles};
 use setback::Setback;
 
@@ -89,8 +93,8 @@ const SEGMENT_BYTES_MIN: u64 = 64 << 10;
 /// is zero-filled. Later segments grow with the journal, so that a node that writes little uses
 /// little space.
 const FIRST_BYTES: u64 = 8 << 20;
-/// The minimum space for a new log: a 64 MiB disk, minus file system overhead.
-const DISK_BYTES_MIN: u64 = 56 << 20;
+/// The minimum space for a new log: a 256 MiB disk, minus file system overhead.
+const DISK_BYTES_MIN: u64 = 192 << 20;
 
 /// The settings of a [`Log`].
 #[derive(Clone, Debug)]
@@ -99,7 +103,8 @@ pub struct LogOptions {
     pub segment_bytes: u64,
     /// The journal's files together have at most this many times `segment_bytes`.
     pub segments_max: usize,
-    /// Bytes that must stay free on the disk. With less, proposals and appends are not admitted.
+    /// Bytes that the journal leaves free on the disk, beside the reserve. It is raised to what a
+    /// checkpoint needs.
     pub free_bytes_min: u64,
     /// A random number, different each time the log is opened, from which the batch salts are
     /// derived. The default comes from the operating system.
@@ -159,19 +164,14 @@ impl Default for LogOptions {
 }
 
 impl LogOptions {
-    /// Adapts the sizes to a disk on which the log may use `bytes` in total, so that several
-    /// segments fit and at least `moving_bytes` stay free for moving entries into sled.
-    fn fitted(mut self, bytes: u64, moving_bytes: u64) -> LogOptions {
-        self.segment_bytes = self.segment_bytes.min(bytes / 16).max(SEGMENT_BYTES_MIN);
-        self.segment_bytes = self.segment_bytes.next_multiple_of(BLOCK_BYTES as u64);
-        let reserve = moving_bytes + self.first_bytes();
-        self.free_bytes_min = self.free_bytes_min.min(bytes / 8).max(reserve);
-        self
-    }
-
     /// The size of the smallest segment.
     fn first_bytes(&self) -> u64 {
         self.segment_bytes.min(FIRST_BYTES)
+    }
+
+    /// The active segment, the next one and the spare one. Tiny barriers never need more.
+    fn journal_bytes_min(&self) -> u64 {
+        3 * self.first_bytes()
     }
 
     fn journal_bytes_max(&self) -> u64 {
@@ -179,8 +179,8 @@ impl LogOptions {
     }
 
     /// Whether a file can be recycled. It may have been created with other options.
-    fn suits(&self, file: &SegmentFile, first_bytes: u64) -> bool {
-        (first_bytes..=2 * self.segment_bytes).contains(&file.bytes)
+    fn suits(&self, file: &SegmentFile) -> bool {
+        (self.first_bytes()..=2 * self.segment_bytes).contains(&file.bytes)
     }
 
     fn checked(mut self) -> LogOptions {
@@ -196,13 +196,8 @@ impl LogOptions {
 /// **Threads**: the owner may use it from any thread, one at a time. Its methods do no I/O, except
 /// `open` and `close`. Barriers, jobs and readers may run concurrently on other threads.
 pub struct Log {
-    /// As they were given, and as they fit the disk.
-    given_options: LogOptions,
     options: LogOptions,
-    /// What the log could use of the disk when the options were fitted.
-    all_bytes: u64,
-    /// The size of the smallest segment, and of the next.
-    first_bytes: u64,
+    /// The size of the next segment.
     segment_bytes: u64,
     groups: BTreeMap<LogId, Arc<GroupIndex>>,
     next_log_id: LogId,
@@ -227,6 +222,7 @@ pub struct Log {
     checkpoint: Arc<dyn KeyValueStore>,
     newest_file: NewestFile,
     maintenance: Maintenance,
+    space: Space,
     setback: Option<Setback>,
     is_sealed: bool,
     /// The last barrier could not create a segment. No other barrier starts until that is retried.
@@ -262,47 +258,42 @@ impl Log {
     /// **Errors**: `Corrupted` with file and offset; `NewerFormat`; `Io`; `NoSpace`;
     /// `PermissionDenied`; `WrongIdentity` if the checkpoint store is not the one of this log.
     pub fn open(disk: Arc<dyn Disk>, options: LogOptions) -> Result<(Log, Vec<RecoveredGroup>)> {
-        let options = options.checked();
+        with_reserve(&*disk, || Log::recover(Arc::clone(&disk), options.clone().checked()))
+    }
+
+    fn recover(disk: Arc<dyn Disk>, mut options: LogOptions) -> Result<(Log, Vec<RecoveredGroup>)> {
         let recovered =
             options.checkpoint.recover(disk, options.salt_seed, options.segment_bytes)?;
         let newest = recovered.newest();
         let newest_file = recovered.files.open_newest(newest)?;
         let files = Arc::new(recovered.files);
-        let disk_bytes = recovered.store.disk_bytes()?;
-        let own = recovered.live.iter().map(|live| live.segment.file.bytes);
-        let own = own.chain(recovered.free.iter().map(|file| file.bytes));
-        let own_bytes = own.clone().sum::<u64>();
         let available_bytes = files.available_bytes()?;
-        let all_bytes = available_bytes + own_bytes + disk_bytes;
+        let is_new = recovered.live.is_empty() && recovered.free.is_empty();
         let is_simulated = matches!(options.checkpoint, CheckpointPlace::Files);
-        if own_bytes == 0 && !is_simulated && all_bytes < DISK_BYTES_MIN {
-            return Err(too_small(&files, all_bytes));
+        if is_new && !is_simulated && available_bytes < DISK_BYTES_MIN {
+            return Err(too_small(&files, available_bytes));
         }
-        let given_options = options.clone();
-        let options = options.fitted(all_bytes, recovered.store.spare_bytes());
-        let lacks_room_for =
-            |count| available_bytes < options.free_bytes_min + count * options.first_bytes();
-        // Without room for two new files, the log must do with those that it has.
-        let smallest = own.min().filter(|_| lacks_room_for(2)).unwrap_or(u64::MAX);
-        let first_bytes = options.first_bytes().min(smallest).max(SEGMENT_BYTES_MIN);
-        let is_full = lacks_room_for(1);
-        let usable = |file: &SegmentFile| options.suits(file, first_bytes) || is_full;
-        let (ready, surplus): (Vec<_>, Vec<_>) = recovered.free.into_iter().partition(usable);
+        let first_bytes = options.first_bytes();
+        options.free_bytes_min =
+            options.free_bytes_min.max(recovered.store.spare_bytes() + first_bytes);
+        let (ready, surplus): (Vec<_>, Vec<_>) =
+            recovered.free.into_iter().partition(|file| options.suits(file));
         let mut ready = VecDeque::from(ready);
-        // A full disk has no prepared segments. If each opening created one, restarts would use up
-        // the space that a checkpoint needs to free any.
+        // If each opening on a full disk created a segment, restarts would use up the space that a
+        // checkpoint needs to free any.
+        let is_full = available_bytes.saturating_sub(options.free_bytes_min) < first_bytes;
         let can_resume = ready.is_empty() && is_full && !recovered.has_partial_end;
         let resumed = recovered.live.back().filter(|_| can_resume).cloned();
         if ready.is_empty() && resumed.is_none() {
             ready.push_back(files.create(first_bytes, first_bytes)?);
         }
-        let maintenance = Maintenance::new(
-            recovered.state,
-            recovered.store.generation(),
-            disk_bytes,
-            recovered.store.excess_bytes()?,
-            surplus,
-        );
+        let checkpointed = Checkpointed::of(&*recovered.store, recovered.state)?;
+        let space = Space {
+            available_bytes: files.available_bytes()?,
+            reserved_bytes: reserve::bytes(files.disk())?,
+            start_bytes: checkpointed.start_bytes,
+            has_run_out: false,
+        };
         let mut writer = Writer {
             files: Arc::clone(&files),
             active: None,
@@ -321,10 +312,7 @@ impl Log {
         resumed.map_or(Ok(()), |last| writer.resume(last))?;
         let mut log = Log {
             room: writer.room(),
-            given_options,
             options,
-            all_bytes,
-            first_bytes,
             segment_bytes: first_bytes,
             groups: recovered.indexes,
             next_log_id: recovered.next_log_id,
@@ -339,16 +327,19 @@ impl Log {
             live: recovered.live,
             checkpoint: recovered.store,
             newest_file,
-            maintenance,
+            maintenance: Maintenance::new(checkpointed, recovered.deletions, surplus),
+            space,
             setback: None,
             is_sealed: recovered.is_sealed,
             is_deferred: false,
             failed: None,
             files,
         };
-        log.maintenance.available_bytes = log.files.available_bytes()?;
-        log.maintenance.reclaim = Reclaim::new(recovered.deletions, &*log.checkpoint);
         log.size_next_segment();
+        // The opening does not wait for the reserve: the first job allocates it.
+        if space.reserved_bytes != log.reserve_bytes_wanted() {
+            log.measure_free_space();
+        }
         Ok((log, recovered.groups.into_values().collect()))
     }
 
@@ -455,7 +446,9 @@ impl Log {
     /// Notes that the next record deletes the entries of a log up to `index`.
     fn note_deletion(&mut self, log_id: LogId, index: Index) {
         self.maintenance.reclaim.add(Deletion { lsn: self.appended_lsn + 1, log_id, index });
-        self.maintenance.try_again();
+        self.maintenance.reclaim.resume();
+        self.maintenance.reconsider_oldest();
+        self.retry_for_space();
     }
 
     /// Clears a log's in-memory index, so that its next entry leaves a gap.
@@ -530,7 +523,6 @@ impl Log {
         }
         let mut writer = self.writer.take()?;
         writer.ready.append(&mut self.ready);
-        writer.segment_bytes = self.first_bytes;
         let oldest = self.live.front().map(|live| live.segment.header.sequence);
         writer.checkpoint = CheckpointMark {
             generation: self.maintenance.generation,
@@ -567,7 +559,7 @@ impl Log {
             }
         };
         if let Some(bytes) = written.available_bytes {
-            self.maintenance.available_bytes = bytes;
+            self.space.available_bytes = bytes;
         }
         if let Some(error) = written.deferred_by {
             pending.extend(&mut self.pending);
@@ -585,7 +577,7 @@ impl Log {
         }
         if self.live.len() != used {
             self.size_next_segment();
-            self.maintenance.on_new_segment();
+            self.maintenance.reconsider_oldest();
         }
         for (run, location) in pending.runs.iter().zip(written.locations) {
             run.group.lock().place(run.lsn, location);
@@ -601,7 +593,8 @@ impl Log {
 
     /// The next segment is as large as all segments in use together, within limits.
     fn size_next_segment(&mut self) {
-        self.segment_bytes = self.live_bytes().clamp(self.first_bytes, self.options.segment_bytes);
+        self.segment_bytes =
+            self.live_bytes().clamp(self.options.first_bytes(), self.options.segment_bytes);
     }
 
     /// The size of the segments in use.
@@ -617,23 +610,12 @@ impl Log {
     /// After this many bytes of new log, a group should take a snapshot and compact. This is at
     /// most a quarter of the journal, which must hold the new entries, those retained for slow
     /// followers, and the writes of other groups. The overflow is written a second time, into
-    /// the checkpoint. It grows if the disk has more room than when the log was opened.
+    /// the checkpoint. It is also at most an eighth of the room that the log has on its disk.
     pub fn compact_after_bytes(&self) -> u64 {
-        let capacity_bytes = self.all_bytes.saturating_sub(self.options.free_bytes_min);
-        (capacity_bytes / 8).max(self.first_bytes / 2).min(self.options.journal_bytes_max() / 4)
-    }
-
-    /// Fits the options to the disk again if it has a quarter more room. The log may have been
-    /// opened while another program had filled it.
-    fn grow_with_disk(&mut self) {
-        let Maintenance { available_bytes, disk_bytes, .. } = self.maintenance;
-        let all_bytes = available_bytes + self.journal_bytes() + disk_bytes;
-        if all_bytes > self.all_bytes + self.all_bytes / 4 {
-            let fitted =
-                self.given_options.clone().fitted(all_bytes, self.checkpoint.spare_bytes());
-            (self.all_bytes, self.options.segment_bytes) = (all_bytes, fitted.segment_bytes);
-            self.options.free_bytes_min = self.options.free_bytes_min.max(fitted.free_bytes_min);
-        }
+        let room_bytes = self.usable_bytes() + self.journal_bytes() + self.maintenance.disk_bytes;
+        // It is rounded, so that it seldom changes.
+        let bytes = (room_bytes / 8).max(1).next_multiple_of(self.options.first_bytes() / 2);
+        bytes.min(self.options.journal_bytes_max() / 4)
     }
 
     /// Bytes that stay free on the disk.
@@ -677,7 +659,7 @@ impl Log {
             checkpoint_bytes: self.maintenance.disk_bytes,
             segments: self.live.len(),
             full: self.admission(1) == Admission::Full,
-            free_bytes: self.maintenance.available_bytes,
+            free_bytes: self.space.available_bytes,
         }
     }
 
@@ -722,7 +704,7 @@ mod tests;
 
 fn too_small(files: &SegmentFiles, bytes: u64) -> Error {
     let message = format!(
-        "the disk of {} has {} MiB for the log, which needs one of 64 MiB at least",
+        "the disk of {} has {} MiB for the log, which needs one of 256 MiB at least",
         files.display(),
         bytes >> 20
     );

@@ -26,7 +26,6 @@ pub(super) struct Deletion {
 }
 
 /// The space that can be reclaimed.
-#[derive(Default)]
 pub(super) struct Reclaim {
     /// The records that the checkpoint does not reflect yet, in ascending order of position.
     deletions: VecDeque<Deletion>,
@@ -36,9 +35,8 @@ pub(super) struct Reclaim {
 }
 
 /// Reclaiming and the other jobs take turns, so that neither starves on a busy node.
-#[derive(Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 enum Turn {
-    #[default]
     Others,
     Reclaim,
     /// Reclaiming failed. It waits until the store has been written to, or for [`Log::retry`].
@@ -46,8 +44,8 @@ enum Turn {
 }
 
 impl Reclaim {
-    pub fn new(deletions: Vec<Deletion>, store: &dyn KeyValueStore) -> Reclaim {
-        let garbage_collection_bytes = store.garbage_collection_bytes();
+    pub fn new(deletions: Vec<Deletion>, checkpointed: &Checkpointed) -> Reclaim {
+        let garbage_collection_bytes = checkpointed.garbage_collection_bytes;
         Reclaim { deletions: deletions.into(), garbage_collection_bytes, turn: Turn::Others }
     }
 
@@ -91,10 +89,7 @@ impl Log {
         // are to be deleted.
         if self.maintenance.reclaim.turn == Turn::Others {
             if let Some(work) = other(self) {
-                // A probe only finds out whether the others can take their turn.
-                if !matches!(work, Work::Probe { .. }) {
-                    self.maintenance.reclaim.turn = Turn::Reclaim;
-                }
+                self.maintenance.reclaim.turn = Turn::Reclaim;
                 return Some(work);
             }
         }
@@ -103,7 +98,7 @@ impl Log {
     }
 
     fn is_reclaim_due(&self) -> bool {
-        let (reclaim, available) = (&self.maintenance.reclaim, self.maintenance.available_bytes);
+        let (reclaim, available) = (&self.maintenance.reclaim, self.space.available_bytes);
         let can_collect = reclaim.garbage_collection_bytes.is_some_and(|bytes| bytes <= available);
         reclaim.turn != Turn::Suspended && (can_collect || self.due_deletions().next().is_some())
     }
@@ -112,7 +107,7 @@ impl Log {
     fn due_deletions(&self) -> impl Iterator<Item = Deletion> + '_ {
         let maintenance = &self.maintenance;
         let is_possible = maintenance.state.checkpointed_lsn > 0
-            && maintenance.available_bytes >= space_for(0, self.checkpoint.spare_bytes());
+            && self.space.available_bytes >= space_for(0, self.checkpoint.spare_bytes());
         let deletions = maintenance.reclaim.deletions.iter().copied();
         deletions.take_while(move |deletion| is_possible && deletion.lsn <= self.durable_lsn)
     }

@@ -272,11 +272,13 @@ impl SegmentFiles {
         NewestFile::read(&*self.disk)
     }
 
+    /// Some file systems count the space as free only once the deletion is durable.
     pub fn delete(&self, file: &SegmentFile) -> Result<()> {
-        match self.disk.delete(&file.path) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-            deleted => deleted.map_err(|error| Error::from_io("delete", &file.display, &error)),
-        }
+        let deleted = match self.disk.delete(&file.path) {
+            Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
+            _ => self.disk.sync_dir(Path::new(JOURNAL_FOLDER)),
+        };
+        deleted.map_err(|error| Error::from_io("delete", &file.display, &error))
     }
 
     pub fn disk(&self) -> &dyn Disk {

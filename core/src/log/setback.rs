@@ -20,23 +20,18 @@ impl Log {
     /// Suspends maintenance after a temporary error.
     pub(super) fn set_back(&mut self, error: Error) {
         if error.code == Code::NoSpace {
-            self.maintenance.starve();
-            self.maintenance.refusal = Some(error.clone());
+            self.run_out_of_space();
         }
         let failures = self.setback.as_ref().map_or(0, |setback| setback.failures);
         self.setback =
             Some(Setback { error, failures: failures.saturating_add(1), is_waiting: true });
     }
 
-    /// The error of a write that the disk has refused although it reports free space. A quota,
-    /// or a lack of inodes, can end without any change in the free space.
-    pub(super) fn refusal_despite_space(&self) -> Option<&Error> {
-        let is_starved = self.maintenance.starved_at.is_some();
-        self.maintenance.refusal.as_ref().filter(|_| is_starved && self.disk_reports_space())
-    }
-
-    fn disk_reports_space(&self) -> bool {
-        self.maintenance.available_bytes >= self.options.free_bytes_min + self.first_bytes
+    /// Entries were deleted, or space was freed: work that has lacked space need not wait longer.
+    pub(super) fn retry_for_space(&mut self) {
+        if self.setback.as_ref().is_some_and(|it| it.error.code == Code::NoSpace) {
+            self.retry();
+        }
     }
 
     /// Whether a new file would probably fail for lack of descriptors or memory.
@@ -47,16 +42,9 @@ impl Log {
     /// Why work on the log's files is failing at present, unless the disk is simply full.
     pub fn temporary_failure(&self) -> Option<&Error> {
         let last = self.setback.as_ref().map(|setback| &setback.error);
-        // The program's store may be full although the log's disk is not.
+        // A quota may be used up, or the program's store be full, although the disk is not.
         let error = last.filter(|error| error.code != Code::NoSpace || self.disk_reports_space());
-        error.or(self.refusal_despite_space()).filter(|_| self.failed.is_none())
-    }
-
-    /// Whether writes are refused for lack of space although the disk reports some, even if
-    /// another error has occurred since.
-    pub fn is_over_quota(&self) -> bool {
-        let error = self.refusal_despite_space().or(self.temporary_failure());
-        error.is_some_and(|error| error.code == Code::NoSpace)
+        error.filter(|_| self.failed.is_none())
     }
 
     /// If work has failed temporarily, how long to wait before calling [`Log::retry`].

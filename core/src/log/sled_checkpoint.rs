@@ -94,44 +94,19 @@ impl SledCheckpoints {
     /// new snapshot file records that they are free, and sled does not make that file's name
     /// durable first. A power cut in between could lose both the old segments and the new file.
     ///
-    /// Returns whether there is a copy. A database of one segment needs none unless it has synced
-    /// records, and on a full disk there is no room for one. If it `is_required`, that is an error.
-    pub(super) fn keep(&self, name: &str, is_required: bool) -> io::Result<bool> {
+    /// Returns whether there is a copy, which is whenever there is a database.
+    pub(super) fn keep(&self, name: &str) -> io::Result<bool> {
         self.restore(name)?;
         let (before, partial) = (format!("{name}{BEFORE}"), format!("{name}{PARTIAL}"));
         let (name, before, partial) = (Path::new(name), Path::new(&before), Path::new(&partial));
-        let database = name.join(DATABASE);
-        if !self.disk.exists(&database)? {
+        if !self.disk.exists(&name.join(DATABASE))? {
             return Ok(false);
         }
-        if !is_required
-            && self.disk.open(&database, OpenMode::Read)?.len()? <= SEGMENT_BYTES as u64
-            && self.synced_lsn(name)? == 0
-        {
-            return Ok(false);
-        }
-        match self.copy(name, partial) {
-            Err(error) if Error::from_io("", "", &error).code == Code::NoSpace => {
-                if self.disk.exists(partial)? {
-                    self.disk.delete_dir(partial)?;
-                }
-                if is_required {
-                    return Err(error);
-                }
-                return self.read_through(name).map(|()| false);
-            }
-            result => result?,
-        }
+        // Free the space of a part. If this fails too, the next opening does it.
+        self.copy(name, partial).inspect_err(|_| drop(self.disk.delete_dir(partial)))?;
         self.disk.rename(partial, before)?;
         self.disk.sync_dir(Path::new(""))?;
         Ok(true)
-    }
-
-    /// Stands in for a copy: an unreadable block fails this call, and sled's reads then hit the
-    /// page cache.
-    fn read_through(&self, name: &Path) -> io::Result<()> {
-        let mut file = File::open(self.folder.join(name).join(DATABASE))?;
-        io::copy(&mut file, &mut io::sink()).map(drop)
     }
 
     /// Replaces a database with its copy, if there is one.
@@ -154,11 +129,11 @@ impl SledCheckpoints {
     /// sled erases what it fails to read while it opens a database. So if it recovers less
     /// than was synced, it gets a second attempt, from the copy. That is kept until the result is
     /// confirmed.
-    fn open_with_copy(&self, generation: u64, is_required: bool) -> Result<Arc<dyn KeyValueStore>> {
+    fn open_with_copy(&self, generation: u64) -> Result<Arc<dyn KeyValueStore>> {
         let name = format!("{generation:08}");
         let folder = self.folder.join(&name);
         let fail = |error: io::Error| Error::from_io("open", folder.display(), &error);
-        let mut is_kept = self.keep(&name, is_required).map_err(fail)?;
+        let mut is_kept = self.keep(&name).map_err(fail)?;
         let synced_lsn = self.synced_lsn(Path::new(&name)).map_err(fail)?;
         if synced_lsn > 0 && !self.disk.exists(&Path::new(&name).join(DATABASE)).map_err(fail)? {
             // sled would create one, and delete the snapshot file of the missing one.
@@ -166,14 +141,9 @@ impl SledCheckpoints {
             return Err(Error::rejected(Code::Corrupted, message));
         }
         let mut opened = SledCheckpoint::open(&folder);
-        if is_kept && !is_required && opened.as_ref().is_err_and(|it| it.code == Code::NoSpace) {
-            // The copy may have taken the room that sled needs to fill its last segment.
-            self.restore(&name).and_then(|()| self.read_through(Path::new(&name))).map_err(fail)?;
-            (is_kept, opened) = (false, SledCheckpoint::open(&folder));
-        }
         if is_kept && !has_reached(&opened, synced_lsn)? {
             drop(opened);
-            is_kept = self.keep(&name, true).map_err(fail)?;
+            is_kept = self.keep(&name).map_err(fail)?;
             opened = SledCheckpoint::open(&folder);
         }
         // If this fails too, the next opening restores the copy.
@@ -243,11 +213,7 @@ impl CheckpointFolder for SledCheckpoints {
     }
 
     fn open(&self, generation: u64) -> Result<Arc<dyn KeyValueStore>> {
-        self.open_with_copy(generation, false)
-    }
-
-    fn reopen(&self, generation: u64) -> Result<Arc<dyn KeyValueStore>> {
-        self.open_with_copy(generation, true)
+        self.open_with_copy(generation)
     }
 
     fn delete(&self, generation: u64) -> Result<()> {

@@ -59,9 +59,9 @@ pub struct NodeOptions {
     /// store, and reuses the segment. A burst of more than a quarter of a segment may exceed the
     /// limit until that is done.
     pub segments_max: u64,
-    /// How much free space the log leaves on its disk. On a small disk it leaves an eighth of the
-    /// disk, but at least 36 MiB. Proposals that would use this space fail with [`Code::NoSpace`].
-    /// The disk must have at least 64 MiB.
+    /// How much free space the journal leaves on its disk when it grows; with the default segments,
+    /// at least 40 MiB. The log also allocates a reserve of about 60 MiB. When space runs out,
+    /// proposals fail with [`Code::NoSpace`]. The disk must have at least 256 MiB.
     pub free_bytes_min: u64,
     /// Allows the node to listen on an address that is not loopback without `cluster_key` or
     /// `certificate`. Then connections are neither encrypted nor authenticated: anyone who can

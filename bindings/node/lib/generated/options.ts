@@ -63,9 +63,9 @@ export interface NodeOptions {
    */
   segmentsMax?: number | undefined;
   /**
-   * How much free space the log leaves on its disk. On a small disk it leaves an eighth of the
-   * disk, but at least 36 MiB. Proposals that would use this space fail with `NO_SPACE`. The disk
-   * must have at least 64 MiB. By default 64 MiB.
+   * How much free space the journal leaves on its disk when it grows; with the default segments, at
+   * least 40 MiB. The log also allocates a reserve of about 60 MiB. When space runs out, proposals
+   * fail with `NO_SPACE`. The disk must have at least 256 MiB. By default 64 MiB.
    */
   freeBytesMin?: number | undefined;
   /**

@@ -94,10 +94,10 @@ class Node(idioms.NodeIdioms):
                 segment to the checkpoint store, and reuses the segment. A burst of more than a
                 quarter of a segment may exceed the limit until that is done. By default 8; from 2
                 to 4,096.
-            free_bytes_min: How much free space the log leaves on its disk. On a small disk it
-                leaves an eighth of the disk, but at least 36 MiB. Proposals that would use this
-                space fail with Code.NO_SPACE. The disk must have at least 64 MiB. By default 64
-                MiB.
+            free_bytes_min: How much free space the journal leaves on its disk when it grows; with
+                the default segments, at least 40 MiB. The log also allocates a reserve of about 60
+                MiB. When space runs out, proposals fail with Code.NO_SPACE. The disk must have at
+                least 256 MiB. By default 64 MiB.
             insecure_transport: Allows the node to listen on an address that is not loopback without
                 `cluster_key` or `certificate`. Then connections are neither encrypted nor
                 authenticated: anyone who can reach the port can read and change the data. By

@@ -212,6 +212,8 @@ fn an_opening_that_is_not_confirmed_is_undone() {
     fill(&mut log, log_id, 1, 60);
     log.close().unwrap();
     for is_killed in [false, true] {
+        // A power cut may lose this file, so nothing shows that the database holds anything.
+        let _ = std::fs::remove_file(folder.0.join("sled/00000001/synced"));
         let store = SledCheckpoints::new(folder.0.join("sled")).open(1).unwrap();
         std::fs::write(folder.0.join("sled/00000001/db"), b"").unwrap();
         match is_killed {
@@ -241,7 +243,6 @@ fn an_opening_of_sled_that_was_interrupted_after_another_loses_nothing() {
         store.confirm().unwrap();
         store.close().unwrap();
     };
-    let mut copies = 0;
     for step in 0..16u8 {
         let store = checkpoints.open(1).unwrap();
         store.confirm().unwrap();
@@ -252,17 +253,16 @@ fn an_opening_of_sled_that_was_interrupted_after_another_loses_nothing() {
         }
         store.sync().unwrap();
         store.close().unwrap();
-        if checkpoints.keep("00000001", false).unwrap() {
-            copies += 1;
-            std::fs::remove_file(path.join("00000001/db")).unwrap();
-        }
+        assert!(checkpoints.keep("00000001").unwrap());
+        std::fs::remove_file(path.join("00000001/db")).unwrap();
         holds(step, "from the copy");
-        // Simulate a disk with no room for a copy, and a crash while sled wrote a snapshot file.
+        // Simulate a crash while sled wrote a snapshot file.
         let torn = path.join("00000001/snap.7FFFFFFFFFFFFFFF.generating");
         std::fs::write(torn, b"torn").unwrap();
         holds(step, "beside a torn snapshot file");
     }
-    assert!(copies > 8, "the database has one segment still");
+    let bytes = path.join("00000001/db").metadata().unwrap().len();
+    assert!(bytes > 8 << 20, "the database has one segment still");
 }
 
 #[test]

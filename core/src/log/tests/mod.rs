@@ -64,6 +64,18 @@ pub(super) fn open(disk: &MemoryDisk, salt_seed: u64) -> Result<(Log, Vec<Recove
     Log::open(Arc::new(disk.clone()), LogOptions { salt_seed, ..small() })
 }
 
+/// What the event loop does over many ticks.
+pub(super) fn tick(log: &mut Log, count: usize) {
+    for _ in 0..count {
+        if log.retry_delay().is_some() {
+            log.retry();
+        }
+        log.measure_free_space();
+        log.maintain().unwrap();
+        log.barrier().unwrap();
+    }
+}
+
 impl Log {
     /// Makes everything appended durable.
     pub(super) fn barrier(&mut self) -> Result<Lsn> {

@@ -1,6 +1,7 @@
 //! Tests in which maintenance fails halfway, for lack of descriptors or space.
 
 use std::io;
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::Mutex;
 
 use super::checkpoint::{fill, Folder};
@@ -67,22 +68,14 @@ impl Disk for Short {
         self.0.exists(path)
     }
     fn available_bytes(&self) -> io::Result<u64> {
+        // A quota does not show in the free space.
+        if self.2 == libc::EDQUOT {
+            return Ok(1 << 40);
+        }
         self.0.available_bytes()
     }
     fn display(&self, path: &Path) -> String {
         self.0.display(path)
-    }
-}
-
-/// What the event loop does over many ticks.
-fn tick(log: &mut Log, count: usize) {
-    for _ in 0..count {
-        if log.retry_delay().is_some() {
-            log.retry();
-        }
-        log.measure_free_space();
-        log.maintain().unwrap();
-        log.barrier().unwrap();
     }
 }
 
@@ -122,13 +115,51 @@ fn a_power_cut_after_half_a_checkpoint_and_a_reclaim_leaves_a_log_that_opens() {
 }
 
 #[test]
-fn a_shortage_of_memory_does_not_make_an_exceeded_quota_look_like_a_full_disk() {
-    let mut log = Short::new(&MemoryDisk::new()).log();
-    for errno in [libc::EDQUOT, libc::ENOMEM] {
-        log.set_back(Error::from_io("write", "a file", &io::Error::from_raw_os_error(errno)));
-        assert!(!log.admits(1 << 30) && log.is_over_quota());
+fn a_log_that_has_used_up_its_disk_or_quota_leaves_room_for_the_snapshot_that_frees_it() {
+    for errno in [libc::ENOSPC, libc::EDQUOT] {
+        let disk = MemoryDisk::new();
+        let mut short = Short::new(&disk);
+        short.2 = errno;
+        let mut log = short.log();
+        let (log_id, last) = fill_disk(&mut log, &disk);
+        tick(&mut log, 2);
+        assert!(reserve::bytes(&disk).unwrap() < 64 << 10, "{errno}: the reserve is released");
+        let snapshot = disk.open(Path::new("snapshot"), OpenMode::CreateNew).unwrap();
+        snapshot.allocate(0, 20_000).unwrap();
+        for term in 1..=8 {
+            tick(&mut log, 2);
+            assert!(log.status().full, "{errno}: nothing was freed");
+            let vote = Record::HardState(HardState { term, ..HardState::default() });
+            assert_eq!(log.append(log_id, vote, true), log.barrier().unwrap(), "{errno}");
+        }
+        tick(&mut log, 2);
+        assert_eq!(log.temporary_failure().is_some(), errno == libc::EDQUOT);
+        log.append(log_id, Record::Compact { index: last - 1, term: 1 }, true);
+        tick(&mut log, 10);
+        assert!(log.admits(2000) && log.temporary_failure().is_none(), "{:?}", log.status());
+        assert!(reserve::bytes(&disk).unwrap() > 64 << 10, "{errno}: it is reserved again");
+        let (log, groups) = open(&disk.crash(1), 2).unwrap();
+        assert_eq!((groups[0].hard_state.term, log.read_all(&groups[0]).unwrap().len()), (8, 1));
     }
-    assert_eq!(log.temporary_failure().unwrap().code, Code::ResourceExhausted);
+}
+
+#[test]
+fn a_disk_without_inodes_is_tried_once_for_each_retry() {
+    let mut short = Short::new(&MemoryDisk::new());
+    short.2 = libc::ENOSPC;
+    let mut log = short.log();
+    log.options.segments_max = 8;
+    let log_id = log.create_group(1);
+    fill(&mut log, log_id, 1, 1);
+    short.fail(|call, _| call == "CreateNew");
+    fill(&mut log, log_id, 9, 10);
+    for _ in 0..3 {
+        log.retry();
+        assert!(log.maintain().unwrap() < 10 && log.status().full);
+    }
+    short.fail(|_, _| false);
+    tick(&mut log, 3);
+    assert!(log.admits(2000) && log.temporary_failure().is_none());
 }
 
 #[test]
@@ -194,22 +225,23 @@ fn a_full_disk_gets_its_space_back_though_reclaiming_fails_once() {
 
 #[test]
 fn a_disk_that_a_backlog_has_filled_is_full_and_not_behind() {
-    let disk = MemoryDisk::new();
-    let options = LogOptions { salt_seed: 1, ..LogOptions::default() };
-    let mut log = Log::open(Arc::new(disk.clone()), options).unwrap().0;
-    // With this size, the journal reaches its limit just before the disk is full.
-    disk.set_capacity(Some(540 << 20));
-    let log_id = log.create_group(1);
-    let data = Bytes::from(vec![7; 1 << 20]);
-    let mut next = 1;
-    while log.admits(1 << 20) {
-        log.append(log_id, Record::Entries(vec![entry(next, 1, data.clone())]), true);
-        next += 1;
-        log.barrier().unwrap();
-        tick(&mut log, 2);
+    // With one of these sizes, the journal reaches its limit just before the disk is full.
+    for capacity_bytes in (300_000..600_000).step_by(20_000) {
+        let disk = MemoryDisk::new();
+        disk.set_capacity(Some(capacity_bytes));
+        let (mut log, _) = open(&disk, 1).unwrap();
+        let (log_id, mut last) = (log.create_group(1), 0);
+        while log.admits(8000) {
+            last += 1;
+            log.append(log_id, entries(last, 1, 1, 8000), true);
+            tick(&mut log, 2);
+        }
+        tick(&mut log, 10);
+        assert_eq!(log.admission(8000), Admission::Full, "{capacity_bytes}: {:?}", log.status());
+        log.append(log_id, Record::Compact { index: last, term: 1 }, true);
+        tick(&mut log, 10);
+        assert!(log.admits(8000), "{capacity_bytes}: {:?}", log.status());
     }
-    tick(&mut log, 100);
-    assert_eq!(log.admission(1 << 20), Admission::Full, "{:?}", log.status());
 }
 
 /// Random records, with jobs that overlap barriers, shortages, kills and power cuts.
@@ -351,18 +383,15 @@ fn a_reopened_tree_with_an_earlier_row_is_not_accepted() {
         CheckpointState { checkpointed_lsn, ..CheckpointState::default() }.encode()
     }
 
-    /// Its first reopening silently loses a change, as sled's does after a failed read.
-    struct Lossy(FileCheckpoints, Mutex<bool>);
+    /// Its second opening silently loses a change, as sled's does after a failed read.
+    struct Lossy(FileCheckpoints, AtomicU32);
 
     impl CheckpointFolder for Lossy {
         fn generations(&self) -> Result<Vec<u64>> {
             self.0.generations()
         }
         fn open(&self, generation: u64) -> Result<Arc<dyn KeyValueStore>> {
-            self.0.open(generation)
-        }
-        fn reopen(&self, generation: u64) -> Result<Arc<dyn KeyValueStore>> {
-            if !std::mem::take(&mut *self.1.lock().unwrap()) {
+            if self.1.fetch_add(1, Ordering::Relaxed) != 1 {
                 return self.0.open(generation);
             }
             let lossy = FileCheckpoints::new(Arc::new(MemoryDisk::new())).open(1)?;
@@ -382,7 +411,7 @@ fn a_reopened_tree_with_an_earlier_row_is_not_accepted() {
     }
 
     let disk: Arc<dyn Disk> = Arc::new(MemoryDisk::new());
-    let folder = Arc::new(Lossy(FileCheckpoints::new(disk.clone()), Mutex::new(true)));
+    let folder = Arc::new(Lossy(FileCheckpoints::new(disk.clone()), AtomicU32::new(0)));
     let (store, _) = BuiltinStore::open(folder, disk, 1 << 16, CheckpointMark::default()).unwrap();
     for lsn in [3, 5] {
         let mut changes = Changes::default();
@@ -467,6 +496,7 @@ fn sticky_log(disk: &MemoryDisk, spare_bytes: u64) -> (Log, Arc<Mutex<Option<Cod
         Arc::new(StickyFolder(FileCheckpoints::new(disk.clone()), fault.clone(), spare_bytes));
     log.checkpoint =
         BuiltinStore::open(folder, disk, 64 << 10, CheckpointMark::default()).unwrap().0;
+    log.space.start_bytes = log.checkpoint.start_bytes().unwrap();
     (log, fault)
 }
 
@@ -651,7 +681,7 @@ fn a_full_log_recovers_from_a_failed_write_without_room_for_a_new_tree() {
         log.append(log_id, Record::Compact { index: last - 1, term: 1 }, true);
         tick(&mut log, 50);
         assert!(fault.lock().unwrap().is_none(), "no write has failed");
-        assert!(log.admits(2000) && disk.used_bytes() < 1 << 20, "{:?}", log.status());
+        assert!(log.admits(2000) && log.status().checkpoint_bytes < 100_000, "{:?}", log.status());
         let (log, groups) = open(&disk.crash(1), 2).unwrap();
         assert_eq!(log.read_all(&groups[0]).unwrap().len(), 1);
     }
@@ -756,7 +786,7 @@ struct SharedDisk {
 #[cfg(target_os = "linux")]
 impl SharedDisk {
     fn new(name: &str) -> SharedDisk {
-        SharedDisk { folder: Folder::new(name), disk: MemoryDisk::new(), bytes: 64 << 20 }
+        SharedDisk { folder: Folder::new(name), disk: MemoryDisk::new(), bytes: 256 << 20 }
     }
 
     fn open(&self, segment_bytes: u64) -> Log {
@@ -821,29 +851,6 @@ fn sled_does_not_outgrow_a_disk_whose_snapshots_have_taken_all_that_they_may() {
 
 #[test]
 #[cfg(target_os = "linux")]
-fn a_full_disk_keeps_its_segments_although_they_are_to_have_another_size() {
-    for segment_bytes in [4 << 20, 1 << 20] {
-        let mut shared = SharedDisk::new(&format!("resized-{segment_bytes}"));
-        let mut log = shared.open(segment_bytes);
-        let log_id = log.create_group(1);
-        shared.tick(&mut log);
-        // Only two segments remain.
-        while log.journal_bytes() > 2 * segment_bytes {
-            let file = log.ready.pop_back().unwrap();
-            log.files.delete(&file).unwrap();
-            log.ready_bytes -= file.bytes;
-        }
-        log.maintenance.available_bytes = 0;
-        shared.leave(&mut log, 20);
-        shared.write(&mut log, log_id, 1..20);
-        log.close().unwrap();
-        // A sixteenth of what the log may use is now about 1.5 MiB.
-        shared.write(&mut shared.open(64 << 20), log_id, 20..140);
-    }
-}
-
-#[test]
-#[cfg(target_os = "linux")]
 fn a_few_entries_that_are_never_compacted_do_not_keep_a_short_disk_full() {
     let mut shared = SharedDisk::new("stopped");
     let mut log = shared.open(1 << 20);
@@ -857,7 +864,7 @@ fn a_few_entries_that_are_never_compacted_do_not_keep_a_short_disk_full() {
 
 #[test]
 #[cfg(target_os = "linux")]
-fn a_renewal_that_had_no_room_is_made_when_some_returns() {
+fn sled_is_renewed_on_a_full_disk() {
     let mut shared = SharedDisk::new("later");
     let mut log = shared.open(1 << 20);
     let log_id = log.create_group(1);
@@ -865,10 +872,10 @@ fn a_renewal_that_had_no_room_is_made_when_some_returns() {
     log.close().unwrap();
     shared.disk.set_capacity(Some(shared.disk.used_bytes()));
     let mut log = shared.open(1 << 20);
-    shared.leave(&mut log, 8);
-    assert!(shared.tick(&mut log) > 4 << 20);
-    shared.leave(&mut log, 20);
-    shared.write(&mut log, log_id, 2..60);
+    shared.leave(&mut log, 0);
+    assert!(shared.tick(&mut log) < 1 << 20 && log.maintenance.generation > 1);
+    shared.leave(&mut log, 60);
+    shared.write(&mut log, log_id, 2..20);
 }
 
 #[test]
@@ -890,18 +897,4 @@ fn a_checkpoint_without_room_is_planned_again_if_its_entries_were_compacted_mean
     log.finish_maintenance(job).unwrap();
     tick(&mut log, 10);
     assert!(log.admits(2000), "{:?}", log.status());
-}
-
-#[test]
-#[cfg(target_os = "linux")]
-fn a_disk_that_fills_right_after_a_start_keeps_a_segment_that_is_now_too_small() {
-    let mut shared = SharedDisk::new("too-small");
-    let mut log = shared.open(1 << 20);
-    let log_id = log.create_group(1);
-    shared.write(&mut log, log_id, 1..3);
-    log.close().unwrap();
-    let mut log = shared.open(2 << 20);
-    log.maintenance.available_bytes = 0;
-    shared.leave(&mut log, 20);
-    shared.write(&mut log, log_id, 3..80);
 }

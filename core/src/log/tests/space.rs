@@ -1,7 +1,7 @@
 //! Tests with full and failing disks.
 
 use super::super::*;
-use super::{entries, open, small};
+use super::{entries, open, small, tick};
 use crate::disk::MemoryDisk;
 use crate::types::ids::RaftId;
 
@@ -36,7 +36,7 @@ fn a_full_disk_refuses_entries_not_hard_states_and_service_resumes_when_space_re
     log.maintain().unwrap();
     assert!(!log.admits(3000));
     disk.set_capacity(None);
-    log.maintain().unwrap();
+    tick(&mut log, 1);
     assert!(log.admits(3000));
     log.append(log_id, entries(next, 3, 1, 1000), true);
     log.barrier().unwrap();
@@ -100,9 +100,7 @@ fn moving_waits_for_space_and_resumes_when_it_returns() {
     let before = log.status().segments;
     assert!(before > 3);
     disk.set_capacity(None);
-    for _ in 0..3 {
-        log.maintain().unwrap();
-    }
+    tick(&mut log, 1);
     assert!(log.status().segments <= 3, "{:?}", log.status());
     assert_eq!(log.reader(log_id).read(1, 211, u64::MAX).unwrap().len(), 210);
 }
@@ -164,8 +162,7 @@ fn a_barrier_that_finds_no_space_loses_nothing_and_is_made_up_for_when_space_ret
     log.maintain().unwrap();
     assert!(!log.wants_barrier());
     disk.set_capacity(None);
-    // The free space is not measured twice in a row. The second call simulates the next tick.
-    log.maintain().unwrap();
+    log.measure_free_space();
     log.maintain().unwrap();
     assert!(log.wants_barrier());
     assert_eq!(log.barrier().unwrap(), log.status().appended_lsn);
@@ -184,6 +181,11 @@ fn filled(disk: &MemoryDisk) -> (LogId, Index) {
         last += 3;
         log.barrier().unwrap();
         log.maintain().unwrap();
+    }
+    // Continue in the spare segment.
+    while log.room < SEGMENT / 2 {
+        let lsn = log.append(log_id, Record::Meta(Bytes::new()), true);
+        assert_eq!(log.barrier().unwrap(), lsn);
     }
     for file in std::mem::take(&mut log.ready) {
         log.files.delete(&file).unwrap();
@@ -220,44 +222,18 @@ fn power_cuts_in_a_resumed_segment_lose_nothing_and_bring_nothing_back() {
         for term in 2..8 {
             disk.set_capacity(Some(disk.used_bytes()));
             let (mut log, groups) = open(&disk, term).unwrap();
+            assert!(log.room > 0 && log.ready.is_empty(), "seed {seed}: it is not resumed");
             disk.set_capacity(None);
             let found = log.read_all(&groups[0]).unwrap().pop().unwrap();
             assert!(found.index == last && possible.contains(&found.term), "seed {seed}");
             disk.stop_after(random.below(3));
-            log.append(log_id, entries(last, 1, term, random.below(12_000) as usize), true);
-            possible = if log.barrier().is_ok() { vec![term] } else { vec![found.term, term] };
+            let record = entries(last, 1, term, random.below(8_000) as usize);
+            let lsn = log.append(log_id, record, true);
+            let is_durable = log.barrier().is_ok_and(|durable| durable == lsn);
+            possible = if is_durable { vec![term] } else { vec![found.term, term] };
             disk = disk.crash(random.next());
         }
     }
-}
-
-#[test]
-fn a_journal_of_one_segment_and_its_spare_is_recycled_on_a_full_disk() {
-    let disk = MemoryDisk::new();
-    let options = LogOptions { segments_max: 4, free_bytes_min: 8 * SEGMENT, ..small() };
-    let mut log = Log::open(Arc::new(disk.clone()), options).unwrap().0;
-    let log_id = log.create_group(1);
-    log.barrier().unwrap();
-    log.maintain().unwrap();
-    let file = log.ready.pop_back().unwrap();
-    log.files.delete(&file).unwrap();
-    log.ready_bytes -= file.bytes;
-    assert_eq!(log.status().journal_bytes, 2 * SEGMENT);
-    // Snapshots have taken a part of the space that the log leaves free.
-    disk.set_capacity(Some(disk.used_bytes() + 6 * SEGMENT));
-    log.maintenance.available_bytes = 6 * SEGMENT;
-    for index in 1..100 {
-        for _ in 0..3 {
-            log.barrier().unwrap();
-            log.maintain().unwrap();
-        }
-        assert!(log.admits(1000), "{index}: {:?}", log.status());
-        log.append(log_id, entries(index, 1, 1, 1000), true);
-        log.append(log_id, Record::Compact { index: index - 1, term: 1 }, true);
-    }
-    log.barrier().unwrap();
-    let (log, groups) = open(&disk.crash(1), 2).unwrap();
-    assert_eq!((groups[0].last_index, log.read_all(&groups[0]).unwrap().len()), (99, 1));
 }
 
 #[test]

@@ -76,7 +76,7 @@ impl Maintenance {
         if self.retry_at.take_if(|at| *at <= now).is_some() {
             log.retry();
         }
-        if self.node.monitor().wants_free_space() {
+        if self.node.monitor().wants_free_space() || log.status().full {
             log.measure_free_space();
         }
         self.check_again();

@@ -192,11 +192,9 @@ impl Space {
         groups.step_all(|key| self.event(key));
         // A log that is behind only slows its callers down. Health reports it if that lasts.
         match (is_full(before.0, before.1), is_full(admission, of_refused)) {
-            // Each retry ends the refusal for a moment. The cause is logged as a shortage.
-            _ if log.is_over_quota() => {}
             (true, false) => tracing::info!("the log accepts proposals again"),
             (false, true) => {
-                tracing::error!("the log has no space left: proposals are refused until it has")
+                tracing::warn!("the log has no space left: proposals are refused until it has")
             }
             _ => {}
         }

@@ -30,8 +30,8 @@ pub struct Disks {
     small: Vec<Tmpfs>,
 }
 
-/// Several times what a member needs in the tests, including sled and a copy of it.
-const SMALL_DISK_BYTES: u64 = 96 << 20;
+/// The smallest disk that a node supports.
+const SMALL_DISK_BYTES: u64 = 256 << 20;
 
 impl Disks {
     /// A small file system for each of `members`. Their only fault can be that they are full. Works

@@ -19,6 +19,8 @@ use crate::recording::Operation;
 
 const SECTOR_BYTES: usize = 512;
 const ROOT: Place = 0;
+/// This file is large and has no content, so every state has it empty.
+const RESERVE: &str = "log/reserve";
 
 /// Identifies a file or folder of the image. Inodes cannot do that, because they are reused.
 type Place = usize;
@@ -149,6 +151,8 @@ impl Image {
                 let change = Change::Write { offset: *offset as usize, data: data.clone() };
                 self.file(*file).pending.push((now, change));
             }
+            Operation::Truncate { file, .. } | Operation::Allocate { file, .. }
+                if self.place_of(RESERVE).is_some_and(|it| self.inodes.get(file) == Some(&it)) => {}
             Operation::Truncate { file, length } => {
                 self.file(*file).pending.push((now, Change::Truncate(*length as usize)));
             }
@@ -211,6 +215,13 @@ impl Image {
             Content::Folder(folder) => (folder, name.to_string()),
             Content::File(_) => panic!("{path} is below a file"),
         }
+    }
+
+    fn place_of(&self, path: &str) -> Option<Place> {
+        path.split('/').try_fold(ROOT, |place, name| match &self.places[place] {
+            Content::Folder(folder) => folder.live.get(name).copied(),
+            Content::File(_) => None,
+        })
     }
 
     fn file(&mut self, inode: u64) -> &mut File {
@@ -414,7 +425,8 @@ impl Tree {
                 self.0.insert(path.clone(), None);
                 self.enter(&entry.path(), &path)?;
             } else {
-                self.0.insert(path, Some(Arc::new(fs::read(entry.path())?)));
+                let bytes = if path == RESERVE { Vec::new() } else { fs::read(entry.path())? };
+                self.0.insert(path, Some(Arc::new(bytes)));
             }
         }
         Ok(())

@@ -167,6 +167,7 @@ impl Load {
             970..=979 => {
                 self.is_tight = !self.is_tight && self.random.below(3) == 0;
                 self.node.disk.set_tight(self.is_tight);
+                self.node.log.measure_free_space();
                 Ok(())
             }
             980..=981 => {
@@ -322,6 +323,8 @@ impl Load {
     fn poll_until_idle(&mut self) -> Result<()> {
         self.is_tight = false;
         self.node.disk.set_tight(false);
+        self.node.log.measure_free_space();
+        self.node.log.retry();
         if let Some(snapshotter) = self.snapshotter.take() {
             let taken = snapshotter.recv().map_err(|_| "the snapshot thread died")?;
             self.took(taken?)?;

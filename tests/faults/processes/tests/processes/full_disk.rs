@@ -160,7 +160,7 @@ fn a_follower_with_a_full_disk_waits_for_space_while_the_others_go_on(kind: Kind
     let full = (leader + 1) % 3;
     disks.set(full, DiskFault::Full);
     let held_bytes = bytes_below(&cluster.directory(full));
-    let proposals = 2 * held_bytes / LARGE_BYTES;
+    let proposals = 2 * bytes_below(&cluster.directory(full).join("log/journal")) / LARGE_BYTES;
     let done = cluster.history.done() as u64;
     for _ in 0..proposals / 16 + 1 {
         cluster.put_padded(leader, 16, LARGE_BYTES);

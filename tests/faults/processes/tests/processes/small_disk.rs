@@ -1,4 +1,4 @@
-//! Minimum disk space: a node with a small state needs little, and keeps serving on a 64 MiB disk.
+//! Minimum disk space: a node with a small state needs little, and keeps serving on a 256 MiB disk.
 
 use std::fs;
 use std::path::Path;
@@ -17,7 +17,7 @@ use libraft_tests::tmpfs::{in_own_namespace, Tmpfs};
 const MIB: u64 = 1 << 20;
 
 fn bytes_below(folder: &Path) -> u64 {
-    let entries = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap());
+    let entries = fs::read_dir(folder).into_iter().flatten().map(|entry| entry.unwrap());
     let bytes = entries.map(|entry| match entry.file_type().unwrap().is_dir() {
         true => bytes_below(&entry.path()),
         false => entry.metadata().unwrap().len(),
@@ -30,16 +30,16 @@ fn a_counter_takes_little_space() {
     let directory = fresh_directory(env!("CARGO_TARGET_TMPDIR"), "small-counter");
     assert_eq!(count(&directory, 100, 1, 1), 100);
     let bytes = bytes_below(&directory);
-    assert!(bytes < 48 * MIB, "a counter takes {} MiB", bytes / MIB);
+    assert!(bytes < 100 * MIB, "a counter takes {} MiB", bytes / MIB);
     let _ = fs::remove_dir_all(&directory);
 }
 
 #[test]
-fn a_disk_of_64_mib_is_never_full_for_good() {
-    in_own_namespace("small_disk::a_disk_of_64_mib_is_never_full_for_good", || {
+fn a_disk_of_256_mib_is_never_full_for_good() {
+    in_own_namespace("small_disk::a_disk_of_256_mib_is_never_full_for_good", || {
         let directory = fresh_directory(env!("CARGO_TARGET_TMPDIR"), "small-disk").join("member");
-        let _disk = Tmpfs::mount(&directory, 64 * MIB);
-        // Six times the disk's capacity, and the same again after a restart.
+        let _disk = Tmpfs::mount(&directory, 256 * MIB);
+        // More than the disk's capacity, and the same again after a restart.
         let once = 400 * MIB;
         assert_eq!(count(&directory, 400, 64, 16 << 10), once);
         assert_eq!(count(&directory, 400, 64, 16 << 10), 2 * once);
@@ -47,30 +47,45 @@ fn a_disk_of_64_mib_is_never_full_for_good() {
 }
 
 #[test]
-fn a_node_starts_if_there_is_room_for_sled_but_not_for_its_copy_too() {
-    let name = "small_disk::a_node_starts_if_there_is_room_for_sled_but_not_for_its_copy_too";
+fn a_node_starts_on_a_full_disk_and_is_refused_without_harm_if_it_has_no_reserve() {
+    let name =
+        "small_disk::a_node_starts_on_a_full_disk_and_is_refused_without_harm_if_it_has_no_reserve";
     in_own_namespace(name, || {
-        let directory = fresh_directory(env!("CARGO_TARGET_TMPDIR"), "no-copy").join("member");
-        let disk = Tmpfs::mount(&directory, 64 * MIB);
-        let node = Node::open(node_options(&directory)).unwrap();
-        for group_id in 2..200 {
-            let group = node.start_group(GroupOptions { group_id, ..alone() }, Counter::default());
-            group.unwrap().wait_ready(TIMEOUT).wait().unwrap();
-        }
-        let group = node.start_group(alone(), Counter::default()).unwrap();
+        let directory = fresh_directory(env!("CARGO_TARGET_TMPDIR"), "full-start").join("member");
+        let disk = Tmpfs::mount(&directory, 256 * MIB);
+        let start = || {
+            let node = Node::open(node_options(&directory)).unwrap();
+            let group = node.start_group(alone(), Counter::default()).unwrap();
+            (node, group)
+        };
+        let (node, group) = start();
+        group.wait_ready(TIMEOUT).wait().unwrap();
         let mut sum = 0;
-        while bytes_below(&directory.join("log/sled")) < 32 << 10 {
-            sum += group.propose(&[1; 64 << 10]).wait().map_or(0, |_| 64 << 10);
+        while bytes_below(&directory.join("log/values")) == 0 {
+            sum += group.propose(&[1; 1000]).wait().map(|_| 1000).unwrap();
         }
         node.close().wait().unwrap();
-        // sled fills its segment of 8 MiB when it is opened, and writes a small file.
-        let sled_bytes = bytes_below(&directory.join("log/sled"));
-        assert!(sled_bytes < MIB, "{sled_bytes}");
-        let gap = directory.join("gap");
-        fs::write(&gap, vec![1; (8 * MIB - sled_bytes / 2) as usize]).unwrap();
         disk.fill();
-        fs::remove_file(gap).unwrap();
-        Node::open(node_options(&directory)).unwrap().close().wait().unwrap();
+        let (node, _) = start();
+        let is_full = || node.status().unwrap().full.then_some(()).ok_or("it is not full");
+        poll(TIMEOUT, Duration::from_millis(10), is_full).unwrap();
+        let has_reserve = || {
+            let bytes = directory.join("log/reserve").metadata().unwrap().len();
+            (bytes > 16 * MIB).then_some(()).ok_or("nothing is reserved for the next start")
+        };
+        poll(TIMEOUT, Duration::from_millis(10), has_reserve).unwrap();
+        node.close().wait().unwrap();
+        // The other program takes whatever the node has released.
+        disk.fill();
+        start().0.close().wait().unwrap();
+
+        // There is room for the identity, but not for the copy of sled.
+        disk.clear();
+        fs::remove_file(directory.join("log/reserve")).unwrap();
+        fs::write(directory.join("gap"), [1; 4096]).unwrap();
+        disk.fill();
+        fs::remove_file(directory.join("gap")).unwrap();
+        assert_eq!(Node::open(node_options(&directory)).unwrap_err().code, Code::NoSpace);
         disk.clear();
         assert_eq!(count(&directory, 1, 1, 1), sum + 1);
     });
@@ -80,16 +95,14 @@ fn a_node_starts_if_there_is_room_for_sled_but_not_for_its_copy_too() {
 fn a_start_on_a_full_disk_does_not_make_snapshots_frequent_for_good() {
     let name = "small_disk::a_start_on_a_full_disk_does_not_make_snapshots_frequent_for_good";
     in_own_namespace(name, || {
-        let directory = fresh_directory(env!("CARGO_TARGET_TMPDIR"), "refit").join("member");
+        let directory = fresh_directory(env!("CARGO_TARGET_TMPDIR"), "refilled").join("member");
         let disk = Tmpfs::mount(&directory, 512 * MIB);
         count(&directory, 1, 1, 1);
-        fs::write(directory.join("gap"), vec![1; 10 << 20]).unwrap();
         disk.fill();
-        fs::remove_file(directory.join("gap")).unwrap();
         let node = Node::open(node_options(&directory)).unwrap();
         let group = node.start_group(alone(), Counter::default()).unwrap();
-        group.wait_ready(TIMEOUT).wait().unwrap();
         disk.clear();
+        group.wait_ready(TIMEOUT).wait().unwrap();
         // Until the node has noticed the space, 12 MiB are several snapshots.
         let until = Instant::now() + TIMEOUT;
         loop {
@@ -108,7 +121,7 @@ fn a_start_on_a_full_disk_does_not_make_snapshots_frequent_for_good() {
 fn a_group_that_is_started_while_the_disk_is_full_knows_it() {
     in_own_namespace("small_disk::a_group_that_is_started_while_the_disk_is_full_knows_it", || {
         let directory = fresh_directory(env!("CARGO_TARGET_TMPDIR"), "late-group").join("member");
-        let _disk = Tmpfs::mount(&directory, 128 * MIB);
+        let _disk = Tmpfs::mount(&directory, 256 * MIB);
         let node = Node::open(node_options(&directory)).unwrap();
         let keeps_all =
             GroupOptions { group_id: 2, snapshot_entries: 0, snapshot_log_bytes: 0, ..alone() };
@@ -146,8 +159,9 @@ fn a_group_that_is_started_while_the_disk_is_full_knows_it() {
 fn an_entry_that_never_fits_does_not_keep_the_log_full() {
     in_own_namespace("small_disk::an_entry_that_never_fits_does_not_keep_the_log_full", || {
         let directory = fresh_directory(env!("CARGO_TARGET_TMPDIR"), "large-entry").join("member");
-        let _disk = Tmpfs::mount(&directory, 64 * MIB);
-        let node = Node::open(node_options(&directory)).unwrap();
+        let _disk = Tmpfs::mount(&directory, 256 * MIB);
+        let options = NodeOptions { free_bytes_min: 160 * MIB, ..node_options(&directory) };
+        let node = Node::open(options).unwrap();
         let options = GroupOptions { proposal_bytes_max: 32 * MIB, ..alone() };
         let group = node.start_group(options, Counter::default()).unwrap();
         group.wait_ready(TIMEOUT).wait().unwrap();
@@ -168,10 +182,10 @@ fn an_entry_that_never_fits_does_not_keep_the_log_full() {
 fn a_disk_that_is_too_small_is_named_at_the_opening() {
     in_own_namespace("small_disk::a_disk_that_is_too_small_is_named_at_the_opening", || {
         let directory = fresh_directory(env!("CARGO_TARGET_TMPDIR"), "tiny-disk").join("member");
-        let _disk = Tmpfs::mount(&directory, 32 * MIB);
+        let _disk = Tmpfs::mount(&directory, 128 * MIB);
         let error = Node::open(node_options(&directory)).expect_err("it does not open");
         assert_eq!(error.code, libraft::Code::NoSpace);
-        assert!(error.message.contains("needs one of 64 MiB at least"), "{error}");
+        assert!(error.message.contains("needs one of 256 MiB at least"), "{error}");
     });
 }
 
@@ -207,7 +221,7 @@ fn a_lost_deletion_whose_data_did_not_fit_is_left_to_the_operator() {
     let name = "small_disk::a_lost_deletion_whose_data_did_not_fit_is_left_to_the_operator";
     in_own_namespace(name, || {
         let directory = fresh_directory(env!("CARGO_TARGET_TMPDIR"), "undeleted").join("member");
-        let disk = Tmpfs::mount(&directory, 128 * MIB);
+        let disk = Tmpfs::mount(&directory, 256 * MIB);
         let start = |catalog_id| {
             let node = Node::open(node_options(&directory)).unwrap();
             let options = GroupOptions::new(catalog_id).with_initial_members([(1, "127.0.0.1:0")]);
@@ -244,7 +258,7 @@ fn a_lost_deletion_whose_data_did_not_fit_is_left_to_the_operator() {
 fn a_catalog_deletes_a_group_although_the_disk_is_full() {
     in_own_namespace("small_disk::a_catalog_deletes_a_group_although_the_disk_is_full", || {
         let directory = fresh_directory(env!("CARGO_TARGET_TMPDIR"), "relieved").join("member");
-        let disk = Tmpfs::mount(&directory, 128 * MIB);
+        let disk = Tmpfs::mount(&directory, 256 * MIB);
         let listening = |node_id, directory: &Path| {
             let listen_address = "127.0.0.1:0".to_string();
             Node::open(NodeOptions { node_id, listen_address, ..node_options(directory) }).unwrap()

@@ -138,9 +138,10 @@ public final class NodeOptions extends Options {
     }
 
     /**
-     * How much free space the log leaves on its disk. On a small disk it leaves an eighth of
-     * the disk, but at least 36 MiB. Proposals that would use this space fail with {@link
-     * ErrorCode#NO_SPACE}. The disk must have at least 64 MiB.
+     * How much free space the journal leaves on its disk when it grows; with the default
+     * segments, at least 40 MiB. The log also allocates a reserve of about 60 MiB. When space
+     * runs out, proposals fail with {@link ErrorCode#NO_SPACE}. The disk must have at least 256
+     * MiB.
      *
      * @param freeBytesMin By default 64 MiB.
      * @return this
