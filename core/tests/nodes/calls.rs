@@ -5,8 +5,8 @@ use std::sync::{mpsc, Arc};
 use std::task::{Context, Poll, Wake, Waker};
 
 use crate::support::{
-    cluster, group_options, leader, members_of, node_options, same_texts, start, Behaviour, Folder,
-    TIMEOUT,
+    cluster, eventually, group_options, leader, members_of, node_options, same_texts, start,
+    transfer, Behaviour, Folder, TIMEOUT,
 };
 use libraft::{Code, GroupEvent, Node, NodeOptions, Outcome};
 
@@ -104,19 +104,21 @@ fn iterators_and_streams_each_get_every_event_and_end_with_the_group() {
 #[test]
 fn followers_apply_the_last_write_without_a_heartbeat() {
     let folder = Folder::new();
-    // Those of node 1 are further apart than a test waits.
-    let options = |node_id| NodeOptions {
-        heartbeat_ticks: if node_id == 1 { 10_000 } else { 1 },
-        election_ticks: 20_000,
-        ..node_options(&folder, node_id)
+    let open = |node_id, heartbeat_ticks| {
+        let options = node_options(&folder, node_id);
+        Node::open(NodeOptions { heartbeat_ticks, election_ticks: 20_000, ..options }).unwrap()
     };
-    let nodes = [1, 2, 3].map(|node_id| Node::open(options(node_id)).unwrap());
+    let nodes = [1, 2, 3].map(|node_id| open(node_id, 1));
     let group = group_options(&members_of(&nodes));
-    let members = nodes.map(|node| start(node, group.clone(), Behaviour::default()));
+    let mut members = nodes.map(|node| start(node, group.clone(), Behaviour::default()));
     for member in &members {
         member.group.wait_ready(TIMEOUT).wait().unwrap();
     }
-    assert_eq!(leader(&members), 0);
+    transfer(&members[leader(&members)].group, 2).unwrap();
+    members[0].node.close().wait().unwrap();
+    // From now on, the heartbeats of node 1 are further apart than a test waits.
+    members[0] = start(open(1, 10_000), group, Behaviour::default());
+    eventually("node 1 takes over", || transfer(&members[1].group, 1).ok());
     let leader = &members[0];
     for text in ["first", "second", "last"] {
         let index = leader.group.propose(text).wait().unwrap().index;
