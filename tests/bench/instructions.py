@@ -9,7 +9,6 @@ import contextlib
 import os
 import re
 import shutil
-import statistics
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -21,14 +20,14 @@ from rig import die_with_parent, wait_for, work_folder  # noqa: E402
 # The mode of `raftctl bench` that measures each path.
 MODES = {"quick": "callback", "default": "default"}
 CALLGRIND = ["valgrind", "--quiet", "--tool=callgrind", "--instr-atstart=no"]
-SAMPLES = 3
+SAMPLES = 5
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("raftctl", type=Path, help="an optimised build")
     parser.add_argument("--paths", nargs="+", choices=MODES, default=list(MODES))
-    parser.add_argument("--proposals", type=int, default=300, help="at least, in each sample")
+    parser.add_argument("--proposals", type=int, default=200, help="at least, in each sample")
     parser.add_argument("--keep", type=Path, metavar="DIR", help="where to keep the profiles")
     options = parser.parse_args()
 
@@ -115,7 +114,7 @@ def cluster(raftctl: Path, path: str, tool: list[str]) -> Iterator[list[Member]]
 
 
 def count_instructions(member: Member, leader: Member, options: argparse.Namespace) -> str:
-    """The median and the spread of what `member` executes for each proposal, in all its threads."""
+    """The minimum and the spread of what `member` executes for a proposal, in all its threads."""
     member.tell_callgrind("instrumentation", "on")
     # Translating the code takes so long that it would change the order of events in a sample.
     leader.propose(options.proposals // 10)
@@ -129,12 +128,13 @@ def count_instructions(member: Member, leader: Member, options: argparse.Namespa
         samples.append((instructions / proposals, proposals, profile))
     member.tell_callgrind("instrumentation", "off")
 
-    median, proposals, profile = statistics.median_low(samples)
+    # A delay on a busy host only adds work.
+    least, proposals, profile = min(samples)
     if options.keep:
         options.keep.mkdir(parents=True, exist_ok=True)
         role = "leader" if member is leader else "follower"
         shutil.copy(profile, options.keep / f"{member.path}-{role}-{proposals}-proposals.out")
-    return f"{round(median, -2):9,.0f} {(max(samples)[0] - min(samples)[0]) / median:7.0%}"
+    return f"{round(least, -2):9,.0f} {max(samples)[0] / least - 1:7.0%}"
 
 
 def count_messages(leader: Member, followers: list[Member], proposals_min: int) -> float:
