@@ -2,13 +2,22 @@
 //!
 //! raft-rs limits only the number of messages in flight. So that number is the limit in bytes,
 //! divided by the size of the largest message that can be sent now.
+//!
+//! While it *probes* a member, it counts nothing, and repeats its append for each heartbeat that is
+//! answered. On a slow link, those copies would pile up. So a large probe leaves without entries.
 
+use raft::eraftpb::{Message, MessageType};
+use raft::ProgressState;
+
+use super::Consensus;
+use crate::replica::data::entry::entry_bytes;
 use crate::replica::data::options::ReplicaOptions;
 
 /// Messages in flight when no entry is large: enough to fill a link that is slower than the disk.
 const MESSAGES_MAX: u64 = 64;
 const MESSAGE_BYTES_MIN: u64 = 64 << 10;
 const MESSAGE_BYTES_MAX: u64 = 1 << 20;
+const PROBE_BYTES_MAX: u64 = 32 << 10;
 
 pub struct Flow {
     inflight_bytes_max: u64,
@@ -40,5 +49,37 @@ impl Flow {
             (self.inflight_bytes_max / message_bytes).clamp(1, MESSAGES_MAX) as usize;
         (std::mem::replace(&mut self.messages_max, messages_max) != messages_max)
             .then_some(messages_max)
+    }
+}
+
+impl Consensus {
+    pub(super) fn empty_large_probes(&self, messages: &mut [Message]) {
+        for message in messages {
+            let progress = || self.node.raft.prs().get(message.to);
+            if message.entries.iter().map(entry_bytes).sum::<u64>() > PROBE_BYTES_MAX
+                && progress().is_some_and(|it| it.state == ProgressState::Probe)
+            {
+                message.clear_entries();
+            }
+        }
+    }
+
+    /// raft-rs ends a probe only for an answer with new entries, which an empty one may not get.
+    pub(super) fn end_empty_probe(&mut self, message: &Message) {
+        if message.get_msg_type() != MessageType::MsgAppendResponse
+            || message.index >= self.last_index()
+            || message.reject
+            || message.term != self.term()
+            || !self.leads()
+        {
+            return;
+        }
+        let Some(progress) = self.node.raft.mut_prs().get_mut(message.from) else { return };
+        if progress.state == ProgressState::Probe
+            && (progress.matched, progress.next_idx) == (message.index, message.index + 1)
+        {
+            progress.become_replicate();
+            self.node.raft.send_append(message.from);
+        }
     }
 }

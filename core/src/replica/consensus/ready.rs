@@ -119,6 +119,7 @@ impl Consensus {
             cx.outbox.record(Record::HardState(hard_state));
         }
         let mut messages = join_appends(self.readies.hold_for_term(messages));
+        self.empty_large_probes(&mut messages);
         messages.extend(responses);
         Output { read_states, messages, committed }
     }

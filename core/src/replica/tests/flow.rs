@@ -113,3 +113,27 @@ fn a_member_that_was_stopped_answers_all_it_missed_and_is_sent_the_log_about_onc
     assert!(sent >= count, "it was not brought up to date: {sent} entries");
     assert!(sent <= 4 * count, "{sent} entries were sent for {count}");
 }
+
+#[test]
+fn a_large_entry_is_sent_once_to_a_member_whose_heartbeats_overtake_it() {
+    let mut world = World::formed(3);
+    world.step(1, Event::Unreachable { node_id: 3 });
+    world.propose(1, &"x".repeat(ENTRY_BYTES / 4));
+    // The appends that are on the slow link, with the number of entries in each.
+    let mut on_the_link = Vec::new();
+    for _ in 0..8 {
+        world.tick(1);
+        while let Some(packet) = world.network.pop_front() {
+            match (packet.to, &packet.envelope.body) {
+                (3, PeerMessage::Raft(append)) if append.entries.len() + on_the_link.len() > 0 => {
+                    on_the_link.push(append.entries.len());
+                }
+                (to, _) => {
+                    world.deliver(packet);
+                    world.sync(to);
+                }
+            }
+        }
+    }
+    assert_eq!(on_the_link.iter().sum::<usize>(), 1);
+}
