@@ -123,6 +123,7 @@ pub use self::data::conf_change::ConfChange;
 pub use self::data::effect::{Effects, MachineWork, SendSnapshot};
 pub use self::data::entry::{Payload, ProposalId, BLOCK_BYTES};
 pub use self::data::event::{ChangeRequest, DialFailures, Event, SilentNodes, StateHash, Wanted};
+pub use self::data::held_log::{HeldLog, LogPart};
 pub use self::data::membership::{ConfiguredRole, Member, Membership};
 pub use self::data::memory::{Memory, MemoryShares, OversizedEntry, GROUP_BYTES_MIN};
 pub(crate) use self::data::meta::chartered_formation_id;

@@ -88,10 +88,10 @@ impl State {
 }
 
 impl Catalog {
-    /// The total stream length of all complete snapshots in bytes.
-    pub(super) fn total_bytes(&self) -> u64 {
+    /// The stream length of each complete snapshot in bytes.
+    pub(super) fn sizes(&self) -> impl Iterator<Item = u64> + '_ {
         let slots = self.groups.values().flat_map(|group| group.values());
-        slots.filter_map(|slot| slot.state.manifest()).map(|manifest| manifest.stream_bytes).sum()
+        slots.filter_map(|slot| slot.state.manifest()).map(|manifest| manifest.stream_bytes)
     }
 
     /// The snapshots of all groups that are complete, and consistent with the log.

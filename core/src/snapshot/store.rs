@@ -141,7 +141,12 @@ impl SnapshotStore {
     /// The total state size of all complete snapshots in bytes. They use less space if they
     /// share blocks.
     pub fn total_bytes(&self) -> u64 {
-        self.catalog().total_bytes()
+        self.catalog().sizes().sum()
+    }
+
+    /// The state size of the largest complete snapshot in bytes. Never accesses the storage.
+    pub(crate) fn largest_bytes(&self) -> u64 {
+        self.catalog().sizes().max().unwrap_or(0)
     }
 
     /// Activates a received snapshot. Call it once the log's reset record that names the snapshot

@@ -7,6 +7,7 @@ mod support;
 
 mod addresses;
 mod backups;
+mod budget;
 mod calls;
 mod catalog;
 mod checkpoint_stores;

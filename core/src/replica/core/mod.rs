@@ -17,6 +17,7 @@ use super::context::Context;
 use super::data::clock::mix;
 use super::data::effect::Effects;
 use super::data::event::Event;
+use super::data::held_log::HeldLog;
 use super::data::membership::{Member, Membership};
 use super::data::memory::{Memory, MemoryShares};
 use super::data::options::ReplicaOptions;
@@ -203,6 +204,12 @@ impl<C> Replica<C> {
             batch_bytes: if has_batches { self.machine.batch_bytes() } else { 0 },
             oversized_entry: self.machine.oversized_entry(),
         }
+    }
+
+    /// What it could free of the node's log.
+    pub(crate) fn held_log(&self) -> HeldLog {
+        let roster = self.diagnosis().roster().filter(|_| self.phase.is_running());
+        roster.map(|it| self.snapshots.held_log(&self.cx, &it, &self.machine)).unwrap_or_default()
     }
 
     /// The size of an oversized call for which a caller waits, unless the group cannot progress.

@@ -103,6 +103,7 @@ impl<C> Replica<C> {
                 }
             }
             Event::LogLimit { bytes } => self.cx.options.log_bytes_max = bytes,
+            Event::FreeLog { part } => self.with_snapshots(|snapshots| snapshots.free_log(part)),
             Event::Shortage { is_short } => self.health.on_shortage(is_short, self.cx.now()),
             Event::ReadHangs { does_hang } => self.health.on_read_hangs(does_hang),
             Event::AuditFails { does_fail } => self.health.on_audit_fails(does_fail),

@@ -6,6 +6,7 @@ use bytes::Bytes;
 use raft::eraftpb::MessageType::{MsgAppend, MsgAppendResponse};
 
 use super::entry::Payload;
+use super::held_log::LogPart;
 use super::snapshot::{InitialState, SnapshotMeta, SnapshotTaken};
 use crate::log::Admission;
 use crate::types::cancellation::Cancellation;
@@ -216,6 +217,10 @@ pub enum Event<C> {
     /// The most `snapshot_log_bytes` that fits the disk now.
     LogLimit {
         bytes: u64,
+    },
+    /// The logs of the node's groups exceed their budget, and this one is among the largest.
+    FreeLog {
+        part: LogPart,
     },
     /// The node has begun or ceased to keep leadership away from itself.
     Drain {

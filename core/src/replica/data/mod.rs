@@ -7,6 +7,7 @@ pub mod distrust;
 pub mod effect;
 pub mod entry;
 pub mod event;
+pub mod held_log;
 pub mod membership;
 pub mod memory;
 pub mod meta;

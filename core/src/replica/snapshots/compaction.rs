@@ -1,8 +1,10 @@
 //! How much of the log is retained before the newest snapshot.
+//!
+//! A leader retains more than the options say only for members that are alive.
 
+use super::is_recent;
 use super::log_size::LogSize;
 use super::transfers::Transfers;
-use super::RETRY_ELECTIONS;
 use crate::replica::consensus::Consensus;
 use crate::replica::context::Context;
 use crate::replica::data::clock::Tick;
@@ -20,6 +22,8 @@ pub struct Compaction {
     pins: Vec<Pin>,
     /// A compaction is due, but could not be carried out yet.
     is_deferred: bool,
+    /// How far the last compaction would have gone, if members have held it back.
+    held_back_from: Option<Index>,
 }
 
 /// Keeps the log that a member needs after its snapshot, until it has caught up.
@@ -32,6 +36,14 @@ struct Pin {
     moved_at: Tick,
 }
 
+impl Pin {
+    /// A transfer proves its own liveness, and ends by itself if it stalls.
+    fn is_alive(&self, roster: &Roster<'_>, transfers: &Transfers) -> bool {
+        transfers.is_sending_to(self.member)
+            || is_recent(&roster.clock, self.moved_at.max(roster.peers().heard_at(self.member)))
+    }
+}
+
 impl Compaction {
     pub fn defer(&mut self) {
         self.is_deferred = true;
@@ -39,6 +51,24 @@ impl Compaction {
 
     pub fn take_deferred(&mut self) -> bool {
         std::mem::take(&mut self.is_deferred)
+    }
+
+    pub fn is_held_back(&self) -> bool {
+        self.held_back_from.is_some()
+    }
+
+    /// How far a compaction that was held back can go on, given that it may reach `covered` and no
+    /// live member needs the entries up to `unneeded`.
+    pub fn resume(&mut self, covered: Index, unneeded: Index) -> Index {
+        let index = self.held_back_from.unwrap_or(0).min(covered);
+        self.held_back_from = (unneeded < index).then_some(index);
+        index.min(unneeded)
+    }
+
+    /// The log is compacted up to `index`, so the members that need an earlier entry need another
+    /// snapshot.
+    pub fn on_compacted(&mut self, consensus: &Consensus, index: Index) {
+        self.pins.retain(|pin| pin.index.max(consensus.matched(pin.member).unwrap_or(0)) >= index);
     }
 
     /// The snapshot at `index` is being sent to a member.
@@ -60,13 +90,13 @@ impl Compaction {
     pub fn target<C>(
         &mut self,
         cx: &Context<C>,
-        consensus: &Consensus,
+        roster: &Roster<'_>,
         machine: &Machine,
         size: &LogSize,
         transfers: &Transfers,
         may_grow: bool,
     ) -> Index {
-        let (group, snapshot_index) = (&cx.options.group, consensus.log().snapshot_index());
+        let (group, snapshot_index) = (&cx.options.group, roster.consensus.log().snapshot_index());
         let retained = if cx.outbox.space().is_full() { 0 } else { group.retained_entries };
         let mut index = snapshot_index.saturating_sub(retained);
         // A number of entries does not bound their size.
@@ -76,9 +106,31 @@ impl Compaction {
         if cx.has_on_disk_machine() {
             index = index.min(machine.synced_index());
         }
-        self.release_pins(cx, consensus, size, transfers, index, may_grow);
+        self.release_pins(cx, roster, size, transfers, index, may_grow);
         let pinned = self.pins.iter().map(|pin| pin.index);
-        pinned.fold(index.min(machine.submitted()), Index::min)
+        let limit = pinned.fold(limit_for_restores(cx, roster, size), Index::min);
+        self.held_back_from = Some(index);
+        self.resume(machine.submitted(), limit)
+    }
+
+    /// The last entry that no live member needs from this replica's log.
+    pub fn unneeded_index<C>(
+        &self,
+        cx: &Context<C>,
+        roster: &Roster<'_>,
+        size: &LogSize,
+        transfers: &Transfers,
+    ) -> Index {
+        if !roster.leads() {
+            return Index::MAX;
+        }
+        let matched = |member| roster.consensus.matched(member);
+        let pins = self.pins.iter().filter(|pin| pin.is_alive(roster, transfers));
+        let pinned = pins.filter_map(|pin| Some(pin.index.max(matched(pin.member)?)));
+        let answering = roster.membership().raft_ids().filter(|member| roster.answers(*member));
+        let compacted = roster.consensus.log().compacted_index();
+        let following = answering.filter_map(matched).filter(|index| *index >= compacted);
+        pinned.chain(following).fold(limit_for_restores(cx, roster, size), Index::min)
     }
 
     /// Releases the pins of members that have caught up or must do without. Without pins, the log
@@ -87,29 +139,40 @@ impl Compaction {
     fn release_pins<C>(
         &mut self,
         cx: &Context<C>,
-        consensus: &Consensus,
+        roster: &Roster<'_>,
         size: &LogSize,
         transfers: &Transfers,
         index: Index,
         may_grow: bool,
     ) {
-        if !consensus.leads() {
+        if !roster.leads() {
             return self.pins.clear();
         }
         let bytes_max = pinned_bytes_max(cx);
+        self.pins.retain(|pin| pin.is_alive(roster, transfers));
         self.pins.retain_mut(|pin| {
-            let Some(matched) = consensus.matched(pin.member) else { return false };
-            // A transfer that stalls ends by itself.
+            let Some(matched) = roster.consensus.matched(pin.member) else { return false };
             if transfers.is_sending_to(pin.member) || matched > pin.index {
                 (pin.index, pin.moved_at) = (pin.index.max(matched), cx.now());
             }
-            let moves = cx.clock.since(pin.moved_at) < cx.clock.elections(RETRY_ELECTIONS);
+            let moves = is_recent(&cx.clock, pin.moved_at);
             match matched >= pin.index {
                 true => may_grow && moves && matched < index,
                 false => may_grow && moves || size.total_bytes() - pin.total_bytes <= bytes_max,
             }
         });
     }
+}
+
+/// The last entry that the replica itself can do without; 0 while its state is not settled.
+pub fn covered_index<C>(cx: &Context<C>, consensus: &Consensus, machine: &Machine) -> Index {
+    let snapshot_index = consensus.log().snapshot_index();
+    if !machine.has_state() || machine.applied() < snapshot_index {
+        return 0;
+    }
+    let synced = if cx.has_on_disk_machine() { machine.synced_index() } else { Index::MAX };
+    // An on-disk state machine may open beyond the entries that raft-rs has handed out.
+    snapshot_index.min(synced).min(machine.applying())
 }
 
 fn pinned_bytes_max<C>(cx: &Context<C>) -> u64 {
@@ -121,14 +184,16 @@ fn pinned_bytes_max<C>(cx: &Context<C>) -> u64 {
 
 /// The index up to which a leader can compact without leaving behind a member that is opening or
 /// restoring its state. That member accepts no snapshot meanwhile, so it would acknowledge nothing
-/// more. It may lag by as much as a transfer pins, also while it is silent.
-pub fn limit_for_restores<C>(cx: &Context<C>, roster: &Roster<'_>, size: &LogSize) -> Index {
+/// more. It may lag by as much as a transfer pins.
+fn limit_for_restores<C>(cx: &Context<C>, roster: &Roster<'_>, size: &LogSize) -> Index {
     use Impairment::{Opening, RestoreDelayed, Restoring};
     if !roster.consensus.leads() || cx.outbox.space().is_full() {
         return Index::MAX;
     }
     let restores = |member: &RaftId| {
-        let impairment = roster.peers().get(*member).and_then(|peer| peer.reported.impairment);
+        // The last report of a member that has died stays for good.
+        let peer = roster.peers().get(*member).filter(|peer| is_recent(&cx.clock, peer.heard_at));
+        let impairment = peer.and_then(|peer| peer.reported.impairment);
         matches!(impairment, Some(Opening | Restoring | RestoreDelayed))
     };
     let oldest = size.last_followed_by(pinned_bytes_max(cx));

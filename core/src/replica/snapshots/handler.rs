@@ -2,7 +2,7 @@
 
 use raft::eraftpb::Message;
 
-use super::compaction::limit_for_restores;
+use super::compaction::covered_index;
 use super::schedule::{Need, Taken};
 use super::Snapshots;
 use crate::deliberate::{is_on, Bug};
@@ -10,6 +10,7 @@ use crate::log::Record;
 use crate::replica::consensus::Consensus;
 use crate::replica::context::Context;
 use crate::replica::data::effect::{MachineWork, SendSnapshot};
+use crate::replica::data::held_log::LogPart;
 use crate::replica::data::membership::Membership;
 use crate::replica::data::snapshot::SnapshotMeta;
 use crate::replica::machine::Machine;
@@ -174,10 +175,9 @@ impl<C> SnapshotHandler<'_, C> {
     pub fn compact(&mut self) {
         let Snapshots { schedule, log_size, compaction, transfers, .. } = &mut *self.snapshots;
         let may_grow = !self.cx.outbox.space().is_scarce && !schedule.is_backing_off(self.cx.now());
-        let mut index =
-            compaction.target(self.cx, self.consensus, self.machine, log_size, transfers, may_grow);
         let roster = Roster::new(self.cx, self.consensus, self.members);
-        index = index.min(limit_for_restores(self.cx, &roster, log_size));
+        let mut index =
+            compaction.target(self.cx, &roster, self.machine, log_size, transfers, may_grow);
         if (1..self.machine.applying()).contains(&index) && is_on(Bug::CompactBeyondTheApplied) {
             index = self.machine.applying();
         }
@@ -187,9 +187,35 @@ impl<C> SnapshotHandler<'_, C> {
         self.compact_to(index);
     }
 
+    /// Frees a part of the log for the node's budget.
+    pub fn free_log(&mut self, part: LogPart) {
+        let covered = covered_index(self.cx, self.consensus, self.machine);
+        match part {
+            LogPart::Retained => self.compact_to(covered.min(self.unneeded_index())),
+            LogPart::Needed => self.compact_to(covered),
+            LogPart::Unsaved => self.snapshots.schedule.hasten(),
+        }
+    }
+
+    /// Drops what was kept for members that have since caught up or died. An idle group has no
+    /// next snapshot that would.
+    fn resume_compaction(&mut self) {
+        let covered = covered_index(self.cx, self.consensus, self.machine);
+        let unneeded = self.unneeded_index();
+        let index = self.snapshots.compaction.resume(covered, unneeded);
+        self.compact_to(index);
+    }
+
+    fn unneeded_index(&self) -> Index {
+        let Snapshots { compaction, log_size, transfers, .. } = &*self.snapshots;
+        let roster = Roster::new(self.cx, self.consensus, self.members);
+        compaction.unneeded_index(self.cx, &roster, log_size, transfers)
+    }
+
     fn compact_to(&mut self, index: Index) {
         let Some(term) = self.consensus.log_mut().compact(index) else { return };
         self.snapshots.log_size.on_compacted(index);
+        self.snapshots.compaction.on_compacted(self.consensus, index);
         // The membership is recorded first, since the entry that contains it may be compacted.
         self.members.record(&mut self.cx.outbox, self.machine.applying());
         self.cx.outbox.record(Record::Compact { index, term });
@@ -198,13 +224,16 @@ impl<C> SnapshotHandler<'_, C> {
     pub fn tick(&mut self) {
         self.snapshots.schedule.check_progress(self.cx, self.machine.applied());
         self.snapshots.transfers.expire_stream_failures(&self.cx.clock);
+        if self.snapshots.compaction.is_held_back() && self.cx.clock.is_election_tick() {
+            self.resume_compaction();
+        }
         if self.machine.has_failed() && !self.machine.is_state_given_up() {
             self.check_log_of_failed_machine();
         }
     }
 
-    /// Gives up the state once the log is twice as long as the options allow, or at once if they
-    /// set no length. See `machine/released_log.rs`.
+    /// Gives up the state once the log is twice as long as the options allow or the node's budget
+    /// needs it, or at once if the options set no length. See `machine/released_log.rs`.
     fn check_log_of_failed_machine(&mut self) {
         let group = &self.cx.options.group;
         let is_twice = |limit: u64, value: u64| limit > 0 && value / 2 >= limit;
@@ -213,6 +242,7 @@ impl<C> SnapshotHandler<'_, C> {
         let bytes = size.bytes_between(snapshot_index, self.machine.applying());
         let is_long = is_twice(group.snapshot_entries, entries)
             || is_twice(self.cx.snapshot_log_bytes(), bytes)
+            || self.snapshots.schedule.is_hastened()
             || group.snapshot_entries == 0 && self.cx.snapshot_log_bytes() == 0;
         // Unless a majority has passed the entry, a skip is the only repair.
         let report = Roster::new(self.cx, self.consensus, self.members).leader_report();

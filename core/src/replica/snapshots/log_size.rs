@@ -117,6 +117,22 @@ impl LogSize {
         mark.unwrap_or(&self.end).total_bytes
     }
 
+    /// Like `bytes_between`, but takes the entries between two marks to have equal sizes. The
+    /// node's budget adds up the logs of many groups, each of which may be shorter than a step.
+    pub fn estimate_between(&self, from: Index, to: Index) -> u64 {
+        self.estimate_at(to).saturating_sub(self.estimate_at(from))
+    }
+
+    fn estimate_at(&self, index: Index) -> u64 {
+        let position = self.marks.partition_point(|mark| mark.index <= index);
+        let after = self.marks.get(position).unwrap_or(&self.end);
+        let Some(before) = self.marks[..position].last().filter(|_| index < after.index) else {
+            return after.total_bytes;
+        };
+        let entry_bytes = (after.total_bytes - before.total_bytes) / (after.index - before.index);
+        before.total_bytes + entry_bytes * (index - before.index)
+    }
+
     /// The last index that is known to be followed by at least `bytes` of log; 0 if there is none.
     pub fn last_followed_by(&self, bytes: u64) -> Index {
         let is_followed = |mark: &&LogMark| self.end.total_bytes - mark.total_bytes >= bytes;

@@ -14,7 +14,7 @@ mod transfers;
 
 use raft::eraftpb::Entry;
 
-use self::compaction::Compaction;
+use self::compaction::{covered_index, Compaction};
 pub use self::handler::SnapshotHandler;
 use self::log_size::LogSize;
 use self::pause::Pause;
@@ -24,8 +24,11 @@ pub use self::schedule::{Need, Taken};
 use self::transfers::Transfers;
 use super::consensus::ReplicaStorage;
 use super::context::Context;
-use super::data::clock::Tick;
+use super::data::clock::{Clock, Tick};
+use super::data::held_log::HeldLog;
 use super::data::snapshot::{SnapshotMeta, SnapshotTaken};
+use super::machine::Machine;
+use super::members::Roster;
 use crate::types::error::{Error, Result};
 use crate::types::ids::{Index, RaftId, Uuid};
 use crate::types::report::PauseLength;
@@ -33,6 +36,11 @@ use crate::types::report::PauseLength;
 /// The pause after a failed snapshot, and the longest one after a failed transfer, in election
 /// timeouts.
 const RETRY_ELECTIONS: u64 = 5;
+
+/// Whether a sign of life or of progress still counts. This outlasts an election, or a brief cut.
+fn is_recent(clock: &Clock, at: Tick) -> bool {
+    clock.since(at) < clock.elections(RETRY_ELECTIONS)
+}
 
 pub struct Snapshots<C> {
     schedule: Schedule<C>,
@@ -122,9 +130,42 @@ impl<C> Snapshots<C> {
         self.schedule.is_taking()
     }
 
-    /// Whether no snapshot is being taken, sent or waited for.
+    /// Whether no snapshot is being taken, sent or waited for, and no compaction is held back.
     pub fn is_idle(&self, now: Tick) -> bool {
-        self.schedule.is_idle(now) && self.transfers.is_idle() && self.first.is_none()
+        self.schedule.is_idle(now)
+            && self.transfers.is_idle()
+            && self.first.is_none()
+            && !self.compaction.is_held_back()
+    }
+
+    /// What [`SnapshotHandler::free_log`] could free. A log without a limit on its size is outside
+    /// the node's budget, until the disk is full.
+    pub fn held_log(&self, cx: &Context<C>, roster: &Roster<'_>, machine: &Machine) -> HeldLog {
+        let (size, compacted) = (&self.log_size, roster.consensus.log().compacted_index());
+        let saved = self.schedule.last_index().max(compacted);
+        let saving_bytes =
+            self.schedule.progressing_index(cx).map(|index| size.estimate_between(saved, index));
+        if cx.snapshot_log_bytes() == 0 && !cx.outbox.space().is_full() {
+            return HeldLog { saving_bytes, ..HeldLog::default() };
+        }
+        let covered = covered_index(cx, roster.consensus, machine).max(compacted);
+        let unneeded = self.compaction.unneeded_index(cx, roster, size, &self.transfers);
+        let unneeded = unneeded.clamp(compacted, covered);
+        let needed = if cx.outbox.space().is_scarce { covered } else { unneeded };
+        let savable = match machine.has_failed() {
+            false if machine.has_state() => machine.submitted(),
+            // It gives up its state instead.
+            true if !machine.is_state_given_up() => machine.applying(),
+            _ => saved,
+        };
+        let unsaved_bytes = size.estimate_between(saved, savable);
+        let may_save = self.schedule.may_be_hastened(cx, unsaved_bytes);
+        HeldLog {
+            retained_bytes: size.estimate_between(compacted, unneeded),
+            needed_bytes: size.estimate_between(unneeded, needed),
+            unsaved_bytes: if may_save { unsaved_bytes } else { 0 },
+            saving_bytes,
+        }
     }
 
     /// When a snapshot at `index` may become due without another entry.

@@ -5,7 +5,7 @@
 use std::ops::Range;
 
 use super::log_size::LogSize;
-use super::RETRY_ELECTIONS;
+use super::{is_recent, RETRY_ELECTIONS};
 use crate::log::Admission;
 use crate::machine::MachineKind;
 use crate::replica::context::Context;
@@ -34,6 +34,8 @@ pub struct Schedule<C> {
     expires_at: Tick,
     /// A snapshot at this index or later is needed.
     wanted: Option<Index>,
+    /// The node's budget needs the log that no snapshot covers.
+    is_hastened: bool,
     /// The store holds a state that an on-disk state machine has taken over. A snapshot with only
     /// metadata replaces it, which frees the space.
     has_redundant_state: bool,
@@ -58,8 +60,8 @@ pub struct Schedule<C> {
 pub enum Need {
     /// It may wait for a successor.
     Routine,
-    /// It was requested, or the log is full or twice as long as the options allow. It waits only
-    /// for a leadership transfer.
+    /// It was requested, or the log is full, twice as long as the options allow, or over the budget
+    /// of a short disk. It waits only for a leadership transfer.
     Pressing,
     /// A member needs it from this replica, or the store does.
     Immediate,
@@ -98,6 +100,7 @@ impl<C> Schedule<C> {
             last_index: 0,
             expires_at: 0,
             wanted: None,
+            is_hastened: false,
             has_redundant_state: false,
             is_lost: false,
             failure: None,
@@ -122,6 +125,7 @@ impl<C> Schedule<C> {
     pub fn restart_from(&mut self, cx: &mut Context<C>, index: Index) {
         let interval_ms = cx.options.group.snapshot_interval_ms;
         (self.last_index, self.expires_at) = (index, cx.now() + cx.clock.ticks(interval_ms));
+        self.is_hastened = false;
         if interval_ms > 0 {
             cx.meta.snapshot_unix_seconds = unix_seconds(cx);
             cx.record_meta();
@@ -184,6 +188,12 @@ impl<C> Schedule<C> {
         self.taking.as_ref().map(|taking| taking.meta.index)
     }
 
+    /// The same, unless it has made no progress of late.
+    pub fn progressing_index(&self, cx: &Context<C>) -> Option<Index> {
+        let taking = self.taking.as_ref().filter(|taking| is_recent(&cx.clock, taking.moved_at));
+        taking.map(|taking| taking.meta.index)
+    }
+
     pub fn is_requested(&self) -> bool {
         !self.calls.is_empty()
     }
@@ -198,6 +208,29 @@ impl<C> Schedule<C> {
 
     pub fn want(&mut self, index: Option<Index>) {
         self.wanted = self.wanted.max(index);
+    }
+
+    /// The node's budget makes a snapshot due. On a full disk, nothing else does.
+    pub fn hasten(&mut self) {
+        self.is_hastened = true;
+    }
+
+    pub fn is_hastened(&self) -> bool {
+        self.is_hastened
+    }
+
+    /// Whether that would lead to another snapshot, which is worth taking for `bytes` of log.
+    pub fn may_be_hastened(&self, cx: &Context<C>, bytes: u64) -> bool {
+        let (group, space) = (&cx.options.group, cx.outbox.space());
+        let limits = [group.snapshot_entries, cx.snapshot_log_bytes(), group.snapshot_interval_ms];
+        let is_automatic = limits.iter().any(|limit| *limit > 0);
+        // While only large entries are refused, a snapshot after each small one would free nothing.
+        let is_worthwhile = !space.is_full()
+            || space.admission == Admission::Full
+            || bytes >= WORTHWHILE_BYTES
+            || self.ended_at.is_none_or(|at| !is_recent(&cx.clock, at));
+        let is_under_way = self.is_hastened || self.is_taking() || self.is_backing_off(cx.now());
+        is_automatic && is_worthwhile && !is_under_way
     }
 
     /// The store has a snapshot at `index`, so no earlier one is wanted any more.
@@ -257,6 +290,11 @@ impl<C> Schedule<C> {
         {
             return Some(Need::Immediate);
         }
+        // Snapshots that a full disk has room for one by one would all fail together.
+        let space = cx.outbox.space();
+        if space.is_full() && !self.is_hastened {
+            return None;
+        }
         let (entries, repeat) =
             (index.saturating_sub(self.last_index), self.failure.as_ref().map(|_| Need::Routine));
         if entries == 0 {
@@ -264,16 +302,7 @@ impl<C> Schedule<C> {
         }
         let (group, bytes) = (&cx.options.group, size.bytes_between(self.last_index, index));
         let reaches = |limit: u64, value: u64| limit > 0 && value >= limit;
-        let limits = [group.snapshot_entries, cx.snapshot_log_bytes(), group.snapshot_interval_ms];
-        let is_automatic = limits.iter().any(|limit| *limit > 0);
-        // If the disk is full, a snapshot may be the only way to make room. But while small entries
-        // are admitted, one after each of them would free nothing.
-        let is_worthwhile = cx.outbox.space().admission == Admission::Full
-            || bytes >= WORTHWHILE_BYTES
-            || self
-                .ended_at
-                .is_none_or(|at| cx.clock.since(at) >= cx.clock.elections(RETRY_ELECTIONS));
-        if is_automatic && cx.outbox.space().is_full() && is_worthwhile
+        if self.is_hastened && (space.is_scarce || space.is_full())
             || reaches(cx.snapshot_log_bytes(), bytes / 2)
         {
             return Some(Need::Pressing);
@@ -284,7 +313,7 @@ impl<C> Schedule<C> {
         if has_many_bytes && stagger_percent.is_some() {
             self.rest.end = self.rest.end.min(cx.now());
         }
-        if self.rest.contains(&cx.now()) && repeat.is_none() {
+        if self.rest.contains(&cx.now()) && repeat.is_none() && !self.is_hastened {
             self.rested_entries = entries;
             return None;
         }
@@ -292,6 +321,7 @@ impl<C> Schedule<C> {
             return Some(Need::Pressing);
         }
         let is_due = has_many_bytes
+            || self.is_hastened
             || reaches(group.snapshot_entries, staggered(entries))
             || group.snapshot_interval_ms > 0 && cx.now() >= self.expires_at;
         is_due.then_some(Need::Routine).or(repeat)
@@ -317,6 +347,7 @@ impl<C> Schedule<C> {
         let SnapshotMeta { snapshot, index, term, membership } = meta.clone();
         cx.outbox.submit(MachineWork::TakeSnapshot { snapshot, index, term, membership });
         let (calls, wanted) = (std::mem::take(&mut self.calls), self.wanted.take());
+        self.is_hastened = false;
         self.taking = Some(Box::new(Taking {
             meta,
             calls,

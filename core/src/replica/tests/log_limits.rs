@@ -1,4 +1,4 @@
-//! The limits of the log hold across restarts and failed snapshots.
+//! The limits of the log hold across restarts, failed snapshots and dead members.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use super::world::{options_with, space, Reader, World};
 use crate::log::{Admission, EntryReader, Record};
 use crate::machine::MachineKind;
 use crate::options::GroupOptions;
-use crate::replica::{Event, MachineWork, Replica, ReplicaOptions};
+use crate::replica::{Event, HeldLog, LogPart, MachineWork, Replica, ReplicaOptions};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{Index, NodeId};
 
@@ -21,6 +21,15 @@ fn alone(machine_kind: MachineKind, change: impl FnOnce(&mut GroupOptions)) -> W
     let mut world = World::default();
     world.add(ReplicaOptions { machine_kind, ..options_with(1, &[1], change) }).unwrap();
     world.quiesce();
+    world
+}
+
+/// Node 1 leads.
+fn three(change: fn(&mut GroupOptions)) -> World {
+    let mut world = World::default();
+    (1..=3).for_each(|node_id| world.add(options_with(node_id, &[1, 2, 3], change)).unwrap());
+    world.settle();
+    world.elect(1);
     world
 }
 
@@ -228,13 +237,7 @@ fn a_start_reads_little_of_a_long_log_to_measure_it() {
 #[test]
 fn a_leader_retains_a_bounded_log_for_a_member_that_cannot_accept_a_snapshot_yet() {
     for (entries, is_retained) in [(25, true), (60, false)] {
-        let mut world = World::default();
-        for node_id in 1..=3 {
-            let limit = |group: &mut GroupOptions| group.snapshot_log_bytes = 10_000;
-            world.add(options_with(node_id, &[1, 2, 3], limit)).unwrap();
-        }
-        world.settle();
-        world.elect(1);
+        let mut world = three(|group| group.snapshot_log_bytes = 10_000);
         world.crash(3);
         world.restart_without_machine(3).unwrap();
         world.run(&[&[1, 2, 3]], 3);
@@ -247,4 +250,85 @@ fn a_leader_retains_a_bounded_log_for_a_member_that_cannot_accept_a_snapshot_yet
         assert!(world.status(1).snapshot_index > matched);
         assert_eq!(world.status(1).first_index <= matched + 1, is_retained, "{entries}");
     }
+}
+
+/// Writes 10 entries of 1,000 bytes without node 3, and takes a snapshot on node 1.
+fn write_and_save_without_third(world: &mut World) {
+    for _ in 0..10 {
+        world.propose(1, &"x".repeat(1_000));
+    }
+    world.run(&[&[1, 2]], 0);
+    let completion = world.call(1);
+    world.step(1, Event::TakeSnapshot { completion });
+    world.run(&[&[1, 2]], 0);
+}
+
+/// Node 3 dies while the leader keeps log for it. No further write or snapshot follows.
+fn assert_log_is_released(mut world: World) {
+    world.crash(3);
+    write_and_save_without_third(&mut world);
+    assert!(world.status(1).first_index < world.status(1).snapshot_index);
+    world.run(&[&[1, 2]], 7 * world.node(1).options.node.election_ticks);
+    assert_eq!(world.status(1).first_index, world.status(1).snapshot_index + 1);
+}
+
+#[test]
+fn a_member_that_dies_while_it_opens_or_restores_its_state_does_not_hold_the_log() {
+    let mut world = three(|_| {});
+    world.crash(3);
+    world.restart_without_machine(3).unwrap();
+    world.run(&[&[1, 2, 3]], 3);
+    assert_log_is_released(world);
+}
+
+#[test]
+fn a_member_that_dies_before_it_acknowledges_its_snapshot_does_not_hold_the_log() {
+    let mut world = three(|_| {});
+    world.crash(3);
+    write_and_save_without_third(&mut world);
+    world.restart(3).unwrap();
+    world.run_until(|world| !world.node(1).sends.is_empty());
+    world.transfer(1);
+    assert_log_is_released(world);
+}
+
+fn held_log(world: &World, node_id: NodeId) -> HeldLog {
+    world.node(node_id).replica.as_ref().unwrap().held_log()
+}
+
+#[test]
+fn the_budget_takes_the_entries_that_a_live_member_lacks_only_when_space_is_scarce() {
+    let mut world =
+        three(|group| (group.snapshot_log_bytes, group.retained_entries) = (1 << 20, 1_000));
+    world.settle();
+    let matched = world.status(3).last_index;
+    write_and_save_without_third(&mut world);
+    world.step(1, Event::FreeLog { part: LogPart::Retained });
+    assert_eq!((world.status(1).first_index, held_log(&world, 1).bytes()), (matched + 1, 0));
+
+    let admission = Admission::Admitted;
+    world.step(1, Event::Space { admission, of_refused: admission, is_scarce: true });
+    let held = held_log(&world, 1);
+    assert!((9_000..11_000).contains(&held.bytes()), "{held:?}");
+    world.step(1, Event::FreeLog { part: held.first_to_free() });
+    assert_eq!(world.status(1).first_index, world.status(1).snapshot_index + 1);
+}
+
+#[test]
+fn the_budget_frees_the_log_of_a_state_machine_that_has_failed() {
+    let mut world = three(|group| group.snapshot_log_bytes = 1 << 20);
+    machine_fails(&mut world, 3);
+    for _ in 0..10 {
+        world.propose(1, &"x".repeat(1_000));
+    }
+    for node_id in [3, 1] {
+        live(&mut world, 5, &[], &[3]);
+        let held = held_log(&world, node_id);
+        assert!(held.bytes() >= 10_000 && log_bytes(&world, 3) >= 10_000);
+        world.step(node_id, Event::FreeLog { part: held.first_to_free() });
+    }
+    live(&mut world, 40, &[], &[3]);
+    world.propose(1, "makes the compaction durable");
+    live(&mut world, 5, &[], &[3]);
+    assert!(log_bytes(&world, 3) < 1_000, "{} bytes", log_bytes(&world, 3));
 }

@@ -696,6 +696,11 @@ fn an_entry_that_does_not_fit_does_not_cause_a_snapshot_after_every_small_one() 
     for _ in 0..75 {
         world.propose(1, "small");
         live(&mut world, 1, &[], &[]);
+        // The budget of a full disk takes whatever it is offered.
+        let held = world.node(1).replica.as_ref().unwrap().held_log();
+        if held.bytes() > 0 {
+            world.step(1, Event::FreeLog { part: held.first_to_free() });
+        }
     }
     assert_eq!(world.node(1).store.len(), 2);
 }

@@ -9,6 +9,7 @@
 //! the loop lends the parts that it needs for one step.
 
 pub(super) mod assembly;
+mod budget;
 mod core;
 mod disk;
 mod groups;

@@ -210,6 +210,16 @@ impl Space {
         Event::Space { admission, of_refused, is_scarce }
     }
 
+    /// Whether the replicas were told that entries are refused for lack of disk space.
+    pub fn is_full(&self) -> bool {
+        is_full(self.admission, self.of_refused)
+    }
+
+    /// The group that was told otherwise.
+    pub fn exempt(&self) -> Option<GroupKey> {
+        self.exempt
+    }
+
     /// The event that makes a replica refuse a forwarded proposal.
     pub fn refusal(&self, admission: Admission) -> Event<Call> {
         Event::Space { admission, of_refused: admission, is_scarce: self.is_scarce }

@@ -194,6 +194,11 @@ impl Groups {
         self.hosted.iter().map(|(key, hosted)| (*key, &**hosted))
     }
 
+    /// The open replicas that get ticks.
+    pub fn awake_replicas(&self) -> impl Iterator<Item = (GroupKey, &Replica<Call>)> {
+        self.sleepers.awake().iter().filter_map(|key| Some((*key, self.replica(*key)?)))
+    }
+
     pub fn keys_where(&self, is_meant: impl Fn(&HostedGroup) -> bool) -> Vec<GroupKey> {
         self.iter().filter(|(_, hosted)| is_meant(hosted)).map(|(key, _)| key).collect()
     }

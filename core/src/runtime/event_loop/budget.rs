@@ -1,0 +1,182 @@
+//! One budget for the logs of all groups: while they exceed it, the groups that hold the most log
+//! free it. It refuses nothing; that is up to `space.rs`. A full disk has a budget of 0.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use super::groups::Groups;
+use super::space::Space;
+use crate::log::Log;
+use crate::replica::{Event, HeldLog, LogPart};
+use crate::runtime::calls::GroupKey;
+use crate::snapshot::SnapshotStore;
+
+/// The budget starts no snapshot while this many are being taken. Each holds a view of its state.
+const SAVES_MAX: usize = 256;
+
+#[derive(Default)]
+pub struct Budget {
+    /// What each running group held at its last tick. That does not change while it sleeps.
+    held: BTreeMap<GroupKey, HeldLog>,
+    /// Their sum.
+    held_bytes: u64,
+}
+
+/// What the budget depends on.
+#[derive(Clone, Copy)]
+struct Sizes {
+    /// The most log after which one group takes a snapshot: a quarter of the journal, or less.
+    group_log_bytes: u64,
+    free_bytes: u64,
+    /// What the log leaves free. Snapshots may use half of it.
+    free_bytes_min: u64,
+    snapshots_bytes: u64,
+    largest_snapshot_bytes: u64,
+    is_full: bool,
+}
+
+impl Budget {
+    /// Called at every tick, before any group can fall asleep.
+    pub fn tick(&mut self, log: &Log, space: &Space, store: &SnapshotStore, groups: &mut Groups) {
+        for (key, replica) in groups.awake_replicas() {
+            // Its snapshots would use up the spare space, which is for its entries.
+            let is_exempt = space.exempt() == Some(key);
+            self.count(key, if is_exempt { HeldLog::default() } else { replica.held_log() });
+        }
+        let (group_log_bytes, is_full) = (log.compact_after_bytes(), space.is_full());
+        // No budget is smaller, and the sizes cost a look at every snapshot.
+        if self.held_bytes <= group_log_bytes && !is_full {
+            return;
+        }
+        let sizes = Sizes {
+            group_log_bytes,
+            free_bytes: log.status().free_bytes,
+            free_bytes_min: log.free_bytes_min(),
+            snapshots_bytes: store.total_bytes(),
+            largest_snapshot_bytes: store.largest_bytes(),
+            is_full,
+        };
+        if self.held_bytes <= sizes.budget_bytes() {
+            return;
+        }
+        let snapshot_bytes = |key| Some(store.newest(groups.get(key)?.id()).ok()??.stream_bytes);
+        for (key, part) in self.choose(sizes, snapshot_bytes) {
+            groups.step(key, Event::FreeLog { part });
+        }
+    }
+
+    /// The group no longer runs, so it can free nothing.
+    pub fn forget(&mut self, key: GroupKey) {
+        self.count(key, HeldLog::default());
+    }
+
+    fn count(&mut self, key: GroupKey, held: HeldLog) {
+        let counted = match held == HeldLog::default() {
+            true => self.held.remove(&key),
+            false => self.held.insert(key, held),
+        };
+        self.held_bytes = self.held_bytes - counted.map_or(0, |it| it.bytes()) + held.bytes();
+    }
+
+    /// What to free so that the rest fits the budget. A snapshot that has no room yet waits for a
+    /// later tick, and no group with less log takes its turn.
+    fn choose(
+        &self,
+        sizes: Sizes,
+        last_snapshot_bytes: impl Fn(GroupKey) -> Option<u64>,
+    ) -> Vec<(GroupKey, LogPart)> {
+        // A first snapshot is taken to be as large as the log that it replaces.
+        let cost_bytes = |key, log_bytes| last_snapshot_bytes(key).unwrap_or(log_bytes);
+        let saving =
+            self.held.iter().filter_map(|(key, it)| Some(cost_bytes(*key, it.saving_bytes?)));
+        let (mut saves, mut saves_bytes) =
+            saving.fold((0, 0), |(count, sum), bytes| (count + 1, sum + bytes));
+        let mut holders = Vec::from_iter(self.held.iter().map(|(key, held)| (*key, *held)));
+        holders.sort_by_key(|(_, held)| Reverse(held.bytes()));
+        let (mut left_bytes, mut chosen) = (self.held_bytes, Vec::new());
+        for (key, held) in holders {
+            if left_bytes <= sizes.budget_bytes() {
+                break;
+            }
+            // If the group's other parts must go too, they do so at the next ticks.
+            left_bytes -= held.bytes();
+            let part = held.first_to_free();
+            if part == LogPart::Unsaved {
+                saves += 1;
+                saves_bytes += cost_bytes(key, held.unsaved_bytes);
+                if saves > SAVES_MAX || saves > 1 && saves_bytes > sizes.saves_bytes_max() {
+                    continue;
+                }
+            }
+            chosen.push((key, part));
+        }
+        chosen
+    }
+}
+
+impl Sizes {
+    /// The budget grows with the snapshots, so that large states are not saved again for a little
+    /// log. It takes at most half of the room: the logs grow further while snapshots are taken.
+    fn budget_bytes(self) -> u64 {
+        if self.is_full {
+            return 0;
+        }
+        let wanted_bytes = 2 * self.group_log_bytes + self.snapshots_bytes / 2;
+        let room_bytes =
+            self.free_bytes.saturating_sub(self.free_bytes_min + self.largest_snapshot_bytes);
+        wanted_bytes.min(room_bytes / 2).max(self.group_log_bytes)
+    }
+
+    /// Limit on the snapshots that are taken together, each of which is written beside the old one.
+    fn saves_bytes_max(self) -> u64 {
+        self.free_bytes.saturating_sub(self.free_bytes_min / 2) / 2
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::LogPart::{Retained, Unsaved};
+    use super::*;
+
+    /// A budget of 200 + 400 / 2, with snapshots of 100.
+    const ROOMY: Sizes = Sizes {
+        group_log_bytes: 100,
+        free_bytes: 100_000,
+        free_bytes_min: 0,
+        is_full: false,
+        snapshots_bytes: 400,
+        largest_snapshot_bytes: 100,
+    };
+
+    fn unsaved(unsaved_bytes: u64) -> HeldLog {
+        HeldLog { unsaved_bytes, ..HeldLog::default() }
+    }
+
+    fn chosen(sizes: Sizes, groups: &[HeldLog]) -> Vec<(GroupKey, LogPart)> {
+        let mut budget = Budget::default();
+        (0..).zip(groups).for_each(|(key, held)| budget.count(key, *held));
+        budget.choose(sizes, |_| Some(100))
+    }
+
+    #[test]
+    fn only_as_many_groups_as_needed_free_their_log_and_those_with_the_most_go_first() {
+        assert_eq!(chosen(ROOMY, &[100; 4].map(unsaved)), []);
+        let groups = [90, 150, 95, 140, 80, 85].map(unsaved);
+        assert_eq!(chosen(ROOMY, &groups), [(1, Unsaved), (3, Unsaved)]);
+        let retaining = HeldLog { retained_bytes: 100, ..unsaved(200) };
+        assert_eq!(chosen(ROOMY, &[unsaved(150), retaining]), [(1, Retained)]);
+    }
+
+    #[test]
+    fn a_short_disk_lowers_the_budget_and_has_only_the_snapshots_taken_that_fit() {
+        let groups = [93, 92, 91, 90].map(unsaved);
+        let with_free = |free_bytes| Sizes { free_bytes, ..ROOMY };
+        assert_eq!(chosen(with_free(700), &groups), [(0, Unsaved)]);
+        assert_eq!(chosen(with_free(400), &groups), [(0, Unsaved), (1, Unsaved)]);
+        assert_eq!(chosen(with_free(0), &groups), [(0, Unsaved)]);
+        let saving = HeldLog { saving_bytes: Some(90), ..HeldLog::default() };
+        assert_eq!(chosen(with_free(0), &[saving, unsaved(92), unsaved(91)]), []);
+        let full = Sizes { is_full: true, ..with_free(150) };
+        assert_eq!(chosen(full, &[1, 2].map(unsaved)), [(1, Unsaved)]);
+    }
+}
