@@ -50,6 +50,11 @@ impl Load {
         let (reads, waits, is_heavy) = (random.between(1, 7), random.once_in(2), random.once_in(3));
         Load { pause_max_ms, reads, waits, is_heavy }
     }
+
+    /// Enough for the logs of many groups to exceed a node's budget within seconds.
+    pub fn bulk() -> Load {
+        Load { pause_max_ms: 100, reads: 1, waits: false, is_heavy: true }
+    }
 }
 
 /// A call of the operator.

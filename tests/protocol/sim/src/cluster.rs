@@ -30,7 +30,7 @@ const BLOCK_SIZES: BlockSizes =
 /// How long the production code's worker waits for a barrier before the standby thread takes over.
 const STANDBY_AFTER: Time = 20 * MS;
 /// More threads for state machines than a world has groups.
-const APPLY_THREADS_MAX: usize = 8;
+const APPLY_THREADS_MAX: usize = 64;
 
 impl World {
     /// Opens a node that is down.

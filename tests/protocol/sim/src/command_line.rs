@@ -10,7 +10,7 @@ use crate::moments::Reached;
 use crate::observation::Violation;
 use crate::report::Report;
 use crate::runner::{minimise, once_failed, run_many, run_one, Summary};
-use crate::settings::{Fault, Settings, CATALOG_SEEDS, STORE_SEEDS};
+use crate::settings::{Fault, Settings, CATALOG_SEEDS, CROWDED_SEEDS, STORE_SEEDS};
 
 const USAGE: &str = "\
 sim --seed N [--steps K] [--without KIND,KIND] [--quiet]            one world, with its transcript
@@ -18,7 +18,8 @@ sim --seeds A..B [--steps K] [--without KIND,KIND] [--failures N]   many worlds,
 sim --seed N --state-mib M [--quiet]                                a state of this size goes to a new member
 sim --long [--minutes M] [--steps K]                                worlds until stopped, or for so long
 
-The seeds from 1000000001 on give store worlds, and those from 2000000001 on catalog worlds.";
+The seeds from 1000000001 on give store worlds, those from 2000000001 on catalog worlds,
+and those from 3000000001 on crowded worlds.";
 /// The maximum number of failed worlds to minimise.
 const MINIMISED: usize = 3;
 
@@ -122,14 +123,16 @@ fn show_one(order: &Arguments) -> ExitCode {
 fn show_many(order: &Arguments) -> ExitCode {
     let begun = Instant::now();
     let known = once_failed().map(|(settings, _)| settings).filter(|_| order.long);
-    // In a long run, a store world follows every third of the others, and a catalog world every
-    // sixth.
+    // In a long run, a store world follows every third of the others, a catalog world every
+    // sixth, and a crowded world every fiftieth.
+    let with_crowd = |seed| order.long && seed % 50 == 0;
     let with_catalog = |seed| order.long && seed % 6 == 3;
     let with_store = |seed| order.long && seed % 3 == 2;
     let seeds = order.seeds.clone().flat_map(|seed| {
         let store = with_store(seed).then_some(STORE_SEEDS + seed / 3 + 1);
         let catalog = with_catalog(seed).then_some(CATALOG_SEEDS + seed / 6 + 1);
-        [seed].into_iter().chain(store).chain(catalog)
+        let crowded = with_crowd(seed).then_some(CROWDED_SEEDS + seed / 50);
+        [seed].into_iter().chain(store).chain(catalog).chain(crowded)
     });
     let worlds = known.chain(seeds.map(|seed| order.settings(seed)));
     let worlds = worlds.take_while(|_| begun.elapsed() < order.time_max);

@@ -67,12 +67,18 @@ impl World {
     }
 
     fn heal_groups(&mut self, judge: &mut dyn Judge) {
+        if self.is_crowded() {
+            self.operate_crowd();
+        }
         self.let_formations_meet(judge);
         let last_run = self.last_run;
         self.restart_all();
         self.wait_for(&|world| world.not_restarted(last_run), judge);
         self.wait_until_all_serve(judge);
         self.abandon_leases(judge);
+        if self.is_crowded() {
+            return self.fill_logs(judge);
+        }
         // The clients of a store have stopped, so it has little to do with what follows.
         if self.stores.is_none() || self.random.once_in(4) {
             self.disturb_quiet_world(judge);

@@ -1,6 +1,7 @@
 //! Clusters of production nodes in worlds made from seeds: see `docs/simulator.md`.
 
 mod behaviour;
+mod budget;
 mod catalog;
 pub mod check;
 mod client;

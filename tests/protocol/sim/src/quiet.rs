@@ -1,6 +1,6 @@
 //! Requirements for idle groups, where no new snapshot can hide a defect.
 
-use libraft::ids::Index;
+use libraft::ids::{GroupId, Index};
 
 use crate::event::{Time, SECOND};
 use crate::node::Node;
@@ -14,24 +14,20 @@ const ENTRY_OVERHEAD_BYTES: u64 = 32;
 const AUDITED_WITHIN: Time = 3 * SECOND / 2;
 
 impl World {
-    /// Reports a member whose log exceeds a limit. Every node has just been restarted, so this
-    /// depends on what it knows about the log of its earlier runs.
+    /// Reports a member or a node whose log exceeds a limit. Every node has just been restarted, so
+    /// this depends on what it knows about the log of its earlier runs.
     pub fn not_compacted(&self) -> Option<String> {
-        self.groups.iter().find_map(|plan| {
+        let of_group = self.groups.iter().find_map(|plan| {
             let nodes = self.member_nodes(plan.options.group_id).ok()?;
             nodes.into_iter().find_map(|node| self.excess_of_log(node, plan))
-        })
+        });
+        of_group.or_else(|| self.over_budget())
     }
 
     fn excess_of_log(&self, node: &Node, Plan { options, .. }: &Plan) -> Option<String> {
         let status = self.status_on(node.index, options.group_id)?;
-        let stepped = &node.running.as_ref()?.stepped;
-        let held = stepped.held(options.group_id)?;
-        let low: Index = status.snapshot_index.max(held.compacted_index) + 1;
-        let high = status.applied_index.min(held.last_index) + 1;
-        let entries = if low < high { stepped.read_log(held, low, high).ok()? } else { Vec::new() };
-        let sizes = entries.iter().map(|entry| entry.data.len() as u64 + ENTRY_OVERHEAD_BYTES);
-        let (count, bytes) = (entries.len() as u64, sizes.sum::<u64>());
+        let (count, bytes) =
+            entries_between(node, options.group_id, status.snapshot_index, status.applied_index)?;
         (count >= options.snapshot_entries || bytes >= options.snapshot_log_bytes).then(|| {
             let (place, group_id) = (node.place(), options.group_id);
             format!(
@@ -127,4 +123,19 @@ impl World {
         };
         self.groups.iter().enumerate().flat_map(members).collect()
     }
+}
+
+/// The number and the size of the entries in `(from, to]` that a node's log holds of a group.
+pub fn entries_between(
+    node: &Node,
+    group_id: GroupId,
+    from: Index,
+    to: Index,
+) -> Option<(u64, u64)> {
+    let stepped = &node.running.as_ref()?.stepped;
+    let held = stepped.held(group_id)?;
+    let (low, high) = (from.max(held.compacted_index) + 1, to.min(held.last_index) + 1);
+    let entries = if low < high { stepped.read_log(held, low, high).ok()? } else { Vec::new() };
+    let sizes = entries.iter().map(|entry| entry.data.len() as u64 + ENTRY_OVERHEAD_BYTES);
+    Some((entries.len() as u64, sizes.sum()))
 }

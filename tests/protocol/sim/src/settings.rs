@@ -7,6 +7,8 @@ use std::fmt;
 pub const STORE_SEEDS: u64 = 1_000_000_000;
 /// Those above this one give catalog worlds instead: see `catalog/`.
 pub const CATALOG_SEEDS: u64 = 2_000_000_000;
+/// And those above this one give crowded worlds: see `budget.rs`.
+pub const CROWDED_SEEDS: u64 = 3_000_000_000;
 
 /// When a kind of fault happens.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -112,7 +114,7 @@ impl Settings {
     pub fn new(seed: u64) -> Settings {
         let without = BTreeSet::new();
         // Leases take seconds to expire, and the store's timers use up steps meanwhile. So do
-        // the many groups of a catalog.
+        // the many groups of a catalog or a crowded world.
         let steps = if seed > STORE_SEEDS { 30_000 } else { 10_000 };
         Settings { seed, steps, without, transcript: false, trace: false, state_mib: 0 }
     }
@@ -125,6 +127,11 @@ impl Settings {
     /// The catalog world with this number, counted from 1.
     pub fn of_catalog_world(number: u64) -> Settings {
         Settings::new(CATALOG_SEEDS + number)
+    }
+
+    /// The crowded world with this number, counted from 1.
+    pub fn of_crowded_world(number: u64) -> Settings {
+        Settings::new(CROWDED_SEEDS + number)
     }
 }
 

@@ -10,6 +10,7 @@ use libraft::ids::{Index, NodeId, RaftId, Uuid};
 use libraft::{GroupOptions, InitialMember, NodeOptions};
 
 use crate::behaviour::{Behaviour, MachineShape};
+use crate::budget::OPERATED_GROUPS;
 use crate::catalog::{Ledger, CATALOG};
 use crate::client::{Caller, Load, Running as RunningGroup};
 use crate::event::{Event, RunId, Time, MS, SECOND};
@@ -23,7 +24,7 @@ use crate::observation::{Judge, Observation, Place, Violation};
 use crate::operator::{is_poison, SharedNotes};
 use crate::random::Random;
 use crate::report::Report;
-use crate::settings::{Fault, Settings, CATALOG_SEEDS, STORE_SEEDS};
+use crate::settings::{Fault, Settings, CATALOG_SEEDS, CROWDED_SEEDS, STORE_SEEDS};
 use crate::storages::give_storages;
 use crate::store::StoreClients;
 use crate::swarm::Swarm;
@@ -181,6 +182,8 @@ impl World {
         };
         if settings.state_mib > 0 {
             world.give_large_state(settings.state_mib);
+        } else if settings.seed > CROWDED_SEEDS {
+            world.give_crowd();
         } else if settings.seed > CATALOG_SEEDS {
             world.give_catalog();
         } else if settings.seed > STORE_SEEDS {
@@ -200,7 +203,7 @@ impl World {
         for client in 0..clients {
             core.after(SECOND, Event::Client { client });
         }
-        for group in 0..self.groups.len() {
+        for group in 0..self.groups.len().min(OPERATED_GROUPS) {
             let delay = core.random.below(3 * SECOND);
             core.after(delay, Event::Operator { group });
         }

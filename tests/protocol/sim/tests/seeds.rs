@@ -1,7 +1,8 @@
 //! A fixed set of worlds, starting with those that once failed; see `docs/simulator.md`.
 //!
 //! `LIBRAFT_WORLDS=1..201` sets the seeds to run: from 1 up to 200. There is one store world for
-//! every five of those: here 1 up to 40. There is one catalog world for every ten.
+//! every five of those: here 1 up to 40. There is one catalog world for every ten, and one
+//! crowded world for every fifty.
 
 use std::ops::Range;
 use std::process::Command;
@@ -28,6 +29,8 @@ const COMPARED_CATALOGS: u64 = 2;
 const PER_STORE_WORLD: u64 = 5;
 /// The same for catalog worlds.
 const PER_CATALOG_WORLD: u64 = 10;
+/// The same for crowded worlds.
+const PER_CROWDED_WORLD: u64 = 50;
 
 /// The minimum count of each event in the fixed set: less than half the count when this was
 /// written. This detects a simulator that does nothing, or that has lost a kind of fault.
@@ -221,6 +224,10 @@ const CATALOG_MINIMUMS: &[(&str, u64)] = &[
     ("wiped", 300),
 ];
 
+/// The same for the crowded worlds.
+const CROWDED_MINIMUMS: &[(&str, u64)] =
+    &[("compactions", 4_000), ("entries that fill the budget", 4_000)];
+
 fn failure(report: &Report) -> String {
     let Violation { rule, what } = report.violation.clone().expect("it failed");
     format!("{rule}: {what}\n  {}", report.command())
@@ -276,6 +283,16 @@ fn catalog_worlds_of_a_fixed_set_keep_all_rules_and_do_not_idle() {
     println!("{} catalog worlds\n{}", sum.worlds, sum.counters);
     assert_none_failed(&sum.failed);
     assert_enough_happened(CATALOG_MINIMUMS, sum.worlds * PER_CATALOG_WORLD, &sum.counters);
+}
+
+#[test]
+fn crowded_worlds_of_a_fixed_set_keep_all_rules_and_do_not_idle() {
+    let numbers = worlds().filter(|seed| seed % PER_CROWDED_WORLD == 0);
+    let crowded = numbers.map(|seed| Settings::of_crowded_world(seed / PER_CROWDED_WORLD));
+    let sum = run_many(crowded, 5, |_, _| {});
+    println!("{} crowded worlds\n{}", sum.worlds, sum.counters);
+    assert_none_failed(&sum.failed);
+    assert_enough_happened(CROWDED_MINIMUMS, sum.worlds * PER_CROWDED_WORLD, &sum.counters);
 }
 
 fn assert_enough_happened(minimums: &[(&str, u64)], worlds: u64, counters: &Counters) {
