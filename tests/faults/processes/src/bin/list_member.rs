@@ -24,6 +24,7 @@
 //! - `LIST_MEMBER_JOINS`: it starts the group without initial members.
 //! - `LIST_MEMBER_DEFECT`: its state machine fails on a poisoned entry.
 //! - `LIST_MEMBER_LOG`: it logs at level info to standard error.
+//! - `LIST_MEMBER_KEEPS_LOG`: the size of its log never triggers a snapshot.
 //! - `LIST_MEMBER_SMALL`: its journal and entry cache are small, it takes snapshots only on
 //!   request, and it dials host names. Its health includes the first error that it has logged. It
 //!   prints `again` whenever it retries to open its node.
@@ -115,6 +116,9 @@ fn run(arguments: &[String]) -> Result<(), Box<dyn std::error::Error>> {
         proposal_timeout_ms: 5_000,
         ..GroupOptions::default()
     };
+    if is_set("LIST_MEMBER_KEEPS_LOG") {
+        group_options.snapshot_log_bytes = 0;
+    }
     if is_small {
         make_small(&mut node_options, &mut group_options);
     }

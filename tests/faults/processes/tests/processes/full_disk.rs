@@ -65,7 +65,14 @@ fn start(
 fn start_with(name: &str, kind: Kind, settings: Settings) -> (PathBuf, Disks, Cluster) {
     let directory = fresh_directory(env!("CARGO_TARGET_TMPDIR"), name);
     let disks = kind(&directory, settings.members);
-    let mut cluster = Cluster::launch(disks.launch(PROGRAM), &directory, settings);
+    let (launch, keeps_log) = (disks.launch(PROGRAM), settings.snapshot_entries == 0);
+    let launch = move |member| {
+        let mut command = launch(member);
+        // A leader whose snapshot finds the disk full gives way at once.
+        command.envs(keeps_log.then_some(("LIST_MEMBER_KEEPS_LOG", "1")));
+        command
+    };
+    let mut cluster = Cluster::launch(Box::new(launch), &directory, settings);
     cluster.leader();
     (directory, disks, cluster)
 }
