@@ -114,8 +114,8 @@ impl Settings {
     pub fn new(seed: u64) -> Settings {
         let without = BTreeSet::new();
         // Leases take seconds to expire, and the store's timers use up steps meanwhile. So do
-        // the many groups of a catalog or a crowded world.
-        let steps = if seed > STORE_SEEDS { 30_000 } else { 10_000 };
+        // the many groups of a catalog.
+        let steps = if seed > STORE_SEEDS && seed <= CROWDED_SEEDS { 30_000 } else { 10_000 };
         Settings { seed, steps, without, transcript: false, trace: false, state_mib: 0 }
     }
 
