@@ -80,11 +80,6 @@ impl<C> Outbox<C> {
         self.synced
     }
 
-    /// Whether the next drain requests a sync.
-    pub fn must_sync(&self) -> bool {
-        self.effects.must_sync
-    }
-
     fn next_ticket(&self) -> Ticket {
         Ticket(self.issued.0 + 1)
     }

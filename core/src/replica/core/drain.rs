@@ -25,7 +25,6 @@ impl<C> Replica<C> {
             forming.repeat(&mut self.cx);
             self.finish_forming()?;
         }
-        let was_fed = self.machine.submitted() >= self.machine.applying();
         while self.advance_consensus()? {}
         if !self.changes.is_empty() {
             self.with_reports(|cx, changes, reports, own| changes.complete(cx, reports, own));
@@ -33,9 +32,7 @@ impl<C> Replica<C> {
         if !self.diagnosis().is_out_of_service() {
             self.begin_with_first_snapshot()?;
             self.accept_offered_state();
-            if !(was_fed && self.writes_first()) {
-                self.feed_machine();
-            }
+            self.feed_machine();
             self.with_snapshots(|snapshots| snapshots.compact_if_deferred());
             if self.changes.check_not_leaving(self.cx.now()).is_ok() {
                 self.with_calls(|calls| calls.complete_waiters());
@@ -49,12 +46,6 @@ impl<C> Replica<C> {
         }
         self.cx.outbox.assert_sync_has_records();
         Ok(())
-    }
-
-    /// Whether newly committed entries wait for the next drain, which follows the sync. A leader
-    /// waits for a follower's write, but only the follower's own calls wait for its state machine.
-    fn writes_first(&self) -> bool {
-        self.cx.outbox.must_sync() && !self.phase.leads() && self.calls.is_idle()
     }
 
     fn take_snapshot_if_due(&mut self) {

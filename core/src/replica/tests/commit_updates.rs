@@ -89,15 +89,3 @@ fn the_commit_precedes_the_offer_of_leadership() {
     });
     assert_eq!(world.status(2).commit_index, commit);
 }
-
-#[test]
-fn a_follower_acknowledges_an_entry_before_it_applies_the_one_before() {
-    let mut world = withholding();
-    world.propose(1, "second");
-    while let Some(packet) = world.network.pop_front() {
-        world.deliver(packet);
-    }
-    assert!(!world.work(2));
-    world.sync(2);
-    assert!(world.work(2));
-}
