@@ -261,11 +261,13 @@ pub struct GroupOptions {
     /// triggers one.
     pub snapshot_entries: u64,
     /// An automatic snapshot is taken after this many bytes of log. The limit is at most a quarter
-    /// of the journal (`segment_bytes` times `segments_max`), and less on a small disk. 0 means
-    /// that the size of the log never triggers one.
+    /// of the journal (`segment_bytes` times `segments_max`), and less on a small disk. It comes
+    /// sooner if the logs of all groups exceed the node's budget. 0 means that the size of the log
+    /// never triggers one.
     pub snapshot_log_bytes: u64,
     /// How many entries stay in the log after a snapshot covers them, so that a slightly lagging
-    /// follower needs no snapshot. Their size is limited to `snapshot_log_bytes`.
+    /// follower needs no snapshot. Their size is limited to `snapshot_log_bytes`, and by the node's
+    /// budget for logs.
     pub retained_entries: u64,
     /// The default timeout of proposals, reads, membership changes and the calls of a store.
     pub proposal_timeout_ms: u64,

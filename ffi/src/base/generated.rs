@@ -60,10 +60,11 @@ pub type libraft_node_tuning = *const c_char;
 ///   entry count never triggers one. By default 100,000.
 /// - `snapshot_log_bytes`: An automatic snapshot is taken after this many bytes of log. The limit
 ///   is at most a quarter of the journal (`segment_bytes` times `segments_max`), and less on a
-///   small disk. 0 means that the size of the log never triggers one. By default 128 MiB.
+///   small disk. It comes sooner if the logs of all groups exceed the node's budget. 0 means that
+///   the size of the log never triggers one. By default 128 MiB.
 /// - `retained_entries`: How many entries stay in the log after a snapshot covers them, so that a
-///   slightly lagging follower needs no snapshot. Their size is limited to `snapshot_log_bytes`. By
-///   default 10,000.
+///   slightly lagging follower needs no snapshot. Their size is limited to `snapshot_log_bytes`,
+///   and by the node's budget for logs. By default 10,000.
 /// - `snapshot_transfer_timeout_ms`: How long the state machine or the storage may keep a snapshot
 ///   transfer waiting. After that, the transfer is retried, and resumes where it stopped. A
 ///   transfer that makes progress has no time limit. A snapshot into the node's own storage counts

@@ -193,13 +193,15 @@ export interface GroupOptions {
   snapshotEntries?: number | undefined;
   /**
    * An automatic snapshot is taken after this many bytes of log. The limit is at most a quarter of
-   * the journal (`segmentBytes` times `segmentsMax`), and less on a small disk. 0 means that the
-   * size of the log never triggers one. By default 128 MiB.
+   * the journal (`segmentBytes` times `segmentsMax`), and less on a small disk. It comes sooner if
+   * the logs of all groups exceed the node's budget. 0 means that the size of the log never
+   * triggers one. By default 128 MiB.
    */
   snapshotLogBytes?: number | undefined;
   /**
    * How many entries stay in the log after a snapshot covers them, so that a slightly lagging
-   * follower needs no snapshot. Their size is limited to `snapshotLogBytes`. By default 10,000.
+   * follower needs no snapshot. Their size is limited to `snapshotLogBytes`, and by the node's
+   * budget for logs. By default 10,000.
    */
   retainedEntries?: number | undefined;
   /**

@@ -241,11 +241,12 @@ class Node(idioms.NodeIdioms):
                 the entry count never triggers one. By default 100,000.
             snapshot_log_bytes: An automatic snapshot is taken after this many bytes of log. The
                 limit is at most a quarter of the journal (`segment_bytes` times `segments_max`),
-                and less on a small disk. 0 means that the size of the log never triggers one. By
-                default 128 MiB.
+                and less on a small disk. It comes sooner if the logs of all groups exceed the
+                node's budget. 0 means that the size of the log never triggers one. By default 128
+                MiB.
             retained_entries: How many entries stay in the log after a snapshot covers them, so that
                 a slightly lagging follower needs no snapshot. Their size is limited to
-                `snapshot_log_bytes`. By default 10,000.
+                `snapshot_log_bytes`, and by the node's budget for logs. By default 10,000.
             proposal_timeout_ms: The default timeout of proposals, reads, membership changes and the
                 calls of a store. By default 10 s; from 1 ms to 1 day.
             snapshot_transfer_timeout_ms: How long the state machine or the storage may keep a
@@ -408,11 +409,12 @@ class Node(idioms.NodeIdioms):
                 the entry count never triggers one. By default 100,000.
             snapshot_log_bytes: An automatic snapshot is taken after this many bytes of log. The
                 limit is at most a quarter of the journal (`segment_bytes` times `segments_max`),
-                and less on a small disk. 0 means that the size of the log never triggers one. By
-                default 128 MiB.
+                and less on a small disk. It comes sooner if the logs of all groups exceed the
+                node's budget. 0 means that the size of the log never triggers one. By default 128
+                MiB.
             retained_entries: How many entries stay in the log after a snapshot covers them, so that
                 a slightly lagging follower needs no snapshot. Their size is limited to
-                `snapshot_log_bytes`. By default 10,000.
+                `snapshot_log_bytes`, and by the node's budget for logs. By default 10,000.
             proposal_timeout_ms: The default timeout of proposals, reads, membership changes and the
                 calls of a store. By default 10 s; from 1 ms to 1 day.
             snapshot_transfer_timeout_ms: How long the state machine or the storage may keep a
@@ -571,11 +573,12 @@ class Node(idioms.NodeIdioms):
                 the entry count never triggers one. By default 100,000.
             snapshot_log_bytes: An automatic snapshot is taken after this many bytes of log. The
                 limit is at most a quarter of the journal (`segment_bytes` times `segments_max`),
-                and less on a small disk. 0 means that the size of the log never triggers one. By
-                default 128 MiB.
+                and less on a small disk. It comes sooner if the logs of all groups exceed the
+                node's budget. 0 means that the size of the log never triggers one. By default 128
+                MiB.
             retained_entries: How many entries stay in the log after a snapshot covers them, so that
                 a slightly lagging follower needs no snapshot. Their size is limited to
-                `snapshot_log_bytes`. By default 10,000.
+                `snapshot_log_bytes`, and by the node's budget for logs. By default 10,000.
             proposal_timeout_ms: The default timeout of proposals, reads, membership changes and the
                 calls of a store. By default 10 s; from 1 ms to 1 day.
             snapshot_transfer_timeout_ms: How long the state machine or the storage may keep a

@@ -122,7 +122,8 @@ public final class GroupOptions extends Options {
     /**
      * An automatic snapshot is taken after this many bytes of log. The limit is at most a
      * quarter of the journal ({@code segmentBytes} times {@code segmentsMax}), and less on a
-     * small disk. 0 means that the size of the log never triggers one.
+     * small disk. It comes sooner if the logs of all groups exceed the node's budget. 0 means
+     * that the size of the log never triggers one.
      *
      * @param snapshotLogBytes By default 128 MiB.
      * @return this
@@ -134,7 +135,8 @@ public final class GroupOptions extends Options {
 
     /**
      * How many entries stay in the log after a snapshot covers them, so that a slightly lagging
-     * follower needs no snapshot. Their size is limited to {@code snapshotLogBytes}.
+     * follower needs no snapshot. Their size is limited to {@code snapshotLogBytes}, and by the
+     * node's budget for logs.
      *
      * @param retainedEntries By default 10,000.
      * @return this
