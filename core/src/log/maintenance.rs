@@ -160,7 +160,7 @@ impl Log {
         (self.maintenance.is_measure_due || has_garbage).then_some(Work::Measure)
     }
 
-    /// Keeps segments ready: recycles the oldest if that pays or must be, and creates one otherwise.
+    /// Keeps segments ready: recycles the oldest if that pays or must be, or else creates one.
     fn due_with_space(&mut self, idle: bool) -> Option<Work> {
         let is_short = self.ready_bytes < self.ready_bytes_wanted();
         if self.can_plan() {
@@ -220,10 +220,19 @@ impl Log {
                 (self.whole_reserve_bytes(), self.spare_bytes() + self.space_for(0));
             return Some(Work::Resume { bytes, margin_bytes });
         }
-        // A large spare segment is replaced too.
+        self.small_segment(room_bytes)
+    }
+
+    /// Creates a small segment for a log without space: as its spare, or to replace a large one.
+    fn small_segment(&self, room_bytes: u64) -> Option<Work> {
         let bytes = self.spare_bytes();
-        let lacks_spare = self.ready.iter().all(|file| self.is_large(file)) && self.is_at_rest();
-        (lacks_spare && bytes + self.space_for(0) <= room_bytes)
+        // If entries keep the journal from shrinking, the released space is for their snapshots.
+        let kept_bytes = match self.ready.is_empty() && self.room >= bytes / 2 {
+            true => self.space_for(self.needed_bytes(self.live.len())),
+            false => self.space_for(0),
+        };
+        let lacks_small = self.ready.iter().all(|file| self.is_large(file)) && self.is_at_rest();
+        (lacks_small && bytes + kept_bytes <= room_bytes)
             .then_some(Work::Prepare { bytes, zeroed_bytes: 0 })
     }
 

@@ -144,6 +144,31 @@ fn a_log_that_has_used_up_its_disk_or_quota_leaves_room_for_the_snapshot_that_fr
 }
 
 #[test]
+fn a_log_whose_disk_another_program_has_filled_leaves_the_released_space_to_snapshots() {
+    for count in [30, 45, 60, 80] {
+        let disk = MemoryDisk::new();
+        let options = LogOptions { segment_bytes: 32 << 20, segments_max: 8, ..small() };
+        let mut log = Log::open(Arc::new(disk.clone()), options).unwrap().0;
+        let (log_id, mut last) = (log.create_group(1), 0);
+        let mut journal_bytes = 0;
+        while log.admits(1 << 20) {
+            last += 1;
+            log.append(log_id, entries(last, 1, 1, 1 << 20), true);
+            tick(&mut log, 2);
+            if last == count {
+                disk.set_capacity(Some(disk.used_bytes()));
+                journal_bytes = log.status().journal_bytes;
+            }
+        }
+        tick(&mut log, 10);
+        assert!(log.status().journal_bytes <= journal_bytes, "{count}: {:?}", log.status());
+        log.append(log_id, Record::Compact { index: last, term: 1 }, true);
+        tick(&mut log, 100);
+        assert!(log.admits(1 << 20), "{count}: {:?}", log.status());
+    }
+}
+
+#[test]
 fn a_disk_without_inodes_is_tried_once_for_each_retry() {
     let mut short = Short::new(&MemoryDisk::new());
     short.2 = libc::ENOSPC;
