@@ -65,7 +65,8 @@ impl Consensus {
     }
 
     /// raft-rs ends a probe only for an answer with new entries, which an empty one may not get.
-    pub(super) fn end_empty_probe(&mut self, message: &Message) {
+    /// Call this before it steps the message.
+    pub fn end_empty_probe(&mut self, message: &Message) {
         if message.get_msg_type() != MessageType::MsgAppendResponse
             || message.index >= self.last_index()
             || message.reject

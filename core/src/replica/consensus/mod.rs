@@ -297,7 +297,6 @@ impl Consensus {
 
     /// Steps a message that has passed [`Consensus::validate`].
     pub fn step(&mut self, message: Message) {
-        self.end_empty_probe(&message);
         if let Err(error) = self.node.step(message) {
             tracing::debug!(group = self.group_id, "raft rejected a message: {error}");
         }

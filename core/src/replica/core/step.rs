@@ -716,6 +716,11 @@ impl<C> Replica<C> {
             && has_room
             && self.health_handler().admit_pre_vote(&message)
         {
+            // A member that refuses entries would drop its backlog, and be probed again at once.
+            let report = self.diagnosis().roster().and_then(|roster| roster.report_of_peer(from));
+            if !report.is_some_and(|report| report.refuses_entries) {
+                self.phase.consensus_mut().into_iter().for_each(|it| it.end_empty_probe(&message));
+            }
             self.step_consensus(message);
         }
     }

@@ -2,8 +2,8 @@
 
 use raft::eraftpb::MessageType;
 
-use super::world::{Packet, World};
-use crate::log::Record;
+use super::world::{space, Packet, World};
+use crate::log::{Admission, Record};
 use crate::replica::{Event, PeerMessage};
 use crate::types::error::{Code, Outcome};
 
@@ -136,4 +136,28 @@ fn a_large_entry_is_sent_once_to_a_member_whose_heartbeats_overtake_it() {
         }
     }
     assert_eq!(on_the_link.iter().sum::<usize>(), 1);
+}
+
+#[test]
+fn a_member_with_a_full_log_and_a_large_backlog_gets_only_empty_probes() {
+    let mut world = World::formed(3);
+    world.step(3, space(Admission::Full));
+    for _ in 0..100 {
+        world.propose(1, &"x".repeat(1000));
+    }
+    world.settle();
+    for _ in 0..3 {
+        world.propose(1, "next");
+        world.tick(1);
+        while [1, 2].map(|it| world.sync(it)).contains(&true) || !world.network.is_empty() {
+            let Some(packet) = world.network.pop_front() else { continue };
+            if let (3, PeerMessage::Raft(message)) = (packet.to, &packet.envelope.body) {
+                assert!(message.entries.is_empty());
+            }
+            world.deliver(packet);
+        }
+    }
+    world.step(3, space(Admission::Admitted));
+    world.settle();
+    assert_eq!(world.applied(3).len(), 103);
 }
