@@ -24,8 +24,8 @@ pub use parts::PartReader;
 
 /// The oldest and the newest protocol version that this build supports. Two nodes use the newest
 /// one that both support.
-pub const PROTOCOL_MIN: u32 = 2;
-pub const PROTOCOL_MAX: u32 = 2;
+pub const PROTOCOL_MIN: u32 = 3;
+pub const PROTOCOL_MAX: u32 = 3;
 
 /// Why bytes from the network were refused. The text is for logs only; no code may depend on it.
 #[derive(Clone, Debug, PartialEq, Eq)]
