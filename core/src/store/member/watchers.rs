@@ -4,17 +4,20 @@
 //! and reads the history from there. So it spends no time on the changes of other keys, and their
 //! compaction does not fail it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
+use std::future::Future;
 use std::ops::Bound;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll, Wake, Waker};
 use std::time::Duration;
 
 use futures_channel::oneshot;
 
 use crate::os::lock::Mutex;
 use crate::store::range::common_prefix;
-use crate::store::waiting::detach;
 use crate::store::{Cursor, KeyRange, Revision};
-use crate::{Code, Error, Result, Scheduler};
+use crate::{Code, Error, Result, Scheduler, Sleep};
 
 const WATCHERS_MAX: u64 = 1 << 20;
 /// Timers get a turn after this many watchers have run.
@@ -75,7 +78,11 @@ pub(super) struct Waiting<'a> {
 /// Watchers to wake.
 #[must_use]
 #[derive(Default)]
-pub(super) struct Wakeups(Vec<(Sender, Cursor)>);
+pub(super) struct Wakeups(VecDeque<(Sender, Cursor)>);
+
+/// The waker of a timer. Unlike a task that awaits the timer, it never runs on the thread that set
+/// it, however soon that fires.
+struct Deferred(Mutex<Option<(Wakeups, Scheduler, Sleep)>>);
 
 impl Wakeups {
     /// A task runs on the thread that wakes it. So this leaves that to the scheduler's thread.
@@ -83,14 +90,22 @@ impl Wakeups {
         if self.0.is_empty() {
             return;
         }
-        let (mut rest, clock) = (self.0.into_iter(), scheduler.clone());
-        detach(scheduler, async move {
-            while rest.len() > 0 {
-                // If the scheduler has closed, the watchers find that out themselves.
-                let _ = clock.sleep(Duration::ZERO).await;
-                rest.by_ref().take(WOKEN_PER_TURN).for_each(wake);
-            }
-        });
+        let deferred = Arc::new(Deferred(Mutex::new(None)));
+        let (waker, mut timer) = (Waker::from(deferred.clone()), scheduler.sleep(Duration::ZERO));
+        let mut place = deferred.0.lock();
+        match Pin::new(&mut timer).poll(&mut Context::from_waker(&waker)) {
+            Poll::Pending => *place = Some((self, scheduler.clone(), timer)),
+            // The scheduler has closed, which the watchers find out themselves.
+            Poll::Ready(_) => self.0.into_iter().for_each(wake),
+        }
+    }
+}
+
+impl Wake for Deferred {
+    fn wake(self: Arc<Self>) {
+        let Some((mut wakeups, scheduler, _)) = self.0.lock().take() else { return };
+        wakeups.0.drain(..wakeups.0.len().min(WOKEN_PER_TURN)).for_each(wake);
+        wakeups.send(&scheduler);
     }
 }
 
