@@ -56,7 +56,7 @@ def test_a_transaction_returns_the_results_of_the_branch_it_took(store: Store) -
     then = [Operation.increment("a", -3), Operation.put("b", "x"), Operation.delete(prefix="c")]
     done = store.txn(holding, then)
     assert done and (done.results, done.revision) == ([-2, None, 0], 3)
-    done = store.txn(holding, then, otherwise=[Operation.get(start="a", limit=1)])
+    done = store.txn(holding, then, otherwise=[Operation.get(start="a", limit=1, count=True)])
     assert not done and (keys(done.results[0]), done.results[0].count) == ("a", 2)
 
 
