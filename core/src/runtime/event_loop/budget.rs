@@ -5,7 +5,6 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use super::groups::Groups;
-use super::space::Space;
 use crate::log::Log;
 use crate::replica::{Event, HeldLog, LogPart};
 use crate::runtime::calls::GroupKey;
@@ -37,13 +36,21 @@ struct Sizes {
 
 impl Budget {
     /// Called at every tick, before any group can fall asleep.
-    pub fn tick(&mut self, log: &Log, space: &Space, store: &SnapshotStore, groups: &mut Groups) {
+    /// `exempt` is the group that may append although the log `is_full`.
+    pub fn tick(
+        &mut self,
+        log: &Log,
+        is_full: bool,
+        exempt: Option<GroupKey>,
+        store: &SnapshotStore,
+        groups: &mut Groups,
+    ) {
         for (key, replica) in groups.awake_replicas() {
             // Its snapshots would use up the spare space, which is for its entries.
-            let is_exempt = space.exempt() == Some(key);
+            let is_exempt = exempt == Some(key);
             self.count(key, if is_exempt { HeldLog::default() } else { replica.held_log() });
         }
-        let (group_log_bytes, is_full) = (log.compact_after_bytes(), space.is_full());
+        let group_log_bytes = log.compact_after_bytes();
         // No budget is smaller, and the sizes cost a look at every snapshot.
         if self.held_bytes <= group_log_bytes && !is_full {
             return;

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use super::budget::Budget;
 use super::disk::Disk;
 use super::groups::Groups;
 use crate::log::{Admission, Log};
@@ -37,6 +38,7 @@ pub struct Space {
     is_scarce: bool,
     /// As the replicas were last told.
     compact_after_bytes: u64,
+    budget: Budget,
 }
 
 impl Space {
@@ -53,6 +55,7 @@ impl Space {
             exempt: None,
             is_scarce: false,
             compact_after_bytes: 0,
+            budget: Budget::default(),
         }
     }
 
@@ -210,14 +213,15 @@ impl Space {
         Event::Space { admission, of_refused, is_scarce }
     }
 
-    /// Whether the replicas were told that entries are refused for lack of disk space.
-    pub fn is_full(&self) -> bool {
-        is_full(self.admission, self.of_refused)
+    /// See [`Budget::tick`].
+    pub fn keep_to_budget(&mut self, log: &Log, groups: &mut Groups) {
+        let is_full = is_full(self.admission, self.of_refused);
+        self.budget.tick(log, is_full, self.exempt, self.node.snapshots(), groups);
     }
 
-    /// The group that was told otherwise.
-    pub fn exempt(&self) -> Option<GroupKey> {
-        self.exempt
+    /// The group no longer runs.
+    pub fn forget(&mut self, key: GroupKey) {
+        self.budget.forget(key);
     }
 
     /// The event that makes a replica refuse a forwarded proposal.

@@ -143,7 +143,7 @@ impl EventLoop {
 
     fn withdraw(&mut self, key: GroupKey, error: Error) {
         self.space.count_queued(key, 0);
-        self.budget.forget(key);
+        self.space.forget(key);
         self.openings.finish(key);
         if let Some(replica) = self.groups.withdraw(key, error) {
             self.openings.retire(&replica);

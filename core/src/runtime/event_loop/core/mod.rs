@@ -6,7 +6,6 @@ mod lifecycle;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use super::budget::Budget;
 use super::disk::Disk;
 use super::groups::Groups;
 use super::openings::Openings;
@@ -48,7 +47,6 @@ pub struct EventLoop {
     openings: Openings,
     disk: Disk,
     space: Space,
-    budget: Budget,
     peers: Peers,
     transfers: Transfers,
     audits: Audits,
@@ -82,7 +80,6 @@ impl EventLoop {
             stopped: StoppedGroups::new(node.clone(), recovered),
             disk,
             space: Space::new(node.clone()),
-            budget: Budget::default(),
             peers: Peers::new(node.clone(), network),
             transfers: Transfers::new(node.clone()),
             audits: Audits::new(node.clone()),
@@ -177,7 +174,7 @@ impl EventLoop {
         self.peers.tick(&mut self.groups);
         self.transfers.tick(&mut self.groups, now);
         self.begin_sendings();
-        self.budget.tick(self.disk.log(), &self.space, self.node.snapshots(), &mut self.groups);
+        self.space.keep_to_budget(self.disk.log(), &mut self.groups);
         for (key, mut effects) in self.groups.tick() {
             self.execute(key, &mut effects);
         }
