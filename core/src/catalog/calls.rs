@@ -123,8 +123,9 @@ impl Agent {
         self.check_majority_has_space(members, "the group")?;
         // From the clock, so that a catalog that was restored or formed anew reuses none.
         let generation = self.scheduler.unix_time().as_millis().try_into().unwrap_or(0);
-        let charter = Charter { generation, founders, machine_version };
-        let created = self.propose(Command::Create { group_id, charter, data }).await?;
+        let (catalog, backup) = (self.group.group_id(), String::new());
+        let charter = Charter { catalog, generation, founders, machine_version, data, backup };
+        let created = self.propose(Command::Create { group_id, charter }).await?;
         let Some(generation) = created else {
             self.wait_created(group_id).await?;
             return Err(exists("exists already"));

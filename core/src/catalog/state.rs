@@ -29,7 +29,6 @@ pub struct State {
 #[derive(Clone, Serialize, Deserialize)]
 pub struct Record {
     pub charter: Arc<Charter>,
-    pub data: Bytes,
     /// The voters that the group is to have, sorted by node id.
     pub members: Vec<Site>,
     /// The former members, until the group has settled.
@@ -103,7 +102,6 @@ pub enum Command {
     Create {
         group_id: GroupId,
         charter: Charter,
-        data: Bytes,
     },
     Place {
         group_id: GroupId,
@@ -172,8 +170,8 @@ impl State {
     /// Returns the groups that it has changed: none if it is refused.
     pub fn apply(&mut self, index: Index, command: Command) -> Vec<GroupId> {
         let changed = match command {
-            Command::Create { group_id, charter, data } => {
-                self.create(index, group_id, charter, data).map(|()| group_id)
+            Command::Create { group_id, charter } => {
+                self.create(index, group_id, charter).map(|()| group_id)
             }
             Command::Place { group_id, revision, members } => {
                 self.place(index, group_id, revision, members).map(|()| group_id)
@@ -309,13 +307,7 @@ impl State {
         (self.groups.len(), unsettled, evictions.count())
     }
 
-    fn create(
-        &mut self,
-        index: Index,
-        id: GroupId,
-        mut charter: Charter,
-        data: Bytes,
-    ) -> Option<()> {
+    fn create(&mut self, index: Index, id: GroupId, mut charter: Charter) -> Option<()> {
         // A proposer's clock cannot use up the generations.
         charter.generation =
             charter.generation.min(GENERATION_MAX / 2).max(self.last_generation + 1);
@@ -326,7 +318,6 @@ impl State {
         let (former_founders, revision) = (Vec::new(), index);
         let record = Record {
             charter,
-            data,
             members,
             leaving,
             former_founders,
@@ -412,7 +403,7 @@ impl State {
     }
 
     fn evict_leaving(&mut self, index: Index, id: GroupId, removed_by: Position) {
-        let Some(Record { charter, data, leaving, former_founders, adopted, .. }) =
+        let Some(Record { charter, leaving, former_founders, adopted, .. }) =
             self.groups.get_mut(&id)
         else {
             return;
@@ -422,7 +413,8 @@ impl State {
             if is_founder && !former_founders.contains(&node_id) {
                 former_founders.push(node_id);
             }
-            let (generation, data, adopted) = (charter.generation, data.clone(), adopted.clone());
+            let (generation, data, adopted) =
+                (charter.generation, charter.data.clone(), adopted.clone());
             let eviction = Eviction { generation, data, removed_by, adopted };
             self.evictions.insert((node_id, id, index), eviction);
             self.probes.remove(&(id, node_id));
@@ -451,7 +443,7 @@ impl Record {
     pub fn mandate_for(&self, node_id: NodeId, group_id: GroupId) -> Mandate {
         let charter = match self.former_founders.contains(&node_id) && !is_on(Bug::FoundAGroupAgain)
         {
-            true => Arc::new(Charter { founders: Vec::new(), ..*self.charter }),
+            true => Arc::new(Charter { founders: Vec::new(), ..Charter::clone(&self.charter) }),
             false => self.charter.clone(),
         };
         Mandate { charter, formations: self.formations(group_id) }
@@ -525,7 +517,7 @@ impl Record {
             leaving: self.leaving.clone(),
             settled: self.is_settled(),
             problem: self.problem().to_string(),
-            data: self.data.clone(),
+            data: self.charter.data.clone(),
         }
     }
 }
@@ -538,7 +530,8 @@ mod tests {
     fn an_objection_defeats_its_adoption_whatever_challenge_follows() {
         let site = |node_id| Site { node_id, incarnation: [1; 16], address: String::new() };
         let (group_id, generation, formation) = (7, 1, [9; 16]);
-        let charter = Charter { generation, founders: vec![site(1), site(2)], machine_version: 0 };
+        let charter =
+            Charter { generation, founders: vec![site(1), site(2)], ..Charter::default() };
         let position = Position { term: 1, index: 1 };
         let adopt = |challenge| Command::Adopt {
             group_id,
@@ -548,7 +541,7 @@ mod tests {
             position,
         };
         let mut state = State::default();
-        state.apply(1, Command::Create { group_id, charter, data: Bytes::new() });
+        state.apply(1, Command::Create { group_id, charter });
         state.apply(2, Command::Challenge { group_id, generation, formation });
         state.apply(3, Command::Challenge { group_id, generation, formation });
         state.apply(4, Command::Object { group_id, challenge: 2, objection: Objection::HasLeader });

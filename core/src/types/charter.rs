@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use crate::types::ids::{Index, NodeId, Term, Uuid};
+use crate::types::ids::{GroupId, Index, NodeId, Term, Uuid};
 use crate::types::message::PeerIdentity;
 use crate::types::status::{Member, MemberRole};
 
@@ -22,13 +22,19 @@ const UUID_VERSION: u8 = 7;
 
 /// Takes the place of the initial members' exchange: all founders get the same charter, and so
 /// begin with the same log.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Charter {
+    /// The id of the catalog's own group.
+    pub catalog: GroupId,
     pub generation: Generation,
     /// Sorted by node id. Only these data directories found the group.
     pub founders: Vec<Site>,
     /// The version of the state machine from the first entry on.
     pub machine_version: u64,
+    /// The `data` with which the group was created.
+    pub data: Bytes,
+    /// The name of the backup, in the catalog's archive, with which it begins. Empty for none.
+    pub backup: String,
 }
 
 /// What the catalog tells a node when it starts a replica there.

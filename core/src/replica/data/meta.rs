@@ -345,6 +345,7 @@ pub fn chartered_formation_id(group_id: GroupId, charter: &Charter) -> Uuid {
         hash.update(founder.node_id.to_be_bytes());
         hash.update(founder.incarnation);
     }
+    hash.update(&charter.backup);
     with_generation(uuid_of(hash), charter.generation)
 }
 

@@ -636,7 +636,7 @@ mod tests {
 
     #[test]
     fn a_leader_that_awaits_its_adoption_runs_no_backup_schedule() {
-        let charter = Charter { generation: 1, founders: Vec::new(), machine_version: 0 };
+        let charter = Charter { generation: 1, ..Charter::default() };
         let group = GroupHandle::new(1, GroupOptions::default(), 100);
         let (group, own) =
             (GroupHandle { charter: Some(charter.into()), ..group }, crate::Uuid([7; 16]));
