@@ -51,7 +51,7 @@ impl Catalog {
     ) -> Result<Catalog> {
         let (scheduler, handle) = (node.scheduler()?, node.handle());
         let started = Arc::<OnceLock<Weak<Agent>>>::default();
-        let handlers = add_handlers(node, options.group_id, &started)?;
+        let handlers = add_handlers(node, &options, &started)?;
         let applied = Arc::new(Applied::new(handle.identity().node_id));
         let timeout = Duration::from_millis(options.proposal_timeout_ms);
         let options = GroupOptions {
@@ -188,9 +188,10 @@ impl fmt::Debug for Catalog {
 /// The name of the control handler also keeps a second catalog from starting.
 fn add_handlers(
     node: &Node,
-    group_id: GroupId,
+    options: &GroupOptions,
     started: &Arc<OnceLock<Weak<Agent>>>,
 ) -> Result<[Registration; 5]> {
+    let (group_id, archive) = (options.group_id, options.backup_to.clone());
     let [for_control, for_metrics, for_health, for_changes] = [(); 4].map(|()| {
         let started = started.clone();
         move || started.get().and_then(Weak::upgrade)
@@ -207,7 +208,7 @@ fn add_handlers(
     Ok([
         node.register(Handler::Changes { group_id, check: Arc::new(check) })?,
         control.map_err(exists)?,
-        node.register(Handler::FreesSpace(group_id))?,
+        node.register(Handler::Catalog { group_id, archive })?,
         node.add_metrics_handler(move || for_metrics().map_or(Vec::new(), |it| it.metrics()))?,
         node.register(Handler::Health(Arc::new(health)))?,
     ])
