@@ -104,7 +104,7 @@ pub fn list(archive: &Path, is_json: bool) -> Outcome<()> {
     for found in &backups {
         match found {
             Ok(ArchivedBackup { cluster, formation, made_at_seconds, backup }) => {
-                let Backup { group_id, index, term, bytes, written_bytes } = backup;
+                let Backup { group_id, index, term, bytes, written_bytes, .. } = backup;
                 let (state, written) = (size(*bytes), size(*written_bytes));
                 let (made, cluster) = (utc(*made_at_seconds), shown(cluster));
                 println!(
@@ -187,7 +187,7 @@ impl Progress {
 
 fn json_of(found: &ArchivedBackup) -> Value {
     let ArchivedBackup { cluster, formation, made_at_seconds, backup } = found;
-    let Backup { group_id, index, term, bytes, written_bytes } = backup;
+    let Backup { group_id, index, term, bytes, written_bytes, .. } = backup;
     json!({
         "group_id": group_id, "index": index, "term": term, "bytes": bytes, "written_bytes": written_bytes,
         "made_at_seconds": made_at_seconds, "cluster": shown(cluster), "formation": formation.to_string(),

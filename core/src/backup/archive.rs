@@ -4,11 +4,13 @@ use std::collections::BTreeSet;
 
 use super::manifest::{BackupManifest, Origin};
 use super::mark::hex;
+use super::Backup;
 use crate::deliberate::{is_on, Bug};
 use crate::diagnostics::printable::{printable, NAME_BYTES_MAX};
 use crate::os::memory::Buffer;
 use crate::snapshot::block::BlockHash;
 use crate::snapshot::{Block, SnapshotPoint};
+use crate::types::charter::{generation_of, Generation};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{GroupId, Index, Uuid};
 use crate::types::storage::Storage;
@@ -18,7 +20,7 @@ const MANIFESTS: &str = "backups/";
 
 /// Reads and removes the backups in an archive.
 #[derive(Clone, Copy)]
-pub(crate) struct Archive<'a> {
+pub struct Archive<'a> {
     storage: &'a dyn Storage,
 }
 
@@ -69,7 +71,7 @@ impl Place {
         (self.group_id, self.cluster, self.formation, self.index)
     }
 
-    pub(super) fn name(&self) -> String {
+    pub(crate) fn name(&self) -> String {
         let Place { group_id, number, index, cluster, .. } = self;
         let (formation, snapshot) = (hex(self.formation), hex(self.snapshot));
         format!("{MANIFESTS}{group_id}-{number}-{index}-{cluster:016x}-{formation}-{snapshot}")
@@ -107,8 +109,75 @@ pub(super) fn block_name(hash: &BlockHash) -> String {
 }
 
 impl<'a> Archive<'a> {
-    pub(crate) fn new(storage: &'a dyn Storage) -> Archive<'a> {
+    /// The archive in a storage.
+    pub fn new(storage: &'a dyn Storage) -> Archive<'a> {
         Archive { storage }
+    }
+
+    /// The ids of the groups that have backups, in order.
+    pub fn groups(&self) -> Result<Vec<GroupId>> {
+        let ids: BTreeSet<_> = self.all_places()?.iter().map(|it| it.group_id).collect();
+        Ok(ids.into_iter().collect())
+    }
+
+    /// The backups of a group id, oldest first.
+    pub fn backups_of(&self, group_id: GroupId) -> Result<Vec<Result<Backup>>> {
+        Ok(self.places(group_id)?.iter().map(|place| self.describe(&place.name())).collect())
+    }
+
+    /// The newest backup that is not of a deleted generation, and not later than a time.
+    pub fn newest(&self, group_id: GroupId, before_seconds: Option<u64>) -> Result<Option<Backup>> {
+        for backup in self.backups_of(group_id)?.into_iter().rev() {
+            let backup = backup?;
+            if !backup.is_deleted && before_seconds.is_none_or(|it| backup.made_at_seconds <= it) {
+                return Ok(Some(backup));
+            }
+        }
+        Ok(None)
+    }
+
+    /// The backup with this name.
+    pub fn describe(&self, name: &str) -> Result<Backup> {
+        let backup = self.read_manifest(name)?.backup();
+        let is_deleted = (1..=self.deleted(backup.group_id)?).contains(&backup.generation);
+        Ok(Backup { is_deleted, ..backup })
+    }
+
+    /// Whether a group id has a backup that is not of a deleted generation.
+    pub fn has_backups(&self, group_id: GroupId) -> Result<bool> {
+        let deleted = 1..=self.deleted(group_id)?;
+        Ok(self.places(group_id)?.iter().any(|it| !deleted.contains(&generation_of(it.formation))))
+    }
+
+    /// The highest generation of a group id that has a backup or was deleted.
+    pub fn generation_max(&self, group_id: GroupId) -> Result<Generation> {
+        let generations = self.places(group_id)?.into_iter().map(|it| generation_of(it.formation));
+        Ok(generations.fold(self.deleted(group_id)?, Generation::max))
+    }
+
+    /// Records durably that the generations of a group id up to this one are deleted.
+    pub fn note_deletion(&self, group_id: GroupId, generation: Generation) -> Result<()> {
+        self.storage.put(&format!("backup-deletions/{group_id}/{generation}"), &[])?;
+        self.storage.sync()
+    }
+
+    fn deleted(&self, group_id: GroupId) -> Result<Generation> {
+        let names = self.storage.list(&format!("backup-deletions/{group_id}/"))?;
+        Ok(names.iter().filter_map(|it| it.rsplit('/').next()?.parse().ok()).max().unwrap_or(0))
+    }
+
+    pub(crate) fn read_manifest(&self, name: &str) -> Result<BackupManifest> {
+        let unknown = || Error::rejected(Code::NotFound, "the archive has no such backup");
+        self.read_place(&Place::parse(name).ok_or_else(unknown)?)
+    }
+
+    pub(crate) fn read_block(
+        &self,
+        _: &BackupManifest,
+        block: &Block,
+        content: &mut Buffer,
+    ) -> Result<()> {
+        self.read_shared_block(block, content)
     }
 
     /// Lists the backups of all groups with this id, oldest first.
@@ -303,7 +372,7 @@ impl<'a> Archive<'a> {
         Err(Error::rejected(Code::InvalidArgument, message))
     }
 
-    pub(crate) fn read_manifest(&self, place: &Place) -> Result<BackupManifest> {
+    pub(crate) fn read_place(&self, place: &Place) -> Result<BackupManifest> {
         let manifest = self.decode(&place.name())?;
         match Place::of(&manifest, Some(place)) {
             own if own == *place => Ok(manifest),
@@ -329,7 +398,7 @@ impl<'a> Archive<'a> {
     ) -> Result<()> {
         let (mut content, mut bytes) = (Buffer::default(), 0);
         for block in manifest.snapshot.blocks.iter() {
-            self.read_block(block, &mut content)?;
+            self.read_shared_block(block, &mut content)?;
             bytes += u64::from(block.bytes);
             progress(bytes);
         }
@@ -337,7 +406,7 @@ impl<'a> Archive<'a> {
     }
 
     /// Reads a block into `content` and verifies its hash.
-    pub(crate) fn read_block(&self, block: &Block, content: &mut Buffer) -> Result<()> {
+    pub(crate) fn read_shared_block(&self, block: &Block, content: &mut Buffer) -> Result<()> {
         let name = block_name(&block.hash);
         content.reset(block.bytes as usize);
         let what = match self.storage.get(&name, content)? {

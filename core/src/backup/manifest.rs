@@ -62,7 +62,17 @@ struct Fields {
 impl BackupManifest {
     pub(crate) fn backup(&self) -> Backup {
         let point = &self.snapshot.point;
+        let membership = Membership::from_bytes(&point.membership).unwrap_or_default();
         Backup {
+            name: super::Place::new(&self.origin, point, self.number).name(),
+            cluster: self.origin.cluster.clone(),
+            formation: self.origin.formation,
+            generation: crate::types::charter::generation_of(self.origin.formation),
+            data: Bytes::new(),
+            voters: membership.voters().count() as u64,
+            machine_version: membership.machine_version(),
+            made_at_seconds: self.origin.made_at_seconds,
+            is_deleted: false,
             group_id: point.group_id,
             index: point.index,
             term: point.term,

@@ -9,6 +9,7 @@
 
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
+use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::types::error::Result;
@@ -30,7 +31,8 @@ mod tests;
 mod upkeep;
 mod writer;
 
-pub(crate) use archive::{Archive, Place};
+pub use archive::Archive;
+pub(crate) use archive::Place;
 pub(crate) use manifest::{BackupManifest, Origin};
 pub(crate) use mark::{Mark, Owner, Work};
 pub use prune::prune;
@@ -57,6 +59,24 @@ pub struct Backup {
     /// nothing was applied since an earlier backup; [`Group::backup`](crate::Group::backup) then
     /// returns that backup.
     pub written_bytes: u64,
+    /// Identifies the backup in its archive.
+    pub name: String,
+    /// The name of the cluster.
+    pub cluster: String,
+    /// The formation of the group: see [`GroupStatus`](crate::GroupStatus).
+    pub formation: Uuid,
+    /// The group's generation; 0 unless a catalog has created it.
+    pub generation: u64,
+    /// The `data` with which a catalog has created the group.
+    pub data: Bytes,
+    /// How many voters the group had.
+    pub voters: u64,
+    /// The version of the state machine.
+    pub machine_version: u64,
+    /// When it was made, in seconds since the Unix epoch; 0 if unknown.
+    pub made_at_seconds: u64,
+    /// Whether a catalog has deleted this generation of the group since.
+    pub is_deleted: bool,
 }
 
 /// Finds the newest backup of a group whose index is below `before_index`; 0 means no limit.
@@ -78,7 +98,7 @@ pub fn find(
 ) -> Result<Option<Backup>> {
     let archive = Archive::new(archive);
     let Some(place) = archive.newest_before(group_id, before_index)? else { return Ok(None) };
-    let manifest = archive.read_manifest(&place)?;
+    let manifest = archive.read_place(&place)?;
     if verify {
         archive.verify(&manifest, &mut |_| ())?;
     }

@@ -207,14 +207,14 @@ impl<'a> Prune<'a> {
             if self.read.contains(&place.name()) {
                 continue;
             }
-            let mut read = archive.read_manifest(&place);
+            let mut read = archive.read_place(&place);
             for _ in 1..FAILURES_MAX {
                 if read
                     .as_ref()
                     .is_err_and(|it| !matches!(it.code, Code::Corrupted | Code::Timeout))
                 {
                     self.context.pause();
-                    read = archive.read_manifest(&place);
+                    read = archive.read_place(&place);
                 }
             }
             match read {

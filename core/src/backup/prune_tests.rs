@@ -196,9 +196,7 @@ fn run(seed: u64, pruning: [GroupId; 2], refuses_lists_of_candidates: bool) {
     assert_eq!(archive.list("backup-marks/").unwrap(), [""; 0], "seed {seed}");
     let (archive, mut needed) = (Archive::new(&*archive), BTreeSet::new());
     for place in archive.all_places().unwrap() {
-        needed.extend(
-            archive.read_manifest(&place).unwrap().snapshot.blocks.iter().map(|it| it.hash),
-        );
+        needed.extend(archive.read_place(&place).unwrap().snapshot.blocks.iter().map(|it| it.hash));
     }
     assert_eq!(archive.blocks().unwrap(), needed, "seed {seed}");
 }

@@ -65,7 +65,7 @@ impl Retention {
             let mut is_damaged = verdict == Some(false);
             // A manifest may have been damaged since its verdict.
             let is_read = self.days > 0 || verdict == Some(true);
-            let made_at_seconds = match is_read.then(|| archive.read_manifest(place)) {
+            let made_at_seconds = match is_read.then(|| archive.read_place(place)) {
                 Some(Err(error)) if is_damage(&error) => {
                     tracing::warn!(%error, "the retention does not count an unreadable backup");
                     is_damaged = true;
@@ -192,10 +192,10 @@ fn verify_retained(
     intact: &mut BTreeSet<(BlockHash, u32)>,
 ) -> Result<()> {
     let mut content = Buffer::default();
-    for block in archive.read_manifest(place)?.snapshot.blocks.iter() {
+    for block in archive.read_place(place)?.snapshot.blocks.iter() {
         if !intact.contains(&(block.hash, block.bytes)) {
             context.check_not_cancelled()?;
-            archive.read_block(block, &mut content)?;
+            archive.read_shared_block(block, &mut content)?;
             intact.insert((block.hash, block.bytes));
         }
     }
@@ -245,7 +245,7 @@ pub(crate) fn recheck_blocks(
     for block in manifest.snapshot.blocks.iter() {
         if damaged.contains(&block.hash) {
             context.check_not_cancelled()?;
-            read_with_retry(|| Archive::new(storage).read_block(block, &mut content))?;
+            read_with_retry(|| Archive::new(storage).read_shared_block(block, &mut content))?;
             damaged.remove(&block.hash);
         }
     }
@@ -270,7 +270,7 @@ pub(crate) fn verify_blocks(
             continue;
         }
         context.check_not_cancelled()?;
-        match read_with_retry(|| Archive::new(storage).read_block(block, &mut content)) {
+        match read_with_retry(|| Archive::new(storage).read_shared_block(block, &mut content)) {
             Ok(()) => unreadable_count = 0,
             // A bad sector is repaired by writing it, too.
             Err(error) if is_damage(&error) => {

@@ -163,7 +163,7 @@ fn the_manifest_of_another_group_or_cluster_is_refused_under_the_name_of_a_backu
     back_up(&storage, 10, 0).unwrap();
     let archive = Archive::new(&*storage);
     let place = archive.places(GROUP).unwrap().remove(0);
-    let own = archive.read_manifest(&place).unwrap();
+    let own = archive.read_place(&place).unwrap();
     let (mut of_group, mut of_formation, mut of_cluster) = (own.clone(), own.clone(), own);
     of_group.snapshot.point.group_id += 1;
     of_formation.origin.formation = Uuid([2; 16]);
@@ -300,7 +300,7 @@ fn two_backups() -> (Arc<dyn Storage>, String, BackupManifest) {
     back_up(&storage, 10, 0).unwrap();
     back_up(&storage, 20, 0).unwrap();
     let place = Archive::new(&*storage).places(GROUP).unwrap().remove(1);
-    let manifest = Archive::new(&*storage).read_manifest(&place).unwrap();
+    let manifest = Archive::new(&*storage).read_place(&place).unwrap();
     (storage, place.name(), manifest)
 }
 

@@ -31,7 +31,7 @@ pub struct ArchivedBackup {
 pub fn list(archive: &dyn Storage) -> Result<Vec<Result<ArchivedBackup>>> {
     let archive = Archive::new(archive);
     let details = |place: &Place| {
-        let manifest = archive.read_manifest(place)?;
+        let manifest = archive.read_place(place)?;
         let backup = manifest.backup();
         let BackupManifest { origin, .. } = manifest;
         Ok(ArchivedBackup {
@@ -65,7 +65,7 @@ pub fn verify(archive: &dyn Storage, progress: &mut dyn FnMut(u64, u64)) -> Resu
     let (mut damage, mut blocks) = (archive.strays()?, BTreeSet::new());
     let mut places = Vec::new();
     for place in archive.all_places()? {
-        match archive.read_manifest(&place) {
+        match archive.read_place(&place) {
             Ok(manifest) => blocks.extend(blocks_of(&manifest)),
             Err(_) if archive.has_lost(&place).unwrap_or(false) => continue,
             Err(error) => damage.push(error),
@@ -75,7 +75,7 @@ pub fn verify(archive: &dyn Storage, progress: &mut dyn FnMut(u64, u64)) -> Resu
     let all: u64 = blocks.iter().map(|(_, bytes)| u64::from(*bytes)).sum();
     let (mut content, mut read, mut bad_blocks) = (Buffer::default(), 0, BTreeMap::new());
     for (hash, bytes) in blocks {
-        if let Err(error) = archive.read_block(&Block { hash, bytes }, &mut content) {
+        if let Err(error) = archive.read_shared_block(&Block { hash, bytes }, &mut content) {
             bad_blocks.insert((hash, bytes), error);
         }
         read += u64::from(bytes);
@@ -102,7 +102,7 @@ fn blocks_of(manifest: &BackupManifest) -> impl Iterator<Item = (BlockHash, u32)
 fn blocks_still_needed(archive: Archive, places: &[Place]) -> Option<BTreeSet<(BlockHash, u32)>> {
     let mut needed = BTreeSet::new();
     for place in places {
-        match archive.read_manifest(place) {
+        match archive.read_place(place) {
             Ok(manifest) => needed.extend(blocks_of(&manifest)),
             Err(_) if archive.has_lost(place).ok()? => {}
             Err(_) => return None,

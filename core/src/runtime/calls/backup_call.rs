@@ -89,7 +89,7 @@ impl BackupCall {
         let Some(newest) = own.max_by_key(|place| place.number) else {
             return Ok(());
         };
-        match archive.read_manifest(newest) {
+        match archive.read_place(newest) {
             Ok(manifest) => {
                 let membership = Membership::from_bytes(&manifest.snapshot.point.membership)?;
                 let backup = Backup { written_bytes: 0, ..manifest.backup() };

@@ -79,7 +79,7 @@ fn try_fetch(
     catch_panic("reading the archive", || {
         let (archive, cluster) = (Archive::new(&**archive), &backups.cluster);
         let place = archive.restorable(cluster, group_id, group.options.restore_index)?;
-        let manifest = archive.read_manifest(&place)?;
+        let manifest = archive.read_manifest(&place.name())?;
         check_kind(&manifest, kind, group_id)?;
         check_version(&manifest, group.options.machine_version)?;
         let index = manifest.snapshot.point.index;
@@ -146,7 +146,8 @@ fn copy(
     let initial_state = InitialState { snapshot, index, term, last_user_index, machine_version };
     // The old group's members are irrelevant to the new one. So are its skipped entries, since the
     // new log begins after them.
-    let point = SnapshotPoint { snapshot, membership: Bytes::new(), ..manifest.snapshot.point };
+    let point =
+        SnapshotPoint { snapshot, membership: Bytes::new(), ..manifest.snapshot.point.clone() };
     check_backup_needed(group)?;
     if backups.store.holds(point.group_id, point.snapshot) {
         return Ok(initial_state);
@@ -156,7 +157,7 @@ fn copy(
     for block in manifest.snapshot.blocks.iter() {
         check_backup_needed(group)?;
         if !builder.add(*block)? {
-            archive.read_block(block, &mut content)?;
+            archive.read_block(&manifest, block, &mut content)?;
             builder.put(&block.hash, &content)?;
         }
         *copied_count += 1;

@@ -104,7 +104,7 @@ impl Job {
         let formation = status.formation;
         let newest = self.places()?.pop().filter(|place| place.formation == formation);
         let archive = Archive::new(&*self.archive);
-        let read = newest.as_ref().map(|it| read_with_retry(|| archive.read_manifest(it)));
+        let read = newest.as_ref().map(|it| read_with_retry(|| archive.read_place(it)));
         let has_damaged_blocks = !self.findings.damaged.is_empty();
         let (interval_ms, repairs) = (self.interval_ms(), &mut self.findings.repairs);
         let is_unreadable = matches!(&read, Some(Err(error)) if is_damage(error));
@@ -265,7 +265,7 @@ impl Job {
         let Some(newest) = places.last() else {
             return Err(Error::rejected(Code::NotFound, "the archive does not list the backup"));
         };
-        let manifest = Archive::new(&*self.archive).read_manifest(newest)?;
+        let manifest = Archive::new(&*self.archive).read_place(newest)?;
         let current_at_ms = confirmed_at_ms.or_else(|| self.current_at_ms(newest, &manifest));
         let was_verified = self.findings.verified.take().is_some_and(|(place, _)| place == *newest);
         let is_read_first = !was_verified || confirmed_at_ms.is_some();
