@@ -19,6 +19,8 @@ mod ask;
 mod bench;
 mod catalog;
 mod disk;
+mod failure;
+mod help;
 mod members;
 mod os;
 mod replace;
@@ -52,7 +54,14 @@ fn own_program() -> std::io::Result<PathBuf> {
 /// Runs a command line, whose first word is the program's name. Call it before any other thread
 /// runs. It may exit the process.
 pub fn main(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
-    let Arguments { command, timeout } = Arguments::parse_from(arguments);
+    let words: Vec<OsString> = arguments.into_iter().collect();
+    failure::choose_format(&words);
+    let Arguments { command, timeout } =
+        Arguments::try_parse_from(&words).unwrap_or_else(|error| {
+            // Only now, since rendering the sections would slow down every command.
+            let with_sections = help::with_sections().try_get_matches_from(&words).err();
+            failure::exit_with_usage(&with_sections.unwrap_or(error))
+        });
     // Rust ignores SIGPIPE, so printing into `| head` would panic. `bench` writes to pipes of its
     // own, and must be able to report their errors.
     if !matches!(command, Command::Bench(_)) {
@@ -61,7 +70,7 @@ pub fn main(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
     match run(command, timeout) {
         Ok(code) => code,
         Err(error) => {
-            eprintln!("raftctl: {error}");
+            failure::report(&*error);
             ExitCode::FAILURE
         }
     }

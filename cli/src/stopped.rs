@@ -8,6 +8,7 @@ use libraft::NodeOptions;
 use serde_json::{json, Value};
 
 use crate::arguments::StoppedTarget;
+use crate::failure::Verdict;
 use crate::os::become_owner_of;
 use crate::text::{confirm, explain, print_table, shown, size, some_of};
 use crate::Outcome;
@@ -183,8 +184,8 @@ pub fn verify(target: &StoppedTarget) -> Outcome<()> {
             println!("{} of entries and snapshots were read, and {what} is damaged", size(bytes));
             Ok(())
         }
-        1 => Err("one part is damaged".into()),
-        count => Err(format!("{count} parts are damaged").into()),
+        1 => Err(Verdict("one part is damaged".into()).into()),
+        count => Err(Verdict(format!("{count} parts are damaged")).into()),
     }
 }
 

@@ -533,7 +533,8 @@ fn with_json_the_output_of_a_command_is_json_and_nothing_else() {
         json(&cluster, command);
     }
     let declined = cluster.run(1, &["skip", "--index", "1", "--json"]);
-    assert!(declined.stdout.is_empty(), "{declined:?}");
+    let declined: Value = serde_json::from_slice(&declined.stdout).expect("it is JSON");
+    assert_eq!(declined["error"]["message"], "nothing was changed");
     for (node, _) in cluster.members.drain(..) {
         node.close().wait().expect("it closes");
     }
@@ -541,6 +542,31 @@ fn with_json_the_output_of_a_command_is_json_and_nothing_else() {
     let last_index = json(&cluster, "inspect")["groups"][0]["last_index"].take();
     assert_eq!(json(&cluster, "recover --yes")["last_index"], last_index);
     assert_eq!(json(&cluster, "forget-group 7 --force")["group_id"], 7);
+}
+
+#[test]
+fn with_json_an_error_is_json_too() {
+    let cluster = Cluster::start("json-errors");
+    for (node_id, command, code, exit_code) in [
+        (1, "members --group 8", "GROUP_NOT_FOUND", 1),
+        (1, "add", "INVALID_ARGUMENT", 2),
+        (1, "status --no-such-option", "INVALID_ARGUMENT", 2),
+        (1, "add 4 127.0.0.1:1 --timeout 0.1", "TIMEOUT", 1),
+        (4, "status", "UNREACHABLE", 1),
+        (4, "get key --group 7", "UNREACHABLE", 1),
+        (4, "groups", "UNREACHABLE", 1),
+    ] {
+        let output = cluster.run(node_id, &Vec::from_iter(command.split(' ').chain(["--json"])));
+        let printed = serde_json::from_slice::<Value>(&output.stdout);
+        let error = &printed.unwrap_or_else(|_| panic!("{command}: {output:?}"))["error"];
+        assert_eq!(
+            (error["code"].as_str(), output.status.code()),
+            (Some(code), Some(exit_code)),
+            "{command}: {error}"
+        );
+        let message = error["message"].as_str().expect("it has a message");
+        assert!(String::from_utf8_lossy(&output.stderr).contains(message), "{output:?}");
+    }
 }
 
 #[test]

@@ -5,7 +5,7 @@ use std::path::Path;
 use libraft::catalog::{CatalogGroup, Request, HANDLER_NAME};
 use libraft::{Code, ControlClient, Scheduler};
 
-use crate::text::shown;
+use crate::ask::NodeError;
 use crate::timeout::OF_QUESTIONS;
 use crate::Outcome;
 
@@ -28,14 +28,13 @@ impl Catalog {
         match ControlClient::connect(&Scheduler::new()?, directory, HANDLER_NAME, OF_QUESTIONS) {
             Ok(client) => Ok(Some(Catalog { client })),
             Err(error) if error.code == Code::NotFound => Ok(None),
-            Err(error) => Err(error.message.into()),
+            Err(error) => Err(error.into()),
         }
     }
 
     /// Waits for as long as the node does: a move may take hours.
     pub fn call(&self, request: &Request) -> Outcome<Vec<CatalogGroup>> {
-        // Other nodes supply parts of a message.
-        let answer = self.client.call(&request.encode()).wait().map_err(|it| shown(&it.message))?;
+        let answer = self.client.call(&request.encode()).wait().map_err(NodeError)?;
         Ok(Request::decode_answer(&answer)?)
     }
 
