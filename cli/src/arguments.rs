@@ -74,7 +74,7 @@ pub struct StoppedTarget {
 
 #[derive(Subcommand)]
 pub enum Command {
-    /// Show the node and its groups
+    /// Show the node and its groups, with their last backups and the usage of stores
     ///
     /// More than 16 groups are summed up, and only some that have a problem are listed. With --json
     /// all are listed.
@@ -113,7 +113,10 @@ pub enum Command {
     /// On a node with several groups and without --group, shows in how many of them each node votes
     /// and leads.
     Members(GroupTarget),
-    /// Show the node and its groups again and again, until Ctrl-C
+    /// Show the status with rates and latencies, again and again until Ctrl-C
+    ///
+    /// Rates cover the last refresh interval, and latencies the last ten. Calls are those that were
+    /// made on this node, and one in 64 is timed.
     Top {
         #[command(flatten)]
         target: Target,

@@ -22,6 +22,7 @@ mod disk;
 mod failure;
 mod help;
 mod members;
+mod metrics;
 mod os;
 mod replace;
 mod snapshot;

@@ -108,6 +108,16 @@ pub fn size(bytes: u64) -> String {
     }
 }
 
+/// A length of time, in the largest unit of which it has at least two.
+pub fn age(seconds: u64) -> String {
+    match seconds {
+        ..120 => format!("{seconds} s"),
+        120..7200 => format!("{} min", seconds / 60),
+        7200..172_800 => format!("{} h", seconds / 3600),
+        _ => format!("{} days", seconds / 86_400),
+    }
+}
+
 /// The time as `2026-01-31 23:59:59`. The date is computed with Howard Hinnant's `civil_from_days`.
 pub fn utc(seconds: u64) -> String {
     if seconds == 0 {

@@ -266,6 +266,61 @@ fn status_and_top_mark_a_dead_member_and_no_other_voter_may_stop() {
 }
 
 #[test]
+fn top_shows_the_rate_and_the_latency_of_calls_while_they_are_made() {
+    let cluster = Cluster::start("rates");
+    let figures = |json: &str| serde_json::from_str::<Value>(json).expect("JSON")["rates"].take();
+    let top = ["top", "--times", "1", "--seconds", "0.2"];
+    let as_json = || figures(&cluster.raftctl(1, &[&top[..], &["--json"]].concat()));
+    std::thread::scope(|scope| {
+        let watcher = scope.spawn(|| {
+            let timed = |rates: &Value| rates["groups"][0]["call_p99_ms"].as_f64() > Some(0.0);
+            std::iter::repeat_with(as_json).take(100).find(timed)
+        });
+        while !watcher.is_finished() {
+            cluster.members[0].1.propose(b"x").wait().expect("it is applied");
+        }
+        let rates = watcher.join().expect("it ends").expect("a call is timed");
+        for rate in [&rates["node"]["calls_per_second"], &rates["groups"][0]["commits_per_second"]]
+        {
+            assert!(rate.as_f64() > Some(0.0), "{rates}");
+        }
+    });
+    let idle = as_json();
+    assert!(
+        idle["node"]["calls_per_second"] == 0.0 && idle["node"]["call_p99_ms"].is_null(),
+        "{idle}"
+    );
+    let screen = without_numbers(&cluster.raftctl(1, &top));
+    assert!(screen.contains("CALLS/S") && screen.contains("\nall - # # - - -\n"), "{screen}");
+}
+
+#[test]
+fn status_on_any_member_shows_the_last_backup_and_why_the_next_has_failed() {
+    let mut cluster = Cluster::start("last-backup");
+    let archive = cluster.folder.join("archive");
+    let storage = libraft::DirectoryStorage::at(&archive).expect("it opens");
+    let options = GroupOptions {
+        backup_to: Some(Arc::new(storage)),
+        backup_interval_ms: 100,
+        ..GroupOptions::new(7)
+    };
+    for (node, group) in &mut cluster.members {
+        group.stop().wait().expect("it stops");
+        *group = node.start_group(options.clone(), Machine).expect("it starts");
+    }
+    let write =
+        || cluster.members[0].1.propose(b"x").timeout(TIMEOUT).wait().expect("it is applied");
+    let last = format!("group 7: the last backup has index {}, and was current ", write().index);
+    for node_id in 1..=3 {
+        cluster.until(node_id, &["status"], &last);
+    }
+    std::fs::rename(&archive, cluster.folder.join("moved")).expect("it is moved");
+    std::fs::write(&archive, "no folder").expect("it is written");
+    write();
+    cluster.until(cluster.leader() % 3 + 1, &["status"], " ago; the last attempt failed: ");
+}
+
+#[test]
 fn a_change_that_cannot_be_right_is_refused_or_warned_of_with_its_cause() {
     let mut cluster = Cluster::start("causes");
     let address =
@@ -552,9 +607,9 @@ fn with_json_an_error_is_json_too() {
         (1, "add", "INVALID_ARGUMENT", 2),
         (1, "status --no-such-option", "INVALID_ARGUMENT", 2),
         (1, "add 4 127.0.0.1:1 --timeout 0.1", "TIMEOUT", 1),
-        (4, "status", "UNREACHABLE", 1),
-        (4, "get key --group 7", "UNREACHABLE", 1),
-        (4, "groups", "UNREACHABLE", 1),
+        (4, "status", "NOT_FOUND", 1),
+        (4, "get key --group 7", "NOT_FOUND", 1),
+        (4, "groups", "NOT_FOUND", 1),
     ] {
         let output = cluster.run(node_id, &Vec::from_iter(command.split(' ').chain(["--json"])));
         let printed = serde_json::from_slice::<Value>(&output.stdout);

@@ -5,7 +5,7 @@ use std::path::Path;
 use libraft::catalog::{CatalogGroup, Request, HANDLER_NAME};
 use libraft::{Code, ControlClient, Scheduler};
 
-use crate::ask::NodeError;
+use crate::ask::{session, NodeError};
 use crate::timeout::OF_QUESTIONS;
 use crate::Outcome;
 
@@ -27,7 +27,8 @@ impl Catalog {
     pub fn find(directory: &Path) -> Outcome<Option<Catalog>> {
         match ControlClient::connect(&Scheduler::new()?, directory, HANDLER_NAME, OF_QUESTIONS) {
             Ok(client) => Ok(Some(Catalog { client })),
-            Err(error) if error.code == Code::NotFound => Ok(None),
+            // The code is the same if the node does not run.
+            Err(error) if error.code == Code::NotFound => session(directory).map(|_| None),
             Err(error) => Err(error.into()),
         }
     }

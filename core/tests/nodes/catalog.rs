@@ -165,7 +165,7 @@ impl Host {
     }
 
     fn wait_for_replay_of_room(&self) {
-        let line = "libraft_catalog_groups{catalog=\"1\"} 1";
+        let line = "libraft_catalog_groups{cluster=\"tests\",catalog=\"1\"} 1";
         eventually("the replay", || self.node.metrics().unwrap().contains(line).then_some(()));
     }
 
@@ -822,7 +822,7 @@ fn a_deletion_that_fails_asynchronously_bars_the_id_even_if_its_node_is_emptied(
     let problems = || hosts[2].node.health().unwrap().messages().into_iter();
     eventually("the next attempt", || problems().find(|it| it.contains("restart the process")));
     assert_eq!(hosts[2].deletions(), 0);
-    let line = "libraft_catalog_barred_groups{catalog=\"1\"} 1";
+    let line = "libraft_catalog_barred_groups{cluster=\"tests\",catalog=\"1\"} 1";
     let reports = hosts.iter().map(|host| host.node.metrics().unwrap().contains(line));
     assert!(reports.eq([false, false, true]));
     hosts[2].catalog.create_group(GroupSpec::new(OTHER, [3])).wait().unwrap();

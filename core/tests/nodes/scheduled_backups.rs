@@ -185,7 +185,9 @@ fn a_new_leader_of_an_idle_group_writes_no_duplicate_and_only_it_reports_the_age
     assert_eq!(archive.list("backups/").unwrap(), manifests);
 
     change(group, vec![Change::remove(old as u64 + 1)]).unwrap();
-    let reports = |node: &Node| node.metrics().unwrap().contains("backup_age_seconds{group=\"1\"}");
+    let reports = |node: &Node| {
+        node.metrics().unwrap().contains("backup_age_seconds{cluster=\"tests\",group=\"1\"}")
+    };
     assert!(reports(node) && !reports(&members[old].node));
 }
 
@@ -214,7 +216,10 @@ fn no_backup_is_removed_for_one_that_has_rotted_and_its_block_is_written_again()
     assert!(node.ready().unwrap() && status(&group).ready && !status(&group).healthy);
     assert_eq!(indexes(&files), [made[0], made[1], index]);
     assert_eq!(status(&group).backup_index, made[1]);
-    assert!(node.metrics().unwrap().contains("libraft_group_backup_failed{group=\"1\"} 1\n"));
+    assert!(node
+        .metrics()
+        .unwrap()
+        .contains("libraft_group_backup_failed{cluster=\"tests\",group=\"1\"} 1\n"));
 
     rots.store(false, SeqCst);
     pruned_to(&files, 2);

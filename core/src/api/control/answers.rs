@@ -2,6 +2,7 @@
 //! for a command to a group that it is a member of, and that this node leads.
 
 use std::fmt::Debug;
+use std::sync::atomic::Ordering;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -238,7 +239,12 @@ fn shown(command: &dyn Debug) -> String {
 }
 
 fn view(group: &GroupHandle) -> GroupView {
-    GroupView { status: group.status(), members: group.members(), generation: group.generation() }
+    GroupView {
+        status: group.status(),
+        members: group.members(),
+        generation: group.generation(),
+        backup_interval_ms: group.metrics.backup_interval_ms.load(Ordering::Relaxed),
+    }
 }
 
 fn summary(node: &NodeHandle) -> Summary {

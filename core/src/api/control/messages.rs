@@ -96,6 +96,8 @@ pub struct GroupView {
     pub members: Vec<Member>,
     /// 0 unless a catalog has started the group.
     pub generation: Generation,
+    /// 0 unless the group has a schedule of backups.
+    pub backup_interval_ms: u64,
 }
 
 /// A node in a bounded space: its lists are cut, and the counts tell their whole lengths.

@@ -505,8 +505,8 @@ impl NodeHandle {
         self.monitor.refresh_free_space();
         let (groups, health) = (self.groups(), self.health());
         let overview = Overview::of(groups.iter().filter_map(|group| group.reported()));
-        let of_program = metrics::text_of_program(self.handlers.metrics());
         let (status, now_seconds) = (self.status(), self.system.unix_seconds());
+        let of_program = metrics::text_of_program(&status, self.handlers.metrics());
         let text = |of_node: &metrics::NodeMetrics| {
             metrics::text(&status, &health, now_seconds, of_node, &overview)
         };
