@@ -487,8 +487,8 @@
 #define LIBRAFT_PROBLEM_MACHINE_LINGERS 509
 // The catalog has not started the groups of this node yet.
 #define LIBRAFT_PROBLEM_CATALOG_STARTING 601
-// The replica was recovered, and does not serve until the catalog has adopted it.
-#define LIBRAFT_PROBLEM_UNADOPTED 602
+// The catalog lists groups of which no replica has survived.
+#define LIBRAFT_PROBLEM_GROUPS_LOST 602
 // The catalog has given this node the group, but the program has started that id itself.
 #define LIBRAFT_PROBLEM_ID_IN_USE 603
 // This node holds a replica that the catalog has not given it, and has stopped it.

@@ -251,8 +251,8 @@ enum class ProblemKind : std::int32_t {
   machine_lingers = LIBRAFT_PROBLEM_MACHINE_LINGERS,
   /// The catalog has not started the groups of this node yet.
   catalog_starting = LIBRAFT_PROBLEM_CATALOG_STARTING,
-  /// The replica was recovered, and does not serve until the catalog has adopted it.
-  unadopted = LIBRAFT_PROBLEM_UNADOPTED,
+  /// The catalog lists groups of which no replica has survived.
+  groups_lost = LIBRAFT_PROBLEM_GROUPS_LOST,
   /// The catalog has given this node the group, but the program has started that id itself.
   id_in_use = LIBRAFT_PROBLEM_ID_IN_USE,
   /// This node holds a replica that the catalog has not given it, and has stopped it.

@@ -70,21 +70,6 @@ pub enum CatalogCommand {
         #[arg(required = true)]
         nodes: Vec<u64>,
     },
-    /// Replace a catalog's group by the replica that was recovered on this node
-    ///
-    /// Run it after `recover`, once the node has started. All other nodes delete their replicas,
-    /// and the entries that only they have are lost. It is refused if they are seen to have a
-    /// majority. If a repaired catalog has lost an adoption, name all voters with `set-members`,
-    /// and repeat it on one of them: the others then stay. Asks for confirmation before it changes
-    /// anything.
-    Adopt {
-        #[command(flatten)]
-        target: Target,
-        group: u64,
-        /// Do not ask for confirmation
-        #[arg(long)]
-        yes: bool,
-    },
     /// Delete a catalog's group and its data for good, on all nodes
     ///
     /// Shows what is lost, and asks for confirmation before it changes anything.

@@ -31,7 +31,6 @@ pub fn run(command: CatalogCommand) -> Outcome<()> {
         CatalogCommand::SetMembers { target, group, nodes } => {
             place(&target, &Request::SetMembers { group_id: group, members: nodes })
         }
-        CatalogCommand::Adopt { target, group, yes } => adopt(&target, group, yes),
         CatalogCommand::DeleteGroup { target, group, yes } => delete(&target, group, yes),
     }
 }
@@ -108,24 +107,6 @@ fn place(target: &Target, request: &Request) -> Outcome<()> {
             false => println!("group {} has the voters {}", group.group_id, listed(&group.members)),
         }
     }
-    Ok(())
-}
-
-fn adopt(target: &Target, group_id: u64, yes: bool) -> Outcome<()> {
-    let group = Catalog::connect(&target.directory)?.group(group_id)?;
-    let say = |line: &str| explain(target.json, line);
-    say(&format!("Group {group_id} has replicas on the nodes {}.", nodes_of(&group)));
-    say("All but the voters of the recovered group on this node are deleted for good,");
-    say("with the entries that only they have. `raftctl members` on this node shows those voters.");
-    say("If you are repeating an adoption that the catalog has lost, keep the former members stopped.");
-    say("Otherwise, if nodes that are down can be brought back to form a majority, do that instead,");
-    say("but stop this node first: they stop for good if they meet the recovered replica.");
-    if !yes && !confirm(&group_id.to_string())? {
-        return Err("nothing was changed".into());
-    }
-    say("Checking that the other replicas have no majority. This takes 10 s by default.");
-    place(target, &Request::Adopt(group_id))?;
-    say("Give it further members with `raftctl set-members`.");
     Ok(())
 }
 

@@ -229,17 +229,6 @@ impl Cluster {
         String::from_utf8_lossy(&done.result).into()
     }
 
-    /// Waits until a recovered replica has a leader, and checks that it holds back reads.
-    pub fn assert_awaits_adoption(&self, node_id: u64, group_id: u64) {
-        let group = eventually(|| {
-            let group = self.node(node_id).group(group_id).ok_or("the group does not run")?;
-            let has_leader = group.status().is_ok_and(|it| it.leader.is_some());
-            has_leader.then_some(group).ok_or("it has no leader".to_string())
-        });
-        let error = group.wait_ready(Duration::from_secs(1)).wait().expect_err("it serves no read");
-        assert!(error.message.contains("does not serve until the catalog has adopted"), "{error}");
-    }
-
     /// The groups whose states a node was asked to delete.
     pub fn deleted_on(&self, node_id: u64) -> Vec<u64> {
         let all = self.programs.deletions.lock().expect("no thread has panicked");

@@ -5,4 +5,3 @@ mod catalog;
 mod cluster;
 #[path = "../page/mod.rs"]
 mod page;
-mod repairs;

@@ -13,7 +13,7 @@ use crate::options::address::check_dialable;
 use crate::replica::{ChangeRequest, Event};
 use crate::runtime::{Batch, Call, Callback, Command, GroupHandle, NodeHandle, Timers};
 use crate::types::change::Change;
-use crate::types::charter::{Formations, Generation};
+use crate::types::charter::Generation;
 use crate::types::error::{Code, Error, Result};
 use crate::types::event::GroupEvent;
 use crate::types::ids::{GroupId, Index, NodeId, Term};
@@ -364,36 +364,6 @@ impl Group {
     /// read since.
     pub(crate) fn was_removed(&self) -> bool {
         self.handle.was_removed()
-    }
-
-    /// Unlike the leader in the status, this expires also on a member that never campaigns.
-    pub(crate) fn hears_leader(&self) -> bool {
-        self.handle.hears_leader()
-    }
-
-    /// A linearizable read that a replica also answers before its adoption. The calls that wait for
-    /// that adoption may have reached the group's limits, so it is exempt from them.
-    pub(crate) fn check_fitness(&self) -> Pending<'_, Completion> {
-        Pending::new(move |callback| {
-            self.check_in_service()?;
-            self.handle.reserve_continuation();
-            let (key, timeout_ticks) = (self.handle.key, self.handle.proposal_timeout_ticks);
-            let completion = Call::One { callback, bytes: 0 };
-            let event = Event::CheckFitness { completion, timeout_ticks };
-            self.command(Command::Event { key, event })
-        })
-    }
-
-    pub(crate) fn formations(&self) -> Option<Formations> {
-        self.handle.formations()
-    }
-
-    /// Wakes the replica. Calls must not overlap.
-    pub(crate) fn set_formations(&self, formations: Formations) {
-        self.handle.set_formations(formations);
-        let event = Event::Formations(formations);
-        // A closing node refuses it, and serves nothing any more.
-        let _ = self.node.command(Command::Event { key: self.handle.key, event });
     }
 
     fn stop_with(&self, command: Command) -> Pending<'_, ()> {

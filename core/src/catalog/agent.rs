@@ -16,8 +16,8 @@ use crate::runtime::{HealthReport, NodeHandle};
 use crate::store::waiting::{detach, unless, Deadline, Latch};
 use crate::types::charter::{generation_of, Generation, Lineage, Site};
 use crate::{
-    Change, ChangeKind, Code, Error, Group, GroupId, GroupStatus, MemberRole, Metric, NodeId,
-    Problem, ProblemKind, Result, Scheduler, Uuid,
+    Change, ChangeKind, Code, Error, Group, GroupId, MemberRole, Metric, NodeId, Problem,
+    ProblemKind, Result, Scheduler,
 };
 
 /// The first pause before something is tried again. Each further one is twice as long.
@@ -66,17 +66,6 @@ pub struct Work {
 pub enum Duty {
     Settle,
     AnswerProbe,
-    Object,
-}
-
-/// What the catalog makes of a replica's formation. Only the current one acts for the group.
-#[derive(PartialEq)]
-pub enum Standing {
-    Current,
-    /// It was recovered, and awaits its adoption.
-    Unadopted(Uuid),
-    /// Another one was adopted in its place.
-    Superseded,
 }
 
 /// Pauses that grow up to half an election timeout.
@@ -376,18 +365,6 @@ impl Agent {
         let is_back = self.read().await.is_ok() && !self.group.was_removed();
         self.has_left.fetch_and(!is_back, Ordering::SeqCst);
         is_back
-    }
-
-    pub fn standing(&self, group: &Group) -> Result<Standing> {
-        let GroupStatus { group_id, formation, .. } = group.status()?;
-        Ok(match self.applied.state().record_of(group_id, group.generation()) {
-            // One that waits to be added can do no harm.
-            Some(it) if formation.is_nil() || it.formations(group_id).current == formation => {
-                Standing::Current
-            }
-            Some(it) if !it.has_superseded(group_id, formation) => Standing::Unadopted(formation),
-            _ => Standing::Superseded,
-        })
     }
 
     /// A node outside the catalog would not start its groups again.

@@ -5,7 +5,6 @@ use std::sync::OnceLock;
 
 use serde::{Deserialize, Serialize};
 
-use super::adoption::Adoption;
 use super::agent::Agent;
 use super::group::{CatalogGroup, GroupSpec, DATA_BYTES_MAX, MEMBERS_MAX};
 use super::state::{Command, Progress, Record};
@@ -40,8 +39,6 @@ pub enum Request {
         group_id: GroupId,
         node_id: NodeId,
     },
-    /// Replaces the group by the replica that was recovered on this node.
-    Adopt(GroupId),
     /// The replicas that nodes are yet to delete. Each has its node in `leaving`.
     ListEvicted,
     /// The one call with another answer: see [`Request::decode_own`].
@@ -81,7 +78,6 @@ impl Agent {
                 self.delete(id, Some(generation)).await.map(|()| Vec::new())?
             }
             Request::Probe { group_id, node_id } => vec![self.probe(group_id, node_id).await?],
-            Request::Adopt(group_id) => vec![self.adopt(group_id).await?],
             Request::Own => return Ok(encode(&(self.group.group_id(), self.counts().2))),
             Request::List => self.list().await?,
             Request::ListEvicted => {
@@ -244,12 +240,6 @@ impl Agent {
             return Err(Error::unknown(Code::Overwritten, message));
         }
         Ok(group)
-    }
-
-    async fn adopt(&self, group_id: GroupId) -> Result<CatalogGroup> {
-        let record = self.read_record(group_id).await?;
-        Adoption { agent: self, group_id, record: &record }.run().await?;
-        self.wait_settled(group_id, record.charter.generation, "is adopted").await
     }
 
     async fn probe(&self, group_id: GroupId, node_id: NodeId) -> Result<CatalogGroup> {
@@ -436,9 +426,8 @@ impl Agent {
         };
         let advice = format!(
             "it may fail to start on its members, wait for other moves to the same nodes, have no \
-             leader or no disk space, have a leader that is cut off from the catalog (`raftctl \
-             drain`), or have been recovered and not adopted: the health of the nodes {nodes:?} \
-             says which"
+             leader or no disk space, or have a leader that is cut off from the catalog (`raftctl \
+             drain`): the health of the nodes {nodes:?} says which"
         );
         nodes.iter().filter_map(describe).chain([advice]).collect::<Vec<String>>().join("; ")
     }

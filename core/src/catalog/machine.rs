@@ -130,9 +130,8 @@ impl StateMachine for CatalogMachine {
         };
         let results = entries.iter().map(&mut apply).collect();
         let node_id = self.applied.node_id;
-        // Any node may hold a replica that has to object to a challenge.
         let is_due = |group_id: &GroupId| {
-            state.record(*group_id).is_some_and(|it| it.is_on(node_id) || it.challenge.is_some())
+            state.record(*group_id).is_some_and(|it| it.is_on(node_id))
                 || state.eviction(node_id, *group_id).is_some()
         };
         let due: Vec<GroupId> = changed.iter().copied().filter(is_due).collect();

@@ -48,14 +48,13 @@
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
 // From the top down: what a program holds; its calls; what each node does with its own replicas;
-// what a recovered replica does, the leader of a group, and a member that is probed; what these
-// share; and the replicated state.
+// what the leader of a group does, and a member that is probed; what these share; and the
+// replicated state.
 mod handle;
 
 mod calls;
 mod replicas;
 
-mod adoption;
 mod placement;
 mod probe;
 

@@ -14,11 +14,11 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use super::agent::{Agent, Duty, Standing};
+use super::agent::{Agent, Duty};
 use super::state::Command;
 use crate::os::lock::Mutex;
 use crate::store::waiting::join_all;
-use crate::types::charter::{Position, Site};
+use crate::types::charter::Site;
 use crate::{
     Change, Code, Error, Group, GroupId, Index, Member, MemberRole, NodeId, Result, Role, Term,
     Uuid,
@@ -170,10 +170,6 @@ impl<'a> Attempt<'a> {
     async fn run(&self) -> Result<bool> {
         let Attempt { agent, group, term, revision } = *self;
         agent.read().await?;
-        // This holds for the whole attempt, since an adoption ends the revision.
-        if agent.standing(group)? != Standing::Current {
-            return Ok(false);
-        }
         let ready_index = group.status()?.commit_index;
         let (now, mut backoff, mut turns) = (agent.scheduler.now(), agent.backoff(), Vec::new());
         let mut history = History { advanced_at: now, reported_at: now, code: None };
@@ -201,8 +197,7 @@ impl<'a> Attempt<'a> {
         if !self.wanted().is_some_and(|wanted| wanted.is_reached(&members)) {
             return Ok(false);
         }
-        let position = Position { term, index: group.status()?.commit_index };
-        let command = Command::Settle { group_id: group.group_id(), revision, position };
+        let command = Command::Settle { group_id: group.group_id(), revision };
         Ok(agent.propose(command).await?.is_some())
     }
 

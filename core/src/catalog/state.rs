@@ -10,11 +10,8 @@ use serde::{Deserialize, Serialize};
 
 use super::group::CatalogGroup;
 use crate::deliberate::{is_on, Bug};
-use crate::replica::chartered_formation_id;
-use crate::types::charter::{
-    Charter, Formations, Generation, Mandate, Position, Site, GENERATION_MAX,
-};
-use crate::{Bytes, GroupId, Index, NodeId, Uuid};
+use crate::types::charter::{Charter, Generation, Site, GENERATION_MAX};
+use crate::{Bytes, GroupId, Index, NodeId};
 
 #[derive(Default, Serialize, Deserialize)]
 pub struct State {
@@ -38,32 +35,6 @@ pub struct Record {
     /// The index of the command that has last set `members`.
     pub revision: Index,
     pub progress: Progress,
-    /// The recovered formations that have taken the group's place, oldest first.
-    pub adopted: Vec<[u8; 16]>,
-    pub challenge: Option<Box<Challenge>>,
-}
-
-/// The announcement of an adoption, while it stands: see `adoption.rs`.
-#[derive(Clone, Serialize, Deserialize)]
-pub struct Challenge {
-    /// Of the command that has made it.
-    pub index: Index,
-    /// The one that is to be adopted.
-    pub formation: [u8; 16],
-    /// The nodes of the voters that have objected, each with the number of voters that it counts.
-    /// They are no majority of any of these.
-    pub objectors: Vec<(NodeId, usize)>,
-}
-
-/// Why a replica of another formation doubts that its group is lost.
-#[derive(Serialize, Deserialize)]
-pub enum Objection {
-    HasLeader,
-    /// It is one of so many `voters`, by its own log. The record may name nodes that never joined.
-    Votes {
-        node_id: NodeId,
-        voters: usize,
-    },
 }
 
 #[derive(Clone, PartialEq, Serialize, Deserialize)]
@@ -81,10 +52,6 @@ pub enum Progress {
 pub struct Eviction {
     pub generation: Generation,
     pub data: Bytes,
-    /// Where the group's log had no member on the node; the maximum if the group is deleted.
-    pub removed_by: Position,
-    /// A copy of [`Record::adopted`], since the record may be gone when the node returns.
-    pub adopted: Vec<[u8; 16]>,
 }
 
 #[derive(Default, Serialize, Deserialize)]
@@ -120,11 +87,10 @@ pub enum Command {
         revision: Index,
         problem: String,
     },
-    /// The group has exactly its members at this position of its log.
+    /// The group has exactly its members.
     Settle {
         group_id: GroupId,
         revision: Index,
-        position: Position,
     },
     /// A node has carried out the eviction that was made at `index`.
     Evicted {
@@ -143,27 +109,6 @@ pub enum Command {
         node_id: NodeId,
         index: Index,
     },
-    /// From a recovered formation, whose voters become the members. All other nodes are evicted.
-    Adopt {
-        group_id: GroupId,
-        challenge: Index,
-        members: Vec<Site>,
-        /// Its predecessors, oldest first, and then the formation itself.
-        formations: Vec<[u8; 16]>,
-        position: Position,
-    },
-    /// Announces an adoption. A challenge that stands for the same formation keeps its index.
-    Challenge {
-        group_id: GroupId,
-        generation: Generation,
-        formation: [u8; 16],
-    },
-    /// A leader, or a majority of the voters, ends the challenge.
-    Object {
-        group_id: GroupId,
-        challenge: Index,
-        objection: Objection,
-    },
 }
 
 impl State {
@@ -175,23 +120,6 @@ impl State {
             }
             Command::Place { group_id, revision, members } => {
                 self.place(index, group_id, revision, members).map(|()| group_id)
-            }
-            Command::Adopt { group_id, challenge, members, formations, position } => self
-                .adopt(index, group_id, challenge, members, formations, position)
-                .map(|()| group_id),
-            Command::Challenge { group_id, generation, formation } => {
-                let record = self.groups.get_mut(&group_id);
-                let record = record.filter(|it| it.charter.generation == generation);
-                record.map(|Record { challenge, .. }| {
-                    challenge.take_if(|it| it.formation != formation);
-                    let new = Challenge { index, formation, objectors: Vec::new() };
-                    challenge.get_or_insert(Box::new(new));
-                    group_id
-                })
-            }
-            Command::Object { group_id, challenge, objection } => {
-                let record = self.groups.get_mut(&group_id);
-                record.and_then(|it| it.object(challenge, objection)).map(|()| group_id)
             }
             Command::Delete { group_id, generation } => {
                 self.delete(index, group_id, generation).map(|()| group_id)
@@ -206,8 +134,8 @@ impl State {
                     group_id
                 })
             }
-            Command::Settle { group_id, revision, position } => {
-                self.settle(index, group_id, revision, position).map(|()| group_id)
+            Command::Settle { group_id, revision } => {
+                self.settle(index, group_id, revision).map(|()| group_id)
             }
             Command::Evicted { node_id, group_id, index } => {
                 self.evictions.remove(&(node_id, group_id, index)).map(|_| group_id)
@@ -278,12 +206,6 @@ impl State {
         all.map(|((_, group_id, _), eviction)| (*group_id, eviction.generation))
     }
 
-    /// Whether a node is to run this generation of a group, and has no replica of it to delete.
-    pub fn is_hosted(&self, node_id: NodeId, group_id: GroupId, generation: Generation) -> bool {
-        self.record_of(group_id, generation).is_some_and(|record| record.is_on(node_id))
-            && !self.is_evicted(node_id, group_id, generation)
-    }
-
     fn evictions_from(
         &self,
         node: NodeId,
@@ -316,16 +238,7 @@ impl State {
         let (members, progress) = (charter.founders.clone(), Progress::Working(index));
         let (charter, leaving) = (Arc::new(charter), Vec::new());
         let (former_founders, revision) = (Vec::new(), index);
-        let record = Record {
-            charter,
-            members,
-            leaving,
-            former_founders,
-            revision,
-            progress,
-            adopted: Vec::new(),
-            challenge: None,
-        };
+        let record = Record { charter, members, leaving, former_founders, revision, progress };
         self.groups.insert(id, record);
         Some(())
     }
@@ -341,43 +254,15 @@ impl State {
         (record.members, record.revision) = (new, index);
         record.progress = Progress::Working(index);
         if is_on(Bug::EvictBeforeTheRemoval) {
-            self.evict_leaving(index, id, Position::MAX);
+            self.evict_leaving(index, id);
         }
-        Some(())
-    }
-
-    /// Evicts in the same step, so that no later move can keep a replica of the old formation.
-    fn adopt(
-        &mut self,
-        index: Index,
-        id: GroupId,
-        challenge: Index,
-        members: Vec<Site>,
-        mut formations: Vec<[u8; 16]>,
-        position: Position,
-    ) -> Option<()> {
-        let (record, formation) = (self.record(id)?, *formations.last()?);
-        if record.adopted.contains(&formation) {
-            return (record.adopted.last() == Some(&formation)).then_some(());
-        }
-        let is_hosted = |site: &Site| self.is_hosted(site.node_id, id, record.charter.generation);
-        if record.challenge_index() != Some(challenge) || !members.iter().all(is_hosted) {
-            return None;
-        }
-        self.place(index, id, record.revision, members)?;
-        let record = self.groups.get_mut(&id)?;
-        // A repaired catalog may have lost their adoptions.
-        formations.retain(|formation| !record.knows(id, Uuid(*formation)));
-        record.adopted.extend(formations);
-        record.challenge = None;
-        self.evict_leaving(index, id, position);
         Some(())
     }
 
     fn delete(&mut self, index: Index, id: GroupId, generation: Generation) -> Option<()> {
         let record = self.groups.get_mut(&id).filter(|it| it.charter.generation == generation)?;
         record.leaving = record.nodes().collect();
-        self.evict_leaving(index, id, Position::MAX);
+        self.evict_leaving(index, id);
         self.groups.remove(&id).map(drop)
     }
 
@@ -392,9 +277,9 @@ impl State {
         self.groups.iter_mut().filter_map(rejoin).collect()
     }
 
-    fn settle(&mut self, index: Index, id: GroupId, revision: Index, at: Position) -> Option<()> {
+    fn settle(&mut self, index: Index, id: GroupId, revision: Index) -> Option<()> {
         self.unsettled(id, revision)?.progress = Progress::Settled;
-        self.evict_leaving(index, id, at);
+        self.evict_leaving(index, id);
         Some(())
     }
 
@@ -402,9 +287,8 @@ impl State {
         self.groups.get_mut(&id).filter(|it| it.revision == revision && !it.is_settled())
     }
 
-    fn evict_leaving(&mut self, index: Index, id: GroupId, removed_by: Position) {
-        let Some(Record { charter, leaving, former_founders, adopted, .. }) =
-            self.groups.get_mut(&id)
+    fn evict_leaving(&mut self, index: Index, id: GroupId) {
+        let Some(Record { charter, leaving, former_founders, .. }) = self.groups.get_mut(&id)
         else {
             return;
         };
@@ -413,19 +297,10 @@ impl State {
             if is_founder && !former_founders.contains(&node_id) {
                 former_founders.push(node_id);
             }
-            let (generation, data, adopted) =
-                (charter.generation, charter.data.clone(), adopted.clone());
-            let eviction = Eviction { generation, data, removed_by, adopted };
+            let eviction = Eviction { generation: charter.generation, data: charter.data.clone() };
             self.evictions.insert((node_id, id, index), eviction);
             self.probes.remove(&(id, node_id));
         }
-    }
-}
-
-impl Eviction {
-    /// Whether a move or an adoption has made it, and not a deletion.
-    pub fn is_move(&self) -> bool {
-        self.removed_by != Position::MAX
     }
 }
 
@@ -440,52 +315,11 @@ impl Record {
     }
 
     /// With which a node starts the group. A former founder is none any more.
-    pub fn mandate_for(&self, node_id: NodeId, group_id: GroupId) -> Mandate {
-        let charter = match self.former_founders.contains(&node_id) && !is_on(Bug::FoundAGroupAgain)
-        {
-            true => Arc::new(Charter { founders: Vec::new(), ..Charter::clone(&self.charter) }),
+    pub fn charter_for(&self, node_id: NodeId) -> Arc<Charter> {
+        match self.former_founders.contains(&node_id) && !is_on(Bug::FoundAGroupAgain) {
+            true => Arc::new(Charter { founders: Vec::new(), ..(*self.charter).clone() }),
             false => self.charter.clone(),
-        };
-        Mandate { charter, formations: self.formations(group_id) }
-    }
-
-    pub fn challenge_index(&self) -> Option<Index> {
-        self.challenge.as_ref().map(|challenge| challenge.index)
-    }
-
-    fn object(&mut self, index: Index, objection: Objection) -> Option<()> {
-        let Challenge { objectors, .. } =
-            self.challenge.as_deref_mut().filter(|it| it.index == index)?;
-        let falls = match objection {
-            Objection::HasLeader => true,
-            Objection::Votes { node_id, voters } => {
-                objectors.retain(|(objector, _)| *objector != node_id);
-                objectors.push((node_id, voters));
-                objectors.iter().any(|(_, voters)| 2 * objectors.len() > *voters)
-            }
-        };
-        self.challenge.take_if(|_| falls);
-        Some(())
-    }
-
-    pub fn formations(&self, group_id: GroupId) -> Formations {
-        let of_founders = || chartered_formation_id(group_id, &self.charter);
-        Formations {
-            current: self.adopted.last().map_or_else(of_founders, |last| Uuid(*last)),
-            challenger: self.challenge.as_ref().map_or(Uuid::NIL, |it| Uuid(it.formation)),
         }
-    }
-
-    /// Whether this formation is that of the founders, or one that was adopted.
-    pub fn knows(&self, group_id: GroupId, formation: Uuid) -> bool {
-        self.adopted.contains(&formation.0)
-            || formation == chartered_formation_id(group_id, &self.charter)
-    }
-
-    /// Whether another formation was adopted in the place of this one.
-    pub fn has_superseded(&self, group_id: GroupId, formation: Uuid) -> bool {
-        self.adopted.last().is_some_and(|last| *last != formation.0)
-            && self.knows(group_id, formation)
     }
 
     /// Empty if there is none.
@@ -519,45 +353,5 @@ impl Record {
             problem: self.problem().to_string(),
             data: self.charter.data.clone(),
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn an_objection_defeats_its_adoption_whatever_challenge_follows() {
-        let site = |node_id| Site { node_id, incarnation: [1; 16], address: String::new() };
-        let (group_id, generation, formation) = (7, 1, [9; 16]);
-        let charter =
-            Charter { generation, founders: vec![site(1), site(2)], ..Charter::default() };
-        let position = Position { term: 1, index: 1 };
-        let adopt = |challenge| Command::Adopt {
-            group_id,
-            challenge,
-            members: vec![site(2)],
-            formations: vec![formation],
-            position,
-        };
-        let mut state = State::default();
-        state.apply(1, Command::Create { group_id, charter });
-        state.apply(2, Command::Challenge { group_id, generation, formation });
-        state.apply(3, Command::Challenge { group_id, generation, formation });
-        state.apply(4, Command::Object { group_id, challenge: 2, objection: Objection::HasLeader });
-        state.apply(5, Command::Challenge { group_id, generation, formation });
-        state.apply(6, adopt(2));
-        state.apply(7, adopt(3));
-        assert!(state.is_hosted(1, group_id, generation));
-        // The second voter has missed the change to three.
-        for (index, node_id, voters) in [(8, 1, 3), (9, 3, 5)] {
-            let objection = Objection::Votes { node_id, voters };
-            state.apply(index, Command::Object { group_id, challenge: 5, objection });
-        }
-        state.apply(10, adopt(5));
-        assert!(state.is_hosted(1, group_id, generation));
-        state.apply(11, Command::Challenge { group_id, generation, formation });
-        state.apply(12, adopt(11));
-        assert!(state.is_evicted(1, group_id, generation));
     }
 }

@@ -34,12 +34,6 @@ impl RecoveredGroup {
         self.terms.last().map_or(self.compacted_term, |(term, _)| *term)
     }
 
-    /// The term of an entry, or of the nearest one that is known.
-    pub(crate) fn term_near(&self, index: Index) -> Term {
-        let run = self.terms.iter().rfind(|(_, first)| *first <= index);
-        run.map_or(self.compacted_term, |(term, _)| *term)
-    }
-
     /// Applies a record. `None` if it cannot follow the records before it.
     pub(super) fn fold(&mut self, change: &Change) -> Option<()> {
         match change {

@@ -126,7 +126,6 @@ pub use self::data::event::{ChangeRequest, DialFailures, Event, SilentNodes, Sta
 pub use self::data::held_log::{HeldLog, LogPart};
 pub use self::data::membership::{ConfiguredRole, Member, Membership};
 pub use self::data::memory::{Memory, MemoryShares, OversizedEntry, GROUP_BYTES_MIN};
-pub(crate) use self::data::meta::chartered_formation_id;
 pub(crate) use self::data::meta::restored_snapshot_id;
 #[cfg(test)]
 pub(crate) use self::data::meta::Meta;
@@ -136,9 +135,8 @@ pub use self::data::snapshot::{InitialState, SnapshotMeta, SnapshotTaken, FORMAT
 pub use self::health::{Condition, ConditionKey, Indexes, Outline};
 pub use self::machine::released_log::has_released_log;
 pub use self::machine::skipping::Trust;
-pub(crate) use self::members::eviction::{exemption, Exemption};
 pub use self::members::recovery::{may_keep_skipped, recover_alone, HeldGroup};
-pub(crate) use self::members::tombstone::with_undeleted_state;
 pub use self::members::tombstone::{has_forgotten, is_tombstone, tombstone, undeleted_state};
+pub(crate) use self::members::tombstone::{with_deletion, with_undeleted_state};
 pub use crate::types::message::{AppliedEntry, Completion, Envelope, PeerIdentity, PeerMessage};
 pub use crate::types::status::GroupStatus as ReplicaStatus;

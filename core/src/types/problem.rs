@@ -185,8 +185,8 @@ table! {
         // 6xx: the catalog.
         /// The catalog has not started the groups of this node yet.
         #[severity(Unready)] CatalogStarting = 601,
-        /// The replica was recovered, and does not serve until the catalog has adopted it.
-        #[severity(Unready)] Unadopted = 602,
+        /// The catalog lists groups of which no replica has survived.
+        #[severity(Warning)] GroupsLost = 602,
         /// The catalog has given this node the group, but the program has started that id itself.
         #[severity(Unready)] IdInUse = 603,
         /// This node holds a replica that the catalog has not given it, and has stopped it.

@@ -537,8 +537,8 @@ pub const LIBRAFT_PROBLEM_MACHINE_LINGERS: i32 = 509;
 /// The catalog has not started the groups of this node yet.
 pub const LIBRAFT_PROBLEM_CATALOG_STARTING: i32 = 601;
 
-/// The replica was recovered, and does not serve until the catalog has adopted it.
-pub const LIBRAFT_PROBLEM_UNADOPTED: i32 = 602;
+/// The catalog lists groups of which no replica has survived.
+pub const LIBRAFT_PROBLEM_GROUPS_LOST: i32 = 602;
 
 /// The catalog has given this node the group, but the program has started that id itself.
 pub const LIBRAFT_PROBLEM_ID_IN_USE: i32 = 603;

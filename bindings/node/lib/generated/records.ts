@@ -535,7 +535,7 @@ export interface CatalogGroup {
  * - `'machine-lingers'`: A callback of the previous state machine still runs, or has abandoned
  *   work.
  * - `'catalog-starting'`: The catalog has not started the groups of this node yet.
- * - `'unadopted'`: The replica was recovered, and does not serve until the catalog has adopted it.
+ * - `'groups-lost'`: The catalog lists groups of which no replica has survived.
  * - `'id-in-use'`: The catalog has given this node the group, but the program has started that id
  *   itself.
  * - `'not-given'`: This node holds a replica that the catalog has not given it, and has stopped it.
@@ -594,7 +594,7 @@ export type ProblemKind =
   | 'state-differs'
   | 'machine-lingers'
   | 'catalog-starting'
-  | 'unadopted'
+  | 'groups-lost'
   | 'id-in-use'
   | 'not-given'
   | 'not-deleted'

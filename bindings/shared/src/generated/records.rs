@@ -656,8 +656,8 @@ impl From<libraft::ProblemKind> for Value {
                 &const { Shape::new(66, "ProblemKind").constant("CatalogStarting", 601) },
                 Vec::new(),
             ),
-            ProblemKind::Unadopted => Value::Record(
-                &const { Shape::new(67, "ProblemKind").constant("Unadopted", 602) },
+            ProblemKind::GroupsLost => Value::Record(
+                &const { Shape::new(67, "ProblemKind").constant("GroupsLost", 602) },
                 Vec::new(),
             ),
             ProblemKind::IdInUse => Value::Record(

@@ -57,12 +57,7 @@ impl<C> Replica<C> {
             Event::ReadIndex { completion, timeout_ticks } => {
                 if let Some(call) = self.admit(completion, self.diagnosis().check_in_service()) {
                     self.health_handler().restart_quiet_period();
-                    self.calls.read(&self.cx, call, self.cx.clock.deadline(timeout_ticks));
-                }
-            }
-            Event::CheckFitness { completion, timeout_ticks } => {
-                if let Some(call) = self.admit(completion, self.diagnosis().check_in_service()) {
-                    self.calls.check_fitness(call, self.cx.clock.deadline(timeout_ticks));
+                    self.calls.read(call, self.cx.clock.deadline(timeout_ticks));
                 }
             }
             Event::WaitForRoom { completion, timeout_ticks, wanted } => {
@@ -80,7 +75,6 @@ impl<C> Replica<C> {
                 self.health_handler().request_transfer(to, completion, timeout_ticks);
             }
             Event::TakeSnapshot { completion } => self.request_snapshot(completion),
-            Event::Formations(formations) => self.cx.options.formations = Some(formations),
             Event::AnnounceCommit => {
                 self.phase.consensus_mut().into_iter().for_each(Consensus::announce_commit)
             }
@@ -460,9 +454,6 @@ impl<C> Replica<C> {
             _ if is_stale && !is_on(Bug::IgnoreTheIncarnation) => self.cx.drop_stale_message(),
             PeerMessage::Refused { refusal, message } => {
                 self.on_refused(peer, &envelope, *refusal, message)?
-            }
-            _ if !self.cx.may_take_part_in(formation) => {
-                self.cx.drop_message("the catalog has not adopted its formation");
             }
             _ if has_started || self.start_for(peer, &envelope)? => {
                 self.on_member_message(peer, envelope)?

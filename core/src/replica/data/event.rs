@@ -11,7 +11,6 @@ use super::snapshot::{InitialState, SnapshotMeta, SnapshotTaken};
 use crate::log::Admission;
 use crate::types::cancellation::Cancellation;
 use crate::types::change::Change;
-use crate::types::charter::Formations;
 use crate::types::error::{Error, Result};
 use crate::types::ids::{Index, NodeId, RaftId, Term, Uuid};
 use crate::types::message::{Envelope, PeerIdentity, PeerMessage};
@@ -39,13 +38,6 @@ pub enum Event<C> {
         completion: C,
         timeout_ticks: u64,
     },
-    /// Like `ReadIndex`, but also in a formation that is not the current one.
-    CheckFitness {
-        completion: C,
-        timeout_ticks: u64,
-    },
-    /// The catalog has recorded an adoption, or the beginning or end of a challenge.
-    Formations(Formations),
     /// Completes once the group accepts proposals again and has room for `wanted`.
     WaitForRoom {
         completion: C,

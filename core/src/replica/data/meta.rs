@@ -65,6 +65,12 @@ struct MetaRecord {
     was_removed: bool,
     #[prost(message, optional, tag = "23")]
     undeleted_state: Option<UndeletedState>,
+    #[prost(uint64, tag = "40")]
+    catalog: u64,
+    #[prost(bytes = "bytes", tag = "41")]
+    data: Bytes,
+    #[prost(bool, tag = "42")]
+    was_deleted: bool,
 }
 
 /// A committed entry, and a running total of the bytes of log up to it.
@@ -104,6 +110,12 @@ pub struct Meta {
     pub formation: Uuid,
     /// A tombstone keeps it: see `members/founding.rs`.
     pub generation: Generation,
+    /// The id of the catalog that has started the group, or that the group is; else 0.
+    pub catalog: GroupId,
+    /// The `data` of its charter, so that a recovery can rebuild its record.
+    pub data: Bytes,
+    /// Only in a tombstone: the catalog has deleted this generation.
+    pub was_deleted: bool,
     /// The replica has learned of its removal, perhaps only from another member, and has served no
     /// linearizable read since. So its state may be arbitrarily old, even if it was added again. It
     /// has no effect on consensus: after a restart, the replica takes part until it is told again.
@@ -203,6 +215,9 @@ impl Meta {
             incarnation: uuid(&self.incarnation),
             formation: or_empty(&self.formation),
             generation: self.generation,
+            catalog: self.catalog,
+            data: self.data.clone(),
+            was_deleted: self.was_deleted,
             was_removed: self.was_removed,
             initial_nodes: self.initial_nodes.clone(),
             stored: stored.collect(),
@@ -260,6 +275,9 @@ impl Meta {
             incarnation: uuid(&record.incarnation)?,
             formation: or_nil(&record.formation)?,
             generation: record.generation,
+            catalog: record.catalog,
+            data: record.data,
+            was_deleted: record.was_deleted,
             was_removed: record.was_removed,
             initial_nodes: record.initial_nodes,
             stored,
@@ -398,6 +416,9 @@ mod tests {
             incarnation: Uuid([7; 16]),
             formation: Uuid::NIL,
             generation: 12,
+            catalog: 1,
+            data: "a to m".into(),
+            was_deleted: true,
             was_removed: true,
             initial_nodes: vec![10, 20],
             stored: BTreeMap::from([

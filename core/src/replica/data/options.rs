@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::snapshot::{InitialState, SnapshotMeta};
 use crate::machine::MachineKind;
 use crate::options::{GroupOptions, NodeOptions};
-use crate::types::charter::{Charter, Formations};
+use crate::types::charter::Charter;
 use crate::types::ids::Uuid;
 
 /// The options of a replica.
@@ -17,9 +17,8 @@ pub struct ReplicaOptions {
     pub log_bytes_max: u64,
     /// `None` unless a catalog has started the group.
     pub charter: Option<Arc<Charter>>,
-    /// `None` unless a catalog has started the group. It changes with
-    /// [`Event::Formations`](crate::replica::Event::Formations).
-    pub formations: Option<Formations>,
+    /// The group is the catalog itself.
+    pub is_catalog: bool,
     /// `advertised_address` is the one that other nodes dial, even if the program left it empty.
     pub node: Arc<NodeOptions>,
     /// Identifies the data directory. A directory that was emptied gets a new incarnation.

@@ -17,7 +17,7 @@ use crate::types::report::{Impairment, PauseLength};
 
 /// Persistent problems of the replica itself, causes before their effects. The first one present is
 /// the `warning` of its status, with this code unless its cause has one.
-const WARNINGS: [(ProblemKind, Code); 16] = [
+const WARNINGS: [(ProblemKind, Code); 15] = [
     (ProblemKind::FormationRefused, Code::InitialMembersConflict),
     (ProblemKind::NotJoined, Code::InitialMembersConflict),
     (ProblemKind::BackupUnavailable, Code::NotFound),
@@ -33,7 +33,6 @@ const WARNINGS: [(ProblemKind, Code); 16] = [
     (ProblemKind::SnapshotNotStored, Code::Io),
     (ProblemKind::SnapshotLost, Code::Corrupted),
     (ProblemKind::SnapshotsFail, Code::SaveFailed),
-    (ProblemKind::Unadopted, Code::Forming),
 ];
 
 /// Transient states of a sound replica, and problems caused by other members.
@@ -54,9 +53,8 @@ const OTHERS: [ProblemKind; 13] = [
 ];
 
 /// While a replica has one of these, no proposal of its own completes soon.
-const BLOCKING: [ProblemKind; 11] = [
+const BLOCKING: [ProblemKind; 10] = [
     ProblemKind::GroupFailed,
-    ProblemKind::Unadopted,
     ProblemKind::LostState,
     ProblemKind::RestoreDelayed,
     ProblemKind::MachineStuck,
@@ -87,8 +85,6 @@ pub struct Condition {
     pub is_restoring: bool,
     /// It has learned of its removal, now or before a restart, and has served no read since.
     pub was_removed: bool,
-    /// It leads, or has heard its leader within an election timeout.
-    pub hears_leader: bool,
     /// See [`Diagnosis::can_progress`].
     pub can_progress: bool,
 }
@@ -131,7 +127,6 @@ impl<C> Diagnosis<'_, C> {
             pending_change: self.changes.describe(),
             has_lost_state: self.machine.loss().is_some(),
             is_restoring: self.machine.is_restoring() && !self.machine.has_failed(),
-            hears_leader: self.roster().is_some_and(|roster| roster.hears_leader()),
             was_removed: self.cx.meta.was_removed,
             can_progress: key.can_progress,
         }
@@ -214,19 +209,14 @@ impl<C> Diagnosis<'_, C> {
 
     /// Why calls wait. The error has the first problem that delays them, and the messages of all.
     pub fn delay(&self, code: Code) -> Error {
-        use ProblemKind::{ProposalsWait, Returning, SnapshotNotStored, StateDiffers, Unadopted};
+        use ProblemKind::{ProposalsWait, Returning, SnapshotNotStored, StateDiffers};
         let delays = |kind: &ProblemKind| match kind {
             StateDiffers | Returning | ProposalsWait => false,
             SnapshotNotStored | ProblemKind::LogUnreadable => true,
             _ => kind.severity() == Severity::Unready,
         };
-        let mut causes: Vec<ProblemKind> =
-            kinds().filter(|it| self.has(*it)).filter(delays).collect();
-        // An adoption does not help while something else blocks its own read.
-        if causes.iter().filter(|cause| BLOCKING.contains(cause)).count() > 1 {
-            causes.retain(|kind| *kind != Unadopted);
-        }
-        let mut causes = causes.into_iter().map(|kind| self.describe(kind));
+        let causes = kinds().filter(|it| self.has(*it)).filter(delays);
+        let mut causes = causes.map(|kind| self.describe(kind));
         let Some(first) = causes.next() else {
             let wait = self.roster().map(|roster| self.describe_wait(&roster));
             return Error::rejected(code, wait.unwrap_or_default());
@@ -279,11 +269,8 @@ impl<C> Diagnosis<'_, C> {
             ProblemKind::SnapshotNotStored => self.snapshots.refusal(machine.applied()).is_some(),
             ProblemKind::SnapshotsFail => self.snapshots.warning().is_some(),
             ProblemKind::SnapshotLost => self.snapshots.is_lost() && machine.has_state(),
-            ProblemKind::Unadopted => !self.cx.is_current(),
             ProblemKind::Stopping => self.health.handover.is_stopping(),
-            ProblemKind::NoLeader => {
-                !roster.hears_leader() && self.cx.may_take_part_in(self.cx.meta.formation)
-            }
+            ProblemKind::NoLeader => !roster.hears_leader(),
             ProblemKind::Stalled if roster.leads() => self.is_stalled(roster),
             ProblemKind::Stalled => roster.leader_report().is_some_and(|report| report.is_stalled),
             ProblemKind::Unheard => roster.leader_report().is_some_and(|report| report.is_unheard),
@@ -295,7 +282,6 @@ impl<C> Diagnosis<'_, C> {
                 self.calls.has_overdue_proposals()
                     && roster.hears_leader()
                     && !self.has(ProblemKind::Stalled)
-                    && !self.has(ProblemKind::Unadopted)
             }
             ProblemKind::Returning => member_to_succeed(roster, self.cx.node_id()).is_some(),
             _ => false,

@@ -5,7 +5,6 @@
 //! [`Changes`] holds the membership changes that it was asked for.
 
 mod changes;
-pub mod eviction;
 pub mod formation;
 pub mod founding;
 pub mod initial_members;

@@ -2,9 +2,7 @@
 
 use super::world::{learner, Reader, World};
 use crate::replica::{recover_alone, Event};
-use crate::types::charter::Formations;
-use crate::types::error::{Code, Outcome};
-use crate::types::ids::Uuid;
+use crate::types::error::Code;
 use crate::types::status::Role;
 
 #[test]
@@ -34,52 +32,6 @@ fn one_member_continues_alone_with_its_whole_log_and_takes_in_others() {
     }
     assert!(world.outcome(added).is_ok(), "{:?}", world.outcome(added));
     assert_eq!(world.applied(4), ["kept", "goes on"]);
-}
-
-#[test]
-fn calls_on_any_member_wait_until_the_catalog_has_adopted_its_formation() {
-    let mut world = World::formed(3);
-    let own = world.status(1).formation;
-    let name = |world: &mut World, current| {
-        let formations = Formations { current, challenger: own };
-        (1..=3).for_each(|node_id| world.step(node_id, Event::Formations(formations)));
-    };
-    let call = |world: &mut World, text| {
-        let both = |node_id| [world.propose(node_id, text), world.read_index(node_id)];
-        (1..=3).flat_map(both).collect::<Vec<u64>>()
-    };
-    name(&mut world, Uuid([7; 16]));
-    let (early, check) = (call(&mut world, "early"), world.call(2));
-    world.step(2, Event::CheckFitness { completion: check, timeout_ticks: 50 });
-    world.run(&[&[1, 2, 3]], 60);
-    assert!(world.has_succeeded(check));
-    for call in early {
-        assert_eq!(world.code(call), (Code::Timeout, Outcome::Rejected));
-    }
-    assert!(world
-        .status(2)
-        .warning
-        .is_some_and(|it| it.problem.unwrap().kind == crate::ProblemKind::Unadopted));
-
-    let late = call(&mut world, "late");
-    world.settle();
-    name(&mut world, own);
-    world.settle();
-    assert!(late.into_iter().all(|call| world.has_succeeded(call)));
-    assert_eq!(world.applied(2), ["late"; 3]);
-}
-
-#[test]
-fn a_replica_that_awaits_its_adoption_completes_no_quorum_for_another_member() {
-    let mut world = World::formed(2);
-    let (own, current) = (world.status(1).formation, Uuid([7; 16]));
-    world.step(2, Event::Formations(Formations { current, challenger: Uuid::NIL }));
-    let calls = [world.propose(1, "split"), world.read_index(1)];
-    world.run(&[&[1, 2]], 60);
-    assert!(calls.into_iter().all(|call| world.outcome(call).is_err()));
-
-    world.step(2, Event::Formations(Formations { current: own, challenger: Uuid::NIL }));
-    assert!(world.serves(&[1, 2]));
 }
 
 #[test]

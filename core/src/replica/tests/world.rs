@@ -231,7 +231,7 @@ pub fn options(node_id: NodeId, initial: &[NodeId]) -> ReplicaOptions {
     ReplicaOptions {
         group: group.into(),
         log_bytes_max: u64::MAX,
-        formations: None,
+        is_catalog: false,
         charter: None,
         node: node.into(),
         incarnation: Uuid([node_id as u8; 16]),

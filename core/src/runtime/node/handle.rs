@@ -43,7 +43,7 @@ use crate::os::socket::OwnedSocket;
 use crate::security::{Credentials, Security};
 use crate::snapshot::SnapshotStore;
 use crate::transport::SuppliedSocket;
-use crate::types::charter::{Evicted, Generation, Mandate};
+use crate::types::charter::{Charter, Evicted, Generation};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{GroupId, NodeId, Uuid};
 use crate::types::status::{Health, NodeStatus};
@@ -244,7 +244,7 @@ impl NodeHandle {
     pub(crate) fn start_group(
         &self,
         options: GroupOptions,
-        mandate: Option<Mandate>,
+        charter: Option<Arc<Charter>>,
         machine: Machine,
     ) -> Result<Arc<GroupHandle>> {
         self.check_not_barred(options.group_id)?;
@@ -252,7 +252,7 @@ impl NodeHandle {
         let key = self.groups.next_key.fetch_add(1, Ordering::Relaxed);
         let group = GroupHandle::new(key, options, self.config.options.tick_ms);
         let mut group =
-            group.on_node(self.system.clone(), self.groups.budget.clone(), machine.pool, mandate);
+            group.on_node(self.system.clone(), self.groups.budget.clone(), machine.pool, charter);
         group.metrics = Arc::new(GroupMetrics::new(self.groups.counters.clone()));
         let group = Arc::new(group);
         // This runs the program's code. If that panics, the group id must remain free.

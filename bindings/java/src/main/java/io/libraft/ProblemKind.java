@@ -100,8 +100,8 @@ public enum ProblemKind {
     MACHINE_LINGERS(509),
     /** The catalog has not started the groups of this node yet. */
     CATALOG_STARTING(601),
-    /** The replica was recovered, and does not serve until the catalog has adopted it. */
-    UNADOPTED(602),
+    /** The catalog lists groups of which no replica has survived. */
+    GROUPS_LOST(602),
     /**
      * The catalog has given this node the group, but the program has started that id itself.
      */
