@@ -87,7 +87,7 @@ struct History {
 impl Wanted {
     fn purpose_for(&self, node_id: NodeId, members: &[Member]) -> Purpose {
         let has_old_vote = |site: &Site| {
-            let is_old = |it: &Member| it.role == MemberRole::Voter && !is_at(it, site);
+            let is_old = |it: &Member| has_voters_place(it) && !is_at(it, site);
             members.iter().any(|member| member.node_id == site.node_id && is_old(member))
         };
         match self.sites.iter().any(|site| site.node_id == node_id && has_old_vote(site)) {
@@ -317,6 +317,12 @@ fn added_by(steps: &[Change]) -> Vec<NodeId> {
     steps.iter().filter(|step| step.kind.adds_voter()).map(|step| step.node_id).collect()
 }
 
+/// A recovered group gives its former voters their votes by itself. Until then each counts like a
+/// voter that is down, and holds up no change.
+fn has_voters_place(member: &Member) -> bool {
+    member.role == MemberRole::Voter || member.awaits_vote
+}
+
 fn is_at(member: &Member, site: &Site) -> bool {
     (member.node_id, member.incarnation.0) == (site.node_id, site.incarnation)
 }
@@ -330,11 +336,11 @@ fn plan(members: &[&Member], wanted: &[&Site]) -> Vec<Change> {
     for site in wanted() {
         let of_node = || members().filter(|member| member.node_id == site.node_id);
         if of_node().count() > 1 && !of_node().any(|member| is_at(member, site)) {
-            let spare = of_node().max_by_key(|member| member.role == MemberRole::Learner);
+            let spare = of_node().max_by_key(|member| !has_voters_place(member));
             return spare.map(remove).into_iter().collect();
         }
     }
-    let votes = |site: &&Site| members().any(|it| is_at(it, site) && it.role == MemberRole::Voter);
+    let votes = |site: &&Site| members().any(|it| is_at(it, site) && has_voters_place(it));
     let add = |site: &Site| match members().any(|member| is_at(member, site)) {
         true => Change::promote(site.node_id).of(Uuid(site.incarnation)),
         false => Change::add_voter(site.node_id, &site.address).of(Uuid(site.incarnation)),
@@ -365,6 +371,7 @@ mod tests {
             machine_version: 0,
             feature_level: 0,
             problem: String::new(),
+            awaits_vote: false,
         };
         let members = [member(1, MemberRole::Voter), member(2, MemberRole::Learner)];
         let site =

@@ -607,6 +607,7 @@ mod tests {
             machine_version: 0,
             feature_level: 0,
             problem: String::new(),
+            awaits_vote: false,
         }
     }
 

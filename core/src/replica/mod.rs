@@ -80,7 +80,7 @@
 //! | `outbox.rs` | effects on their way out, and tickets for the records that are durable |
 //! | `context.rs` | what every part needs: options, clock, identity and the outbox |
 //! | `consensus/` | the node of raft-rs, its view of the log, and the validation of its messages |
-//! | `members/` | the phase, the membership and its changes, formation, removal and returns |
+//! | `members/` | the phase, the membership and its changes, formation, removal, returns and recovery |
 //! | `machine/` | the state machine's status and queue, restores, skips and comparisons |
 //! | `snapshots/` | when to take a snapshot, compaction, and transfers to other members |
 //! | `calls/` | proposals, forwarding, reads and backpressure |
@@ -135,7 +135,10 @@ pub use self::data::snapshot::{InitialState, SnapshotMeta, SnapshotTaken, FORMAT
 pub use self::health::{Condition, ConditionKey, Indexes, Outline};
 pub use self::machine::released_log::has_released_log;
 pub use self::machine::skipping::Trust;
-pub use self::members::recovery::{may_keep_skipped, recover_alone, HeldGroup};
+pub use self::members::recovery::{
+    begin_with, continue_from, may_keep_skipped, memberships, recover_alone, step_aside,
+    FormerMember, HeldGroup, Succession,
+};
 pub use self::members::tombstone::{has_forgotten, is_tombstone, tombstone, undeleted_state};
 pub(crate) use self::members::tombstone::{with_deletion, with_undeleted_state};
 pub use crate::types::message::{AppliedEntry, Completion, Envelope, PeerIdentity, PeerMessage};

@@ -153,7 +153,7 @@ impl StoppedNode {
             raft_id: held.raft_id.raw(),
             generation: held.generation,
             formation: held.formation,
-            former_formations: held.former_formations,
+            former_formations: held.predecessors,
             members: held.members,
             term: group.hard_state.term,
             commit_index: group.hard_state.commit.max(group.compacted_index),

@@ -128,7 +128,8 @@ pub enum PeerMessage {
         sequence: u64,
         code: Code,
     },
-    /// A member whose state machine lost its state requests a snapshot at `index` or later.
+    /// A member whose state machine lost its state requests a snapshot at `index` or later. With 0,
+    /// it has no log either, and answers a heartbeat.
     StateWanted {
         index: Index,
     },
@@ -179,12 +180,8 @@ pub enum Refusal {
     InitialMembersConflict,
     /// The group has formed without the receiver's data directory.
     FormedWithout,
-    /// The group was recovered without the receiver.
-    RecoveredWithout,
     /// The sender has forgotten the group.
     Forgotten,
-    /// Two formations of the group have a leader.
-    SplitBrain,
     /// Some replica has another history of the group.
     Divergence,
 }

@@ -233,6 +233,9 @@ pub struct Member {
     /// The member's problem, as a human-readable phrase that follows its name: "is behind".
     /// Empty if there is none. Only the leader knows it; on other members it is empty.
     pub problem: String,
+    /// It is a learner that was a voter until the group was recovered. It gets its vote back once
+    /// it has the state, and so does its node if that returns with an empty data directory.
+    pub awaits_vote: bool,
 }
 
 /// Whether a member votes.

@@ -387,6 +387,15 @@ impl Consensus {
         self.node.report_snapshot(to.raw(), status);
     }
 
+    /// Stops searching for the end of the log of a member that has none. Returns whether it is due
+    /// to get a snapshot from this leader.
+    pub fn note_empty_log(&mut self, member: RaftId) -> bool {
+        let leads = self.leads();
+        let progress = self.node.raft.mut_prs().get_mut(member.raw());
+        let probed = progress.filter(|it| it.state == ProgressState::Probe && it.matched == 0);
+        probed.filter(|_| leads).map(|progress| progress.next_idx = 1).is_some()
+    }
+
     /// Treats the stored snapshot as sent to a member whose log is empty, and returns it. raft-rs
     /// would not send a snapshot that was taken before the member was added.
     pub fn send_older_snapshot(&mut self, to: RaftId) -> Option<SnapshotMeta> {

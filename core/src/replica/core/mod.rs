@@ -32,6 +32,7 @@ use super::snapshots::{SnapshotHandler, Snapshots};
 use super::start::{self, Found, Starter};
 use crate::deliberate::{is_on, Bug};
 use crate::log::{EntryReader, RecoveredGroup};
+use crate::types::charter::Site;
 use crate::types::error::{Code, Error, Outcome, Result};
 use crate::types::event::GroupEvent;
 use crate::types::ids::{Index, NodeId, RaftId, Term, Uuid};
@@ -252,6 +253,17 @@ impl<C> Replica<C> {
     /// directory may only have been emptied.
     pub fn awaits_backup(&self) -> bool {
         matches!(self.phase, Phase::Fetching(None))
+    }
+
+    /// Whether a recovery has made the state of this replica obsolete. The driver need not restore
+    /// its state machine from a stored snapshot.
+    pub fn awaits_successor(&self) -> bool {
+        self.cx.meta.awaits_successor()
+    }
+
+    /// The directories of which the driver must report a connection, by [`Event::Connected`].
+    pub fn awaited_nodes(&self) -> impl Iterator<Item = PeerIdentity> + '_ {
+        self.cx.meta.awaited.iter().map(Site::identity)
     }
 
     /// Takes the messages of the next drain that are ready, such as the acknowledgement of entries

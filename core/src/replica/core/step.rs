@@ -13,10 +13,9 @@ use crate::replica::data::entry::ProposalId;
 use crate::replica::data::event::Event;
 use crate::replica::data::membership::Membership;
 use crate::replica::data::snapshot::{InitialState, SnapshotMeta};
-use crate::replica::health::Rivalry;
 use crate::replica::machine::{skipping, Opened};
 use crate::replica::members::removal::{self, Removal};
-use crate::replica::members::{formation, founding, Phase, Roster, Sender};
+use crate::replica::members::{formation, founding, succession, Phase, Roster, Sender};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{Index, NodeId, RaftId, Term, Uuid, NUMBER_LIMIT};
 use crate::types::message::{Completion, Envelope, PeerIdentity, PeerMessage, Refusal};
@@ -150,6 +149,11 @@ impl<C> Replica<C> {
             Event::BackupFetched { result } => self.on_backup_fetched(result)?,
 
             // Connections.
+            Event::Connected { peer } => {
+                if succession::on_connected(&mut self.cx, &self.members, peer) {
+                    self.campaign();
+                }
+            }
             Event::Unreachable { node_id } => self.on_unreachable(node_id),
             Event::ConnectionLost { node_id } => self.on_connection_lost(node_id),
             Event::ConnectionRefused { node_id } => {
@@ -169,7 +173,6 @@ impl<C> Replica<C> {
     fn tick(&mut self, jitter: u64) {
         self.cx.clock.tick(jitter);
         self.expire_calls();
-        self.health_handler().note_leader();
         let (removal, has_calls) = (self.phase.removal(), !self.changes.is_empty());
         if self.diagnosis().roster().is_some_and(|r| removal::is_query_due(&r, removal, has_calls))
         {
@@ -448,6 +451,9 @@ impl<C> Replica<C> {
             _ if founding::is_foreign(&self.cx, formation) => {
                 self.cx.drop_message("it is of another generation of the group");
             }
+            _ if self.cx.meta.has_stepped_aside() && !is_stale => {
+                succession::on_message(&mut self.cx, peer, &envelope, self.machine.is_open());
+            }
             _ if is_rival && !matches!(body, PeerMessage::Refused { .. }) => {
                 self.health_handler().on_rival(peer, &envelope)?;
             }
@@ -499,14 +505,8 @@ impl<C> Replica<C> {
             (Phase::Forming(forming), Refusal::InitialMembersConflict | Refusal::FormedWithout) => {
                 forming.on_refused(&self.cx, peer, refusal, &reason)
             }
-            (Phase::Running(_), Refusal::RecoveredWithout) => {
-                self.health_handler().on_recovered_without(peer.node_id)?
-            }
-            (Phase::Running(_), Refusal::SplitBrain) => {
-                self.health_handler().warn_of_rival(Rivalry::SplitBrain, &reason, Some(from))
-            }
             (Phase::Running(_), Refusal::Divergence) => {
-                self.health_handler().warn_of_rival(Rivalry::Divergence, &reason, Some(from))
+                self.health_handler().warn_of_rival(&reason, Some(from))
             }
             (Phase::Running(_), Refusal::Forgotten) => {
                 self.with_changes(|changes| changes.on_member_forgotten(from))
@@ -651,6 +651,9 @@ impl<C> Replica<C> {
             ReadRefused { boot, sequence, .. } => {
                 self.with_calls(|calls| calls.on_read_refused(boot, sequence))
             }
+            StateWanted { index: succession::WITHOUT_LOG } => {
+                self.with_snapshots(|snapshots| snapshots.on_first_state_wanted(from));
+            }
             StateWanted { index } => {
                 let has_state = !self.diagnosis().impairment().is_some_and(Impairment::lacks_state);
                 let is_stuck = self.diagnosis().machine_stuck_since().is_some();
@@ -761,6 +764,9 @@ impl<C> Replica<C> {
         term: Term,
         snapshot: SnapshotMeta,
     ) -> Result<()> {
+        if self.awaits_successor() {
+            return self.join_successor((peer, from), term, snapshot);
+        }
         if self.machine.is_restoring() {
             // If the earlier snapshot cannot be restored until the next start, the leader would
             // resend this one forever.
@@ -773,6 +779,25 @@ impl<C> Replica<C> {
         if self.knows_sender(peer, from) {
             self.take_snapshot(from, term, snapshot)
                 .unwrap_or_else(|why| self.cx.drop_message(why));
+        }
+        Ok(())
+    }
+
+    /// The driver has checked that the snapshot is of the formation in the status.
+    fn join_successor(
+        &mut self,
+        sender: (PeerIdentity, RaftId),
+        term: Term,
+        snapshot: SnapshotMeta,
+    ) -> Result<()> {
+        let is_usable = matches!(self.phase, Phase::Waiting)
+            && self.machine.is_open()
+            && snapshot.is_in_range(term);
+        match succession::raft_id_in(&self.cx, &snapshot, sender)?.filter(|_| is_usable) {
+            Some(raft_id) => {
+                self.start(|starter| starter.join_successor(raft_id, term, snapshot))?
+            }
+            None => self.cx.drop_message("a snapshot is not one with which this replica can join"),
         }
         Ok(())
     }

@@ -174,6 +174,11 @@ pub enum Event<C> {
         to: RaftId,
         succeeded: bool,
     },
+    /// The handshake with one of the [awaited nodes](crate::replica::Replica::awaited_nodes) has
+    /// succeeded, so it has applied the same plan of a recovery as this node.
+    Connected {
+        peer: PeerIdentity,
+    },
     /// A message could not be sent to a node.
     Unreachable {
         node_id: NodeId,

@@ -21,7 +21,6 @@ use self::failover::Contest;
 use self::handover::Handover;
 use self::pauses::Pauses;
 pub use self::problems::{Condition, ConditionKey};
-pub use self::rivals::Rivalry;
 use self::rivals::Rivals;
 use self::sleep::Rest;
 pub use self::status::{Indexes, Outline};

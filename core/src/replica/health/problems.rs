@@ -9,7 +9,7 @@ use crate::replica::data::clock::Tick;
 use crate::replica::data::membership::{ConfiguredRole, Member};
 use crate::replica::data::memory::OversizedEntry;
 use crate::replica::data::snapshot::FORMATION_INDEX;
-use crate::replica::members::{Phase, Roster};
+use crate::replica::members::{succession, Phase, Roster};
 use crate::types::error::{Code, Error};
 use crate::types::ids::NodeId;
 use crate::types::problem::{Problem, ProblemKind, Severity};
@@ -283,7 +283,10 @@ impl<C> Diagnosis<'_, C> {
                     && roster.hears_leader()
                     && !self.has(ProblemKind::Stalled)
             }
-            ProblemKind::Returning => member_to_succeed(roster, self.cx.node_id()).is_some(),
+            ProblemKind::Returning => {
+                roster.own_member().is_some_and(|own| own.awaits_vote)
+                    || member_to_succeed(roster, self.cx.node_id()).is_some()
+            }
             _ => false,
         }
     }
@@ -384,6 +387,11 @@ impl<C> Diagnosis<'_, C> {
     fn describe_waiting(&self) -> String {
         let (meta, options) = (&self.cx.meta, &self.cx.options);
         match (meta.is_tombstone(), meta.generation) {
+            _ if meta.has_stepped_aside() => {
+                "the group was recovered on another node, and this replica keeps its data until it \
+                 gets the state from there"
+                    .to_string()
+            }
             _ if options.charter.is_some() => String::new(),
             (true, 0) => "the group was forgotten here".to_string(),
             (true, generation) => {
@@ -395,7 +403,9 @@ impl<C> Diagnosis<'_, C> {
     }
 
     fn describe_return(&self, roster: &Roster<'_>) -> Option<String> {
-        let other = member_to_succeed(roster, self.cx.node_id())?;
+        let Some(other) = member_to_succeed(roster, self.cx.node_id()) else {
+            return Some("it was a voter before the group was recovered".to_string());
+        };
         let what = match other.raft_id() < roster.own_id {
             true => "this node was emptied, and its earlier member is",
             false => "this node runs with an earlier data directory, and its vote is with",
@@ -463,9 +473,7 @@ impl<C> Diagnosis<'_, C> {
         let mut causes: Vec<String> = roster.membership().voters().filter_map(observe).collect();
         causes.dedup();
         causes.extend(self.describe_move(roster));
-        if self.cx.meta.is_contested {
-            causes.push("the group has run twice, and the other formation may still serve".into());
-        }
+        causes.extend(succession::describe_wait(self.cx, self.members));
         ProblemKind::NoLeader.with(causes.join("; ")).of_node(last_leader)
     }
 

@@ -73,6 +73,9 @@ impl Machine {
         self.restore_delay = None;
         let Status::Opening { index_max } = self.status else { return Ok(Opened::Waiting) };
         self.status.enter(Status::Open);
+        // A state of a former formation is only there to be replaced.
+        let is_foreign = cx.meta.awaits_successor() || cx.meta.has_foreign_state;
+        let applied = if is_foreign && !cx.meta.expects_empty_machine { 0 } else { applied };
         // The log may have grown past the index of a foreign state while that was being opened.
         let is_bounded = cx.has_on_disk_machine() && !is_on(Bug::AdoptAForeignState);
         let last_index = consensus.as_ref().map_or(0, |consensus| consensus.last_index());
@@ -279,6 +282,9 @@ impl Machine {
             _ => return Ok(None),
         };
         self.restore_delay = None;
+        if std::mem::take(&mut cx.meta.has_foreign_state) {
+            cx.record_meta();
+        }
         self.restored_with = cx.outbox.record_synced(Record::Restored { snapshot });
         if let Some(reason) = cx.meta.distrusted.reason(meta.index) {
             return Err(reason.into());

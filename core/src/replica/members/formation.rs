@@ -410,6 +410,9 @@ fn send_incarnations<C>(
 
 /// Answers a node that is forming the group, while this replica waits to be added.
 pub fn answer_while_waiting<C>(cx: &mut Context<C>, peer: PeerIdentity, from: RaftId) {
+    if cx.meta.has_stepped_aside() {
+        return cx.refuse(peer, from, Refusal::FormedWithout, "the group is being recovered");
+    }
     let reason = if cx.meta.is_tombstone() { FORGOTTEN } else { WAITS };
     cx.refuse(peer, from, Refusal::InitialMembersConflict, reason);
 }

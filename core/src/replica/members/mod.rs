@@ -17,6 +17,7 @@ pub mod removal;
 mod returning;
 mod roster;
 mod step;
+pub mod succession;
 mod targets;
 pub mod tombstone;
 
@@ -162,6 +163,9 @@ impl Members {
                 peers.push((*peer, address.clone()));
             }
         }
+        let awaited = cx.meta.awaited.iter().map(|site| (site.identity(), site.address.clone()));
+        let unlisted = Vec::from_iter(awaited.filter(|peer| !peers.contains(peer)));
+        peers.extend(unlisted);
         cx.outbox.set_peers(peers);
     }
 

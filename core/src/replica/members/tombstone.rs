@@ -34,10 +34,8 @@ pub fn tombstone(group: &RecoveredGroup) -> Result<Option<Bytes>> {
         return Ok(None);
     }
     let mut forgotten = meta.forgotten;
-    for formation in meta.former_formations.into_iter().chain([meta.formation]) {
-        let raft_id = forgotten.entry(formation).or_default();
-        *raft_id = meta.raft_id.max(*raft_id);
-    }
+    let raft_id = forgotten.entry(meta.formation).or_default();
+    *raft_id = meta.raft_id.max(*raft_id);
     let Meta { generation, incarnation, .. } = meta;
     // The id of a catalog that is forgotten may become that of any group.
     let catalog = if generation == 0 { 0 } else { meta.catalog };

@@ -256,7 +256,7 @@ impl World {
         });
         let (Some(held), Some(was)) = (left, was) else { return };
         self.hub.count("groups forgotten");
-        let formations = was.former_formations.into_iter().chain([was.formation]);
+        let formations = was.predecessors.into_iter().chain([was.formation]);
         self.forgotten.extend(formations.map(|formation| (formation, was.raft_id)));
         let plan = &mut self.groups[group];
         plan.has_lost_founder |= plan.initial.contains(&node);
