@@ -291,6 +291,9 @@
 // This replica was removed from the group. If its node is added again, the replica resumes
 // automatically.
 #define LIBRAFT_ERR_REMOVED 307
+// The group would begin empty, although the catalog's archive has backups of its id. An
+// operator must restore it, or start it empty.
+#define LIBRAFT_ERR_BACKUPS_EXIST 308
 // A file could not be read or written.
 #define LIBRAFT_ERR_IO 401
 // The disk is full. Service resumes automatically when space is available.

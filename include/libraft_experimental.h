@@ -95,6 +95,10 @@ typedef struct libraft_group_spec {
   // The version of its state machine from the first entry on. It rises later, as that of any
   // group: see `machine_version` in `GroupOptions`.
   uint64_t machine_version;
+  // The name of a backup in the catalog's `backup_to`, with whose state the group begins. It may
+  // be of another group id. The group has at least the backup's `machine_version`, and the
+  // backup's `data` if it is given none. Without a name, the group begins empty.
+  const char *backup;
 } libraft_group_spec;
 
 // Supplies the options and the state machine of a group that is about to start on this node: after
@@ -290,12 +294,14 @@ int32_t libraft_call_get_catalog_groups(libraft_call *call,
                                         const struct libraft_catalog_group *const **catalog_groups,
                                         size_t *catalog_groups_count, libraft_error **error);
 
-// Creates a group, which begins empty. Completes when it has a leader, and runs on this node
-// if that is a member. Members that are down start it when they return.
+// Creates a group, which begins empty or from a backup. Completes when it has a leader, and
+// runs on this node if that is a member. Members that are down start it when they return.
 //
-// Fails with LIBRAFT_ERR_GROUP_EXISTS; LIBRAFT_ERR_UNKNOWN_MEMBER for a node outside the
-// catalog; LIBRAFT_ERR_UNREACHABLE if no majority of the members runs; LIBRAFT_ERR_NO_SPACE.
-// Result: libraft_call_get_catalog_group.
+// Fails with LIBRAFT_ERR_BACKUPS_EXIST if it would begin empty beside backups of its id; with
+// the error of the catalog's `backup_to` if that, or the backup, cannot be read;
+// LIBRAFT_ERR_GROUP_EXISTS; LIBRAFT_ERR_UNKNOWN_MEMBER for a node outside the catalog;
+// LIBRAFT_ERR_UNREACHABLE if no majority of the members runs; LIBRAFT_ERR_NO_SPACE. Result:
+// libraft_call_get_catalog_group.
 int32_t libraft_catalog_create_group(struct libraft_catalog *catalog,
                                      const struct libraft_group_spec *spec,
                                      const libraft_call_options *how, libraft_call **call,

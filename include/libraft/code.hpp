@@ -72,6 +72,9 @@ enum class Code : std::int32_t {
   /// This replica was removed from the group. If its node is added again, the replica resumes
   /// automatically.
   removed = LIBRAFT_ERR_REMOVED,
+  /// The group would begin empty, although the catalog's archive has backups of its id. An operator
+  /// must restore it, or start it empty.
+  backups_exist = LIBRAFT_ERR_BACKUPS_EXIST,
   /// A file could not be read or written.
   io = LIBRAFT_ERR_IO,
   /// The disk is full. Service resumes automatically when space is available.

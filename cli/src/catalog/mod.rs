@@ -20,10 +20,11 @@ pub fn run(command: CatalogCommand) -> Outcome<()> {
     match command {
         CatalogCommand::Groups { target, node, evicted: true, .. } => list_evicted(&target, node),
         CatalogCommand::Groups { target, node, unsettled, .. } => list(&target, node, unsettled),
-        CatalogCommand::Create { target, group, nodes, data, machine_version } => {
+        CatalogCommand::Create { target, group, nodes, data, machine_version, backup, empty } => {
             let spec = GroupSpec::new(group, nodes)
                 .with_data(data.unwrap_or_default().into_encoded_bytes());
-            place(&target, &Request::Create(GroupSpec { machine_version, ..spec }))
+            let spec = GroupSpec { machine_version, backup: backup.unwrap_or_default(), ..spec };
+            place(&target, &if empty { Request::StartEmpty(spec) } else { Request::Create(spec) })
         }
         CatalogCommand::Move { target, group, from, to } => {
             place(&target, &Request::Move { group_id: group, from, to })

@@ -360,6 +360,11 @@ impl Group {
         self.handle.generation()
     }
 
+    /// What the replica has observed.
+    pub(crate) fn problems(&self) -> Vec<crate::Problem> {
+        self.handle.health().0
+    }
+
     /// Whether the replica has learned of its removal, also before a restart, and has served no
     /// read since.
     pub(crate) fn was_removed(&self) -> bool {

@@ -17,11 +17,14 @@ use crate::store::waiting::{detach, unless, Deadline, Latch};
 use crate::types::charter::{generation_of, Generation, Lineage, Site};
 use crate::{
     Change, ChangeKind, Code, Error, Group, GroupId, MemberRole, Metric, NodeId, Problem,
-    ProblemKind, Result, Scheduler,
+    ProblemKind, Result, Scheduler, Storage,
 };
 
 /// The first pause before something is tried again. Each further one is twice as long.
 const PAUSE_MIN: Duration = Duration::from_millis(5);
+
+/// Not generic, since each copy of a wait adds kilobytes to the library.
+pub type Condition<'a> = &'a (dyn Fn(&Record) -> bool + Sync);
 
 pub struct Agent {
     /// Not a `Node`, which would keep the node open.
@@ -31,6 +34,10 @@ pub struct Agent {
     pub scheduler: Scheduler,
     pub applied: Arc<Applied>,
     pub timeout: Duration,
+    /// The catalog's `backup_to`, as the program has given it.
+    pub backup_to: Option<Arc<dyn Storage>>,
+    /// The same, with calls that block only for a bounded time.
+    pub archive: Option<Arc<dyn Storage>>,
     /// A linearizable read has succeeded. Until then the state may be older than what this node has
     /// already acted on, before a restart.
     pub caught_up: Latch,
@@ -54,6 +61,8 @@ pub struct Work {
     pub awaits_predecessor: bool,
     /// Why a group could not be started or deleted here. Each error has a problem.
     pub failures: BTreeMap<GroupId, Error>,
+    /// Why the leader's last attempt to note a deletion has failed.
+    pub unnoted: Option<Problem>,
     pub transit: Transit,
     /// The tasks of [`Agent::attend`].
     duties: BTreeSet<(GroupId, Duty)>,
@@ -61,11 +70,12 @@ pub struct Work {
     pub turns: BTreeMap<Vec<NodeId>, usize>,
 }
 
-/// What a replica may owe the catalog.
+/// What a replica may owe the catalog, or the catalog its archive.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Duty {
     Settle,
     AnswerProbe,
+    NoteDeletions,
 }
 
 /// Pauses that grow up to half an election timeout.
@@ -92,10 +102,24 @@ impl Agent {
         group: Group,
         scheduler: Scheduler,
         applied: Arc<Applied>,
-        timeout: Duration,
+        backup_to: Option<Arc<dyn Storage>>,
     ) -> Agent {
+        let timeout = Duration::from_millis(group.options().proposal_timeout_ms);
+        let archive = backup_to.clone().map(|storage| node.archive(storage));
         let (caught_up, ready, has_left, work) = Default::default();
-        Agent { node, group, scheduler, applied, timeout, caught_up, ready, has_left, work }
+        Agent {
+            node,
+            group,
+            scheduler,
+            applied,
+            timeout,
+            backup_to,
+            archive,
+            caught_up,
+            ready,
+            has_left,
+            work,
+        }
     }
 
     pub fn node_id(&self) -> NodeId {
@@ -274,6 +298,8 @@ impl Agent {
         let (mut problems, now) = (self.problems(), self.scheduler.now());
         problems.extend(self.check_space().err().and_then(|error| Some(*error.problem?)));
         let work = self.work.lock();
+        let has_deletions = self.applied.state().deletions().next().is_some();
+        problems.extend(work.unnoted.clone().filter(|_| has_deletions));
         let in_transit =
             work.is_current.then(|| work.transit.groups(&self.applied.state(), &self.node, now));
         HealthReport { problems, in_transit: in_transit.unwrap_or_default() }

@@ -48,12 +48,17 @@
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
 // From the top down: what a program holds; its calls; what each node does with its own replicas;
-// what the leader of a group does, and a member that is probed; what these share; and the
-// replicated state.
+// creations and restores; the archive; what the leader of a group does, and a member that is
+// probed; what these share; and the replicated state.
 mod handle;
 
 mod calls;
 mod replicas;
+
+mod creation;
+mod restore;
+
+mod archive;
 
 mod placement;
 mod probe;
@@ -73,3 +78,6 @@ pub use group::{
     CatalogGroup, DeferredFactory, GroupFactory, GroupSpec, DATA_BYTES_MAX, MEMBERS_MAX,
 };
 pub use handle::Catalog;
+#[cfg(feature = "internals")]
+#[doc(hidden)]
+pub use restore::{Fate, Selection};

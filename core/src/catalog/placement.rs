@@ -20,8 +20,8 @@ use crate::os::lock::Mutex;
 use crate::store::waiting::join_all;
 use crate::types::charter::Site;
 use crate::{
-    Change, Code, Error, Group, GroupId, Index, Member, MemberRole, NodeId, Result, Role, Term,
-    Uuid,
+    Change, Code, Error, Group, GroupId, Index, Member, MemberRole, NodeId, ProblemKind, Result,
+    Role, Term, Uuid,
 };
 
 /// How many groups a node moves to the same nodes at a time. Targets that are stuck hold up no
@@ -36,13 +36,32 @@ pub fn begin(agent: &Arc<Agent>, group_id: GroupId) {
         let state = agent.applied.state();
         let record = state.record(group_id).filter(|it| !it.is_settled())?;
         let (revision, generation) = (record.revision, record.charter.generation);
+        let is_restored = record.is_forming() && !record.charter.backup.is_empty();
         drop(state);
         let group = agent.replica(group_id, |running| running == generation)?;
         Some(async move {
+            if is_restored && is_loading(&group) {
+                return report_loading(&agent, &group, revision).await;
+            }
             let Some(term) = leader_term(&group) else { return Ok(false) };
             Attempt { agent: &agent, group: &group, term, revision }.run().await
         })
     });
+}
+
+/// Whether a replica is at work on the state with which it begins, which has no time limit.
+pub fn is_loading(group: &Group) -> bool {
+    use ProblemKind::{Fetching, Receiving, Restoring};
+    group.problems().iter().any(|it| matches!(it.kind, Fetching | Receiving | Restoring))
+}
+
+/// Until a group has its backup, it has no leader that could keep its creation from timing out.
+async fn report_loading(agent: &Agent, group: &Group, revision: Index) -> Result<bool> {
+    let (group_id, soon) = (group.group_id(), agent.deadline().at_most(agent.timeout / 4));
+    if agent.wait_for(group_id, soon, || (!is_loading(group)).then_some(())).await?.is_none() {
+        agent.propose(Command::Report { group_id, revision, problem: String::new() }).await?;
+    }
+    Ok(true)
 }
 
 fn leader_term(group: &Group) -> Option<Term> {

@@ -20,6 +20,7 @@ use std::sync::Arc;
 use futures_channel::oneshot;
 
 use super::agent::{Agent, Work};
+use super::archive::begin_noting;
 use super::due::Due;
 use super::group::{CatalogGroup, DeferredFactory};
 use super::state::{Command, Eviction, Record, State};
@@ -28,7 +29,7 @@ use crate::deliberate::{is_on, Bug};
 use crate::machine::{call_program, MachineError, MachineResult, Reply};
 use crate::os::lock::Mutex;
 use crate::store::waiting::{detach, unless, Latch};
-use crate::types::charter::{Evicted, Generation};
+use crate::types::charter::{Charter, Evicted, Generation};
 use crate::{
     Code, Error, Events, Group, GroupId, GroupOptions, Index, Machine, Pending, Problem,
     ProblemKind, Result,
@@ -107,6 +108,7 @@ impl Replicas {
             }
             let (new, more) = self.queue_due(was_current);
             new.into_iter().for_each(|group_id| self.supervise(group_id));
+            begin_noting(agent);
             let (begun, is_idle) = self.admit();
             if is_idle && agent.applied.ended.is_set() {
                 if !agent.work.lock().awaits_predecessor {
@@ -319,7 +321,8 @@ impl Replicas {
         answer: MachineResult<(GroupOptions, Machine)>,
     ) -> Result<()> {
         let (options, machine) = answer.map_err(|error| callback_failed("start", error))?;
-        check_options(group_id, &options, self.agent.group.options())?;
+        check_options(group_id, &options, &self.agent)?;
+        let options = with_backups(options, &record.charter, &self.agent);
         // The callback may have taken long, and a catalog that has ended learns of no deletion.
         if self.agent.applied.ended.is_set()
             || self.reason_to_stop(group_id, record.charter.generation).is_some()
@@ -471,12 +474,27 @@ fn callback_failed(name: &str, error: MachineError) -> Error {
     Error::rejected(Code::OpenFailed, format!("the catalog's callback `{name}` failed: {error}"))
 }
 
-fn check_options(
-    group_id: GroupId,
-    options: &GroupOptions,
-    of_catalog: &GroupOptions,
-) -> Result<()> {
-    if options.refuse_emptied_nodes && !of_catalog.refuse_emptied_nodes {
+/// Gives a group the catalog's options for backups, unless it has its own.
+fn with_backups(mut options: GroupOptions, charter: &Charter, agent: &Agent) -> GroupOptions {
+    if options.backup_to.is_none() {
+        let of_catalog = agent.group.options();
+        options.backup_to.clone_from(&agent.backup_to);
+        options.backup_interval_ms = of_catalog.backup_interval_ms;
+        options.retained_backups = of_catalog.retained_backups;
+        options.retained_backup_days = of_catalog.retained_backup_days;
+    }
+    options.restore_from = agent.backup_to.clone().filter(|_| !charter.backup.is_empty());
+    options
+}
+
+fn check_options(group_id: GroupId, options: &GroupOptions, agent: &Agent) -> Result<()> {
+    if options.backup_to.is_some() && agent.backup_to.is_none() {
+        let message = "the catalog's callback `start` has returned options with `backup_to`, but \
+                       the catalog has none, and so could not restore the group: set that option \
+                       for the catalog's own group";
+        return Err(Error::rejected(Code::InvalidArgument, message));
+    }
+    if options.refuse_emptied_nodes && !agent.group.options().refuse_emptied_nodes {
         let message = "the catalog's callback `start` has returned options with \
                        `refuse_emptied_nodes`, but a node returns to all of its groups once it is \
                        back in the catalog: set that option for the catalog's own group";
@@ -490,7 +508,7 @@ fn check_options(
     };
     let message = format!(
         "the catalog's callback `start` has returned options with {mistake}: the catalog decides \
-         on the id and the members, and its groups begin empty"
+         on a group's id, its members and its beginning"
     );
     Err(Error::rejected(Code::InvalidArgument, message))
 }

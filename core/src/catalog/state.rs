@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::group::CatalogGroup;
 use crate::deliberate::{is_on, Bug};
-use crate::types::charter::{Charter, Generation, Site, GENERATION_MAX};
+use crate::types::charter::{Charter, Generation, Site};
 use crate::{Bytes, GroupId, Index, NodeId};
 
 #[derive(Default, Serialize, Deserialize)]
@@ -20,6 +20,8 @@ pub struct State {
     evictions: BTreeMap<(NodeId, GroupId, Index), Eviction>,
     /// The unanswered probes, of nodes that run those groups.
     probes: BTreeMap<(GroupId, NodeId), Probe>,
+    /// The ids whose deletion the archive has no note of yet, each with its last generation.
+    deletions: BTreeMap<GroupId, Generation>,
     last_generation: Generation,
 }
 
@@ -79,6 +81,11 @@ pub enum Command {
         group_id: GroupId,
         generation: Generation,
     },
+    /// The archive has a note of this deletion, or there is no archive.
+    Noted {
+        group_id: GroupId,
+        generation: Generation,
+    },
     /// A node has a new data directory, which takes its place in all of its groups.
     Rejoin(Site),
     /// From a group's leader. An empty problem says that it is still at work.
@@ -124,6 +131,12 @@ impl State {
             Command::Delete { group_id, generation } => {
                 self.delete(index, group_id, generation).map(|()| group_id)
             }
+            Command::Noted { group_id, generation } => {
+                (self.deletion(group_id) == Some(generation)).then(|| {
+                    self.deletions.remove(&group_id);
+                    group_id
+                })
+            }
             Command::Rejoin(site) => return self.rejoin(index, &site),
             Command::Report { group_id, revision, problem } => {
                 self.unsettled(group_id, revision).map(|record| {
@@ -160,6 +173,11 @@ impl State {
         self.groups.get(&group_id)
     }
 
+    /// Whether a group that begins with this backup, or empty, may take an id.
+    pub fn is_free(&self, group_id: GroupId, backup: &str) -> bool {
+        self.record(group_id).is_none_or(|record| record.is_lost() && !backup.is_empty())
+    }
+
     /// `None` also if the id belongs to another generation now.
     pub fn record_of(&self, group_id: GroupId, generation: Generation) -> Option<&Record> {
         self.record(group_id).filter(|record| record.charter.generation == generation)
@@ -167,6 +185,16 @@ impl State {
 
     pub fn records(&self) -> impl Iterator<Item = (GroupId, &Record)> {
         self.groups.iter().map(|(group_id, record)| (*group_id, record))
+    }
+
+    /// The last generation of an id that was deleted, until the archive has a note of that.
+    pub fn deletion(&self, group_id: GroupId) -> Option<Generation> {
+        self.deletions.get(&group_id).copied()
+    }
+
+    /// The ids that have a [`State::deletion`].
+    pub fn deletions(&self) -> impl Iterator<Item = GroupId> + '_ {
+        self.deletions.keys().copied()
     }
 
     /// The index of the probe that a node has yet to answer.
@@ -230,10 +258,10 @@ impl State {
     }
 
     fn create(&mut self, index: Index, id: GroupId, mut charter: Charter) -> Option<()> {
-        // A proposer's clock cannot use up the generations.
-        charter.generation =
-            charter.generation.min(GENERATION_MAX / 2).max(self.last_generation + 1);
-        (!self.groups.contains_key(&id)).then_some(())?;
+        charter.generation = charter.generation.max(self.last_generation + 1);
+        self.is_free(id, &charter.backup).then_some(())?;
+        // What nodes still hold of a lost group goes. That is no deletion: its backups count.
+        self.evict_leaving(index, id);
         self.last_generation = charter.generation;
         let (members, progress) = (charter.founders.clone(), Progress::Working(index));
         let (charter, leaving) = (Arc::new(charter), Vec::new());
@@ -263,6 +291,7 @@ impl State {
         let record = self.groups.get_mut(&id).filter(|it| it.charter.generation == generation)?;
         record.leaving = record.nodes().collect();
         self.evict_leaving(index, id);
+        self.deletions.insert(id, generation);
         self.groups.remove(&id).map(drop)
     }
 
@@ -307,6 +336,11 @@ impl State {
 impl Record {
     pub fn is_settled(&self) -> bool {
         self.progress == Progress::Settled
+    }
+
+    /// Whether no replica of it has survived a recovery.
+    pub fn is_lost(&self) -> bool {
+        self.members.is_empty()
     }
 
     /// Whether it has yet to settle with its founders.

@@ -677,6 +677,7 @@ fn a_group_that_is_created_again_does_not_miss_the_backups_of_its_predecessor() 
     let (archive, node) =
         (open_archive(&folder.node(9)), Node::open(node_options(&folder, 1)).unwrap());
     let options = group_options(&members_of(std::slice::from_ref(&node)));
+    let options = GroupOptions { backup_to: Some(archive.clone()), ..options };
     let catalog = Catalog::start(&node, options, BackedUp(archive.clone())).unwrap();
     for _ in 0..2 {
         catalog.create_group(GroupSpec::new(7, [1])).wait().unwrap();

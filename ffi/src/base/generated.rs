@@ -193,6 +193,10 @@ pub const LIBRAFT_ERR_INITIAL_MEMBERS_CONFLICT: i32 = 306;
 /// automatically.
 pub const LIBRAFT_ERR_REMOVED: i32 = 307;
 
+/// The group would begin empty, although the catalog's archive has backups of its id. An
+/// operator must restore it, or start it empty.
+pub const LIBRAFT_ERR_BACKUPS_EXIST: i32 = 308;
+
 /// A file could not be read or written.
 pub const LIBRAFT_ERR_IO: i32 = 401;
 
@@ -319,6 +323,7 @@ pub fn code_name(code: i32) -> &'static CStr {
         LIBRAFT_ERR_UNKNOWN_MEMBER => c"UNKNOWN_MEMBER",
         LIBRAFT_ERR_INITIAL_MEMBERS_CONFLICT => c"INITIAL_MEMBERS_CONFLICT",
         LIBRAFT_ERR_REMOVED => c"REMOVED",
+        LIBRAFT_ERR_BACKUPS_EXIST => c"BACKUPS_EXIST",
         LIBRAFT_ERR_IO => c"IO",
         LIBRAFT_ERR_NO_SPACE => c"NO_SPACE",
         LIBRAFT_ERR_CORRUPTED => c"CORRUPTED",

@@ -24,6 +24,10 @@ pub struct libraft_group_spec {
     /// The version of its state machine from the first entry on. It rises later, as that of any
     /// group: see `machine_version` in `GroupOptions`.
     pub machine_version: u64,
+    /// The name of a backup in the catalog's `backup_to`, with whose state the group begins. It may
+    /// be of another group id. The group has at least the backup's `machine_version`, and the
+    /// backup's `data` if it is given none. Without a name, the group begins empty.
+    pub backup: *const c_char,
 }
 
 impl Input for libraft_group_spec {
@@ -41,6 +45,7 @@ impl Input for libraft_group_spec {
             if self.machine_version != 0 {
                 read.machine_version = self.machine_version;
             }
+            read.backup = boundary::text(self.backup, "backup")?;
         }
         Ok(read)
     }
@@ -126,12 +131,14 @@ pub unsafe extern "C" fn libraft_catalog_wait_ready(
     }
 }
 
-/// Creates a group, which begins empty. Completes when it has a leader, and runs on this node
-/// if that is a member. Members that are down start it when they return.
+/// Creates a group, which begins empty or from a backup. Completes when it has a leader, and
+/// runs on this node if that is a member. Members that are down start it when they return.
 ///
-/// Fails with LIBRAFT_ERR_GROUP_EXISTS; LIBRAFT_ERR_UNKNOWN_MEMBER for a node outside the
-/// catalog; LIBRAFT_ERR_UNREACHABLE if no majority of the members runs; LIBRAFT_ERR_NO_SPACE.
-/// Result: libraft_call_get_catalog_group.
+/// Fails with LIBRAFT_ERR_BACKUPS_EXIST if it would begin empty beside backups of its id; with
+/// the error of the catalog's `backup_to` if that, or the backup, cannot be read;
+/// LIBRAFT_ERR_GROUP_EXISTS; LIBRAFT_ERR_UNKNOWN_MEMBER for a node outside the catalog;
+/// LIBRAFT_ERR_UNREACHABLE if no majority of the members runs; LIBRAFT_ERR_NO_SPACE. Result:
+/// libraft_call_get_catalog_group.
 #[no_mangle]
 pub unsafe extern "C" fn libraft_catalog_create_group(
     catalog: *mut libraft_catalog,

@@ -748,11 +748,13 @@ export class Catalog extends Handle {
   }
 
   /**
-   * Creates a group, which begins empty. Completes when it has a leader, and runs on this node if
-   * that is a member. Members that are down start it when they return.
+   * Creates a group, which begins empty or from a backup. Completes when it has a leader, and runs
+   * on this node if that is a member. Members that are down start it when they return.
    *
-   * Fails with `GROUP_EXISTS`; `UNKNOWN_MEMBER` for a node outside the catalog; `UNREACHABLE` if no
-   * majority of the members runs; `NO_SPACE`.
+   * Fails with `BACKUPS_EXIST` if it would begin empty beside backups of its id; with the error of
+   * the catalog's `backupTo` if that, or the backup, cannot be read; `GROUP_EXISTS`;
+   * `UNKNOWN_MEMBER` for a node outside the catalog; `UNREACHABLE` if no majority of the members
+   * runs; `NO_SPACE`.
    */
   createGroup(spec: GroupSpec, options?: CallOptions): Promise<CatalogGroup> {
     return submit('Catalog.create_group', [this, spec], options);

@@ -457,4 +457,10 @@ export interface GroupSpec {
    * see `machineVersion` in `GroupOptions`.
    */
   machineVersion?: number | undefined;
+  /**
+   * The name of a backup in the catalog's `backupTo`, with whose state the group begins. It may be
+   * of another group id. The group has at least the backup's `machineVersion`, and the backup's
+   * `data` if it is given none. Without a name, the group begins empty.
+   */
+  backup?: string | undefined;
 }

@@ -117,6 +117,24 @@ export interface Backup {
    * was applied since an earlier backup; `backup` then returns that backup.
    */
   writtenBytes: number;
+  /** Identifies the backup in its archive. */
+  name: string;
+  /** The name of the cluster. */
+  cluster: string;
+  /** The formation of the group: see `GroupStatus`. */
+  formation: string;
+  /** The group's generation; 0 unless a catalog has created it. */
+  generation: number;
+  /** The `data` with which a catalog has created the group. */
+  data: Buffer;
+  /** How many voters the group had. */
+  voters: number;
+  /** The version of the state machine. */
+  machineVersion: number;
+  /** When it was made, in seconds since the Unix epoch; 0 if unknown. */
+  madeAtSeconds: number;
+  /** Whether a catalog has deleted this generation of the group since. */
+  isDeleted: boolean;
 }
 
 /** The leader of a group, as far as this node knows. */
@@ -301,6 +319,11 @@ export interface Member {
    * there is none. Only the leader knows it; on other members it is empty.
    */
   problem: string;
+  /**
+   * It is a learner that was a voter until the group was recovered. It gets its vote back once it
+   * has the state, and so does its node if that returns with an empty data directory.
+   */
+  awaitsVote: boolean;
 }
 
 /** A backup and its origin. */

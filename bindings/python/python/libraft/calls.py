@@ -2163,13 +2163,17 @@ class Catalog(Handle):
         *,
         data: Data | None = None,
         machine_version: int = 0,
+        backup: str | None = None,
         timeout: float | None = DEFAULT,
     ) -> Future[records.CatalogGroup]:
-        """Creates a group, which begins empty. Completes when it has a leader, and runs on this
-        node if that is a member. Members that are down start it when they return.
+        """Creates a group, which begins empty or from a backup. Completes when it has a leader,
+        and runs on this node if that is a member. Members that are down start it when they
+        return.
 
-        Fails with Code.GROUP_EXISTS; Code.UNKNOWN_MEMBER for a node outside the catalog;
-        Code.UNREACHABLE if no majority of the members runs; Code.NO_SPACE.
+        Fails with Code.BACKUPS_EXIST if it would begin empty beside backups of its id; with the
+        error of the catalog's `backup_to` if that, or the backup, cannot be read;
+        Code.GROUP_EXISTS; Code.UNKNOWN_MEMBER for a node outside the catalog; Code.UNREACHABLE
+        if no majority of the members runs; Code.NO_SPACE.
 
         Args:
             group_id: Its id, which no other group of the cluster has, in the catalog or outside.
@@ -2179,12 +2183,17 @@ class Catalog(Handle):
                 or its range of keys. At most 4 KiB. They never change.
             machine_version: The version of its state machine from the first entry on. It rises
                 later, as that of any group: see `machine_version` in `GroupOptions`.
+            backup: The name of a backup in the catalog's `backup_to`, with whose state the group
+                begins. It may be of another group id. The group has at least the backup's
+                `machine_version`, and the backup's `data` if it is given none. Without a name, the
+                group begins empty.
         """
         spec = {
             "group_id": group_id,
             "members": members,
             "data": data,
             "machine_version": machine_version,
+            "backup": backup,
         }
         return submit("Catalog.create_group", timeout, self, spec)
 

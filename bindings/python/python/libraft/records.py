@@ -260,6 +260,10 @@ class Code(enum.IntEnum):
     """This replica was removed from the group. If its node is added again, the replica resumes
     automatically.
     """
+    BACKUPS_EXIST = 308
+    """The group would begin empty, although the catalog's archive has backups of its id. An
+    operator must restore it, or start it empty.
+    """
     IO = 401
     """A file could not be read or written."""
     NO_SPACE = 402
@@ -564,6 +568,24 @@ class Backup:
     """Bytes of the state that were written because the archive did not have them yet. 0 if
     nothing was applied since an earlier backup; `backup` then returns that backup.
     """
+    name: str
+    """Identifies the backup in its archive."""
+    cluster: str
+    """The name of the cluster."""
+    formation: str
+    """The formation of the group: see `GroupStatus`."""
+    generation: int
+    """The group's generation; 0 unless a catalog has created it."""
+    data: bytes
+    """The `data` with which a catalog has created the group."""
+    voters: int
+    """How many voters the group had."""
+    machine_version: int
+    """The version of the state machine."""
+    made_at_seconds: int
+    """When it was made, in seconds since the Unix epoch; 0 if unknown."""
+    is_deleted: bool
+    """Whether a catalog has deleted this generation of the group since."""
 
 
 @dataclass(frozen=True)
@@ -727,6 +749,10 @@ class Member:
     problem: str
     """The member's problem, as a human-readable phrase that follows its name: "is behind". Empty
     if there is none. Only the leader knows it; on other members it is empty.
+    """
+    awaits_vote: bool
+    """It is a learner that was a voter until the group was recovered. It gets its vote back once
+    it has the state, and so does its node if that returns with an empty data directory.
     """
 
 

@@ -377,7 +377,7 @@ impl FromArgument for libraft::store::LimitChanges {
 }
 
 impl Options for libraft::catalog::GroupSpec {
-    const NAMES: &[&str] = &["group_id", "members", "data", "machine_version"];
+    const NAMES: &[&str] = &["group_id", "members", "data", "machine_version", "backup"];
 
     fn set(&mut self, option: Argument) -> Result<(), Refusal> {
         match option.name {
@@ -385,6 +385,7 @@ impl Options for libraft::catalog::GroupSpec {
             "members" => self.members = option.read()?,
             "data" => self.data = option.read()?,
             "machine_version" => self.machine_version = option.read()?,
+            "backup" => self.backup = option.read()?,
             _ => return Err(option.unknown_option()),
         }
         Ok(())

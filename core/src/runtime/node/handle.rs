@@ -288,7 +288,7 @@ impl NodeHandle {
     }
 
     /// Wraps an archive of the program, so that its calls block only for a bounded time.
-    pub(in crate::runtime) fn archive(&self, archive: Arc<dyn Storage>) -> Arc<dyn Storage> {
+    pub(crate) fn archive(&self, archive: Arc<dyn Storage>) -> Arc<dyn Storage> {
         Arc::new(ProgramStorage::new(
             archive,
             &self.threads.supervisor,

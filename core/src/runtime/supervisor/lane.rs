@@ -51,6 +51,10 @@ pub(crate) enum Lane {
     Connect,
     /// Queries the identity of nodes that are to be added.
     Identify,
+    /// Looks up groups in the catalog's archive, and notes deletions there.
+    Catalog,
+    /// Reads the backups from which the catalog is to create groups.
+    Verification,
     /// Runs the work of `Scheduler::spawn_blocking`.
     Task,
 }
@@ -77,6 +81,7 @@ impl Lane {
             }
             Lane::Connect => ("libraft-connect", CONNECTOR_CALLS_MAX),
             Lane::Identify => ("libraft-peer-id", 16),
+            Lane::Catalog | Lane::Verification => ("libraft-catalog", 8),
             Lane::Task => ("libraft-task", usize::MAX),
         }
     }
@@ -89,7 +94,7 @@ impl Lane {
 
     /// Whether it accepts jobs while the node closes, because a caller waits for each of them.
     pub(super) fn outlasts_stop(self) -> bool {
-        self.calls_storage() || self == Lane::Task
+        self.calls_storage() || matches!(self, Lane::Catalog | Lane::Verification | Lane::Task)
     }
 
     fn calls_storage(self) -> bool {

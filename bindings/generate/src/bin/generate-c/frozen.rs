@@ -55,7 +55,7 @@ pub const STRUCTS: &[(&str, &str, &str)] = &[
         "revision compacted_revision applied_index keys used_bytes history_bytes leases watchers
          idempotency_keys idempotency_bytes limits",
     ),
-    ("GroupSpec", "group_spec", "group_id members data machine_version"),
+    ("GroupSpec", "group_spec", "group_id members data machine_version backup"),
     ("CatalogGroup", "catalog_group", "group_id generation members leaving problem data settled"),
 ];
 
