@@ -51,7 +51,7 @@ fn list(target: &Target, node: Option<u64>, unsettled: bool) -> Outcome<()> {
         vec![
             group.group_id.to_string(),
             group.generation.to_string(),
-            if group.settled { "settled" } else { "unsettled" }.to_string(),
+            state_of(group).to_string(),
             listed(&group.members),
             listed(&group.leaving),
             short_data(group),
@@ -122,8 +122,14 @@ fn delete(target: &Target, group_id: u64, yes: bool) -> Outcome<()> {
         true => String::new(),
         false => format!(" ('{}')", short_data(&group)),
     };
-    say(&format!("Group {group_id}{data} has replicas on the nodes {}.", nodes_of(&group)));
-    say("Each of them deletes its log, its snapshots and its state for good. Only backups stay.");
+    if group.lost {
+        say(&format!(
+            "Group {group_id}{data} is lost. Once it is deleted, `restore --all` omits it."
+        ));
+    } else {
+        say(&format!("Group {group_id}{data} has replicas on the nodes {}.", nodes_of(&group)));
+        say("Each of them deletes its log, its snapshots and its state for good. Only backups stay.");
+    }
     if !yes && !confirm(&group_id.to_string())? {
         return Err("nothing was deleted".into());
     }
@@ -135,6 +141,14 @@ fn delete(target: &Target, group_id: u64, yes: bool) -> Outcome<()> {
         }
     }
     Ok(())
+}
+
+fn state_of(group: &CatalogGroup) -> &'static str {
+    match (group.lost, group.settled) {
+        (true, _) => "lost",
+        (_, true) => "settled",
+        _ => "unsettled",
+    }
 }
 
 fn nodes_of(group: &CatalogGroup) -> String {
@@ -151,13 +165,15 @@ fn short_data(group: &CatalogGroup) -> String {
 
 /// `data` that is not UTF-8 is in hexadecimal, under another name.
 fn json_of(group: &CatalogGroup) -> Value {
-    let CatalogGroup { group_id, generation, members, leaving, settled, problem, data } = group;
+    let CatalogGroup { group_id, generation, members, leaving, settled, problem, data, lost } =
+        group;
     let mut object = json!({
         "group_id": group_id,
         "generation": generation,
         "members": members,
         "leaving": leaving,
         "settled": settled,
+        "lost": lost,
         "problem": problem,
     });
     match std::str::from_utf8(data) {

@@ -297,12 +297,25 @@ impl Agent {
     pub fn health(&self) -> HealthReport {
         let (mut problems, now) = (self.problems(), self.scheduler.now());
         problems.extend(self.check_space().err().and_then(|error| Some(*error.problem?)));
+        problems.extend(self.lost_groups());
         let work = self.work.lock();
         let has_deletions = self.applied.state().deletions().next().is_some();
         problems.extend(work.unnoted.clone().filter(|_| has_deletions));
         let in_transit =
             work.is_current.then(|| work.transit.groups(&self.applied.state(), &self.node, now));
         HealthReport { problems, in_transit: in_transit.unwrap_or_default() }
+    }
+
+    fn lost_groups(&self) -> Option<Problem> {
+        // A state that is still being replayed may list groups that were restored since.
+        self.caught_up.is_set().then_some(())?;
+        let state = self.applied.state();
+        let mut lost = state.records().filter(|(_, record)| record.is_lost());
+        let (first, _) = lost.next()?;
+        Some(ProblemKind::GroupsLost.with(match lost.count() {
+            0 => format!("group {first}"),
+            others => format!("group {first}, and {others} more"),
+        }))
     }
 
     /// The node is not ready until it has read the catalog, and runs each group that lists it.

@@ -147,6 +147,11 @@ impl Agent {
         is_done: impl Fn(&[NodeId]) -> bool,
     ) -> Result<CatalogGroup> {
         let first = self.read_record(group_id).await?;
+        if first.is_lost() {
+            let message =
+                format!("group {group_id} is lost: restore it from a backup, or delete it");
+            return Err(Error::rejected(Code::MembershipInvalid, message));
+        }
         let (generation, mut record) = (first.charter.generation, first);
         while let Some(members) = choose(&record)? {
             // A node that has left the catalog can stay in a group, until it is moved too.

@@ -47,10 +47,11 @@
 // Time and threads come from the `Scheduler`, so the simulator runs this code unchanged.
 #![deny(clippy::disallowed_methods, clippy::disallowed_types)]
 
-// From the top down: what a program holds; its calls; what each node does with its own replicas;
-// creations and restores; the archive; what the leader of a group does, and a member that is
-// probed; what these share; and the replicated state.
+// From the top down: what a program holds, and what a recovery does; the calls; what each node does
+// with its own replicas; creations and restores; the archive; what the leader of a group does, and
+// a member that is probed; what these share; and the replicated state.
 mod handle;
+pub(crate) mod rebuild;
 
 mod calls;
 mod replicas;
@@ -81,3 +82,4 @@ pub use handle::Catalog;
 #[cfg(feature = "internals")]
 #[doc(hidden)]
 pub use restore::{Fate, Selection};
+pub(crate) use state::{Eviction, Rebuilt};

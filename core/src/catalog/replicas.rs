@@ -44,6 +44,7 @@ const PATIENCE_ELECTIONS: u32 = 3;
 fn not_given(state: &State, group_id: GroupId, generation: Generation) -> Problem {
     let what = match state.record_of(group_id, generation) {
         None => "which the catalog does not list",
+        Some(record) if record.is_lost() => "which the catalog lists as lost",
         Some(_) => "which the catalog lists on other nodes",
     };
     ProblemKind::NotGiven.with(format!("it is of generation {generation}, {what}"))

@@ -28,9 +28,10 @@ pub struct State {
 #[derive(Clone, Serialize, Deserialize)]
 pub struct Record {
     pub charter: Arc<Charter>,
-    /// The voters that the group is to have, sorted by node id.
+    /// The voters that the group is to have, sorted by node id. None if it is lost.
     pub members: Vec<Site>,
-    /// The former members, until the group has settled.
+    /// The former members, until the group has settled. For a lost one, the nodes that hold a log
+    /// without a state.
     pub leaving: Vec<NodeId>,
     /// The founders that have been evicted. One that had never started has no tombstone.
     former_founders: Vec<NodeId>,
@@ -54,6 +55,19 @@ pub enum Progress {
 pub struct Eviction {
     pub generation: Generation,
     pub data: Bytes,
+}
+
+/// What a recovery has found out about one id.
+#[derive(Default, Serialize, Deserialize)]
+pub struct Rebuilt {
+    pub group_id: GroupId,
+    /// `None` unless a group has the id. It has no founders.
+    pub charter: Option<Charter>,
+    pub members: Vec<Site>,
+    pub leaving: Vec<NodeId>,
+    pub evictions: Vec<(NodeId, Eviction)>,
+    /// The last generation that is known to be deleted, or 0.
+    pub deleted: Generation,
 }
 
 #[derive(Default, Serialize, Deserialize)]
@@ -116,6 +130,10 @@ pub enum Command {
         node_id: NodeId,
         index: Index,
     },
+    /// The first entry of a rebuilt catalog: the generations up to this one have been used.
+    SkipGenerations(Generation),
+    /// One of the following entries, which no node proposes either.
+    Rebuild(Box<Rebuilt>),
 }
 
 impl State {
@@ -165,8 +183,17 @@ impl State {
                     group_id
                 })
             }
+            Command::SkipGenerations(last) => {
+                self.last_generation = last.max(self.last_generation);
+                None
+            }
+            Command::Rebuild(group) => Some(self.rebuild(index, *group)),
         };
         changed.into_iter().collect()
+    }
+
+    pub fn last_generation(&self) -> Generation {
+        self.last_generation
     }
 
     pub fn record(&self, group_id: GroupId) -> Option<&Record> {
@@ -271,8 +298,25 @@ impl State {
         Some(())
     }
 
+    fn rebuild(&mut self, index: Index, group: Rebuilt) -> GroupId {
+        let Rebuilt { group_id, charter, members, leaving, evictions, deleted } = group;
+        // A lost group has no leader that could settle it.
+        let progress =
+            if members.is_empty() { Progress::Settled } else { Progress::Working(index) };
+        if let Some(charter) = charter.map(Arc::new) {
+            let (former_founders, revision) = (Vec::new(), index);
+            let record = Record { charter, members, leaving, former_founders, revision, progress };
+            self.groups.insert(group_id, record);
+        }
+        let evictions = evictions.into_iter().map(|(node, it)| ((node, group_id, index), it));
+        self.evictions.extend(evictions);
+        self.deletions.extend((deleted != 0).then_some((group_id, deleted)));
+        group_id
+    }
+
     fn place(&mut self, index: Index, id: GroupId, revision: Index, new: Vec<Site>) -> Option<()> {
-        let record = self.groups.get_mut(&id).filter(|record| record.revision == revision)?;
+        let record =
+            self.groups.get_mut(&id).filter(|it| it.revision == revision && !it.is_lost())?;
         let is_left = |node_id: &NodeId| new.iter().all(|site| site.node_id != *node_id);
         // A node that stays after all may still have its vote, and then no change checks its state.
         let staying = record.leaving.iter().filter(|node_id| !is_left(node_id));
@@ -368,13 +412,14 @@ impl Record {
         self.members.iter().map(|site| site.node_id).collect()
     }
 
-    /// The nodes that run the group.
+    /// The nodes that have a replica, or are to get one.
     pub fn nodes(&self) -> impl Iterator<Item = NodeId> + '_ {
         self.members.iter().map(|site| site.node_id).chain(self.leaving.iter().copied())
     }
 
+    /// Whether the node is to run the group.
     pub fn is_on(&self, node_id: NodeId) -> bool {
-        self.nodes().any(|node| node == node_id)
+        !self.is_lost() && self.nodes().any(|node| node == node_id)
     }
 
     pub fn to_public(&self, group_id: GroupId) -> CatalogGroup {
@@ -382,8 +427,9 @@ impl Record {
             group_id,
             generation: self.charter.generation,
             members: self.member_ids(),
-            leaving: self.leaving.clone(),
-            settled: self.is_settled(),
+            leaving: if self.is_lost() { Vec::new() } else { self.leaving.clone() },
+            settled: self.is_settled() && !self.is_lost(),
+            lost: self.is_lost(),
             problem: self.problem().to_string(),
             data: self.charter.data.clone(),
         }

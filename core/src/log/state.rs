@@ -4,7 +4,7 @@ use bytes::Bytes;
 
 use super::codec::{put_varint, Change, EntriesHeader, Fields};
 use super::record::{HardState, LogId, Record, RecoveredGroup};
-use crate::types::ids::{GroupId, Index, Term, Uuid};
+use crate::types::ids::{GroupId, Term, Uuid};
 
 impl RecoveredGroup {
     pub(crate) fn new(log_id: LogId, group_id: GroupId) -> RecoveredGroup {

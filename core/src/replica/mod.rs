@@ -121,14 +121,12 @@ mod tests;
 pub use self::core::Replica;
 pub use self::data::conf_change::ConfChange;
 pub use self::data::effect::{Effects, MachineWork, SendSnapshot};
-pub use self::data::entry::{Payload, ProposalId, BLOCK_BYTES};
+pub use self::data::entry::{payload_of, Payload, ProposalId, BLOCK_BYTES};
 pub use self::data::event::{ChangeRequest, DialFailures, Event, SilentNodes, StateHash, Wanted};
 pub use self::data::held_log::{HeldLog, LogPart};
 pub use self::data::membership::{ConfiguredRole, Member, Membership};
 pub use self::data::memory::{Memory, MemoryShares, OversizedEntry, GROUP_BYTES_MIN};
-pub(crate) use self::data::meta::restored_snapshot_id;
-#[cfg(test)]
-pub(crate) use self::data::meta::Meta;
+pub(crate) use self::data::meta::{restored_snapshot_id, Meta};
 pub use self::data::options::ReplicaOptions;
 pub use self::data::sleep::{Liveness, NodeState, Sleep};
 pub use self::data::snapshot::{InitialState, SnapshotMeta, SnapshotTaken, FORMATION_INDEX};

@@ -16,10 +16,25 @@ use crate::options::NodeOptions;
 use crate::types::error::Result;
 use crate::types::ids::{GroupId, NodeId, Uuid};
 
+mod holders;
+mod inventory;
 mod node;
+mod plan;
+mod planner;
 mod read_only;
+mod report;
+mod survivors;
+#[cfg(test)]
+mod tests;
+mod text_file;
 
+pub use inventory::Inventory;
 pub use node::StoppedGroup;
+pub use plan::Plan;
+#[cfg(feature = "internals")]
+#[doc(hidden)]
+pub use plan::{Decision, Fate};
+pub use planner::plan;
 #[cfg(feature = "internals")]
 #[doc(hidden)]
 pub use {node::StoppedNode, read_only::ReadOnlyNode};

@@ -1,0 +1,1 @@
+//! Tests of the planner, on inventories that are made up.
