@@ -45,7 +45,9 @@ impl Input for libraft_group_spec {
             if self.machine_version != 0 {
                 read.machine_version = self.machine_version;
             }
-            read.backup = boundary::text(self.backup, "backup")?;
+            if !self.backup.is_null() {
+                read.backup = boundary::text(self.backup, "backup")?;
+            }
         }
         Ok(read)
     }
