@@ -261,19 +261,14 @@ pub enum Command {
     Inspect(StoppedTarget),
     /// Read all entries and snapshots of a stopped node, and report any damage
     Verify(StoppedTarget),
-    /// Make a stopped node the only member of a group that has permanently lost its majority
+    /// Continue after the permanent loss of a majority, of any number of groups or of the catalog
+    ///
+    /// Stop all surviving nodes. If there is only one, run `raftctl recover --lost 2,3` on it.
+    /// Otherwise take an `inventory` of each, make a `plan` from those, and `apply` it on each.
+    /// Then start them.
     ///
     /// Shows what may be lost, and asks for confirmation before it changes anything.
-    Recover {
-        #[command(flatten)]
-        target: StoppedTarget,
-        /// The id of the group; needed if the node holds several
-        #[arg(short, long, value_name = "ID")]
-        group: Option<u64>,
-        /// Do not ask for confirmation
-        #[arg(long)]
-        yes: bool,
-    },
+    Recover(crate::recover::Recover),
     /// Delete a group's data from a stopped node
     ///
     /// If the group has formed, this data directory never forms or restores it again: it can only

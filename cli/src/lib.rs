@@ -24,6 +24,7 @@ mod help;
 mod members;
 mod metrics;
 mod os;
+mod recover;
 mod replace;
 mod snapshot;
 mod status;
@@ -115,7 +116,7 @@ fn run(command: Command, timeout: Option<Duration>) -> Outcome<ExitCode> {
         Command::Events { target, follow } => status::events(&target, follow),
         Command::Inspect(target) => stopped::inspect(&target),
         Command::Verify(target) => stopped::verify(&target),
-        Command::Recover { target, group, yes } => stopped::recover(&target, group, yes),
+        Command::Recover(arguments) => recover::run(arguments),
         Command::ForgetGroup { target, group, force } => stopped::forget(&target, group, force),
         Command::LiftMark { target, force } => stopped::lift_mark(&target, force),
         Command::CheckDisk { directory, json } => disk::check(&directory, json),

@@ -476,35 +476,19 @@ fn every_command_gives_up_on_a_node_that_does_not_answer() {
 }
 
 #[test]
-fn a_group_that_lost_its_majority_continues_with_one_node() {
-    let mut cluster = Cluster::start("recovery");
+fn only_a_stopped_node_is_inspected_and_a_group_that_has_formed_is_forgotten_only_by_force() {
+    let mut cluster = Cluster::start("inspection");
+    assert!(cluster.refused(2, &["inspect"]).contains("is in use by"), "it runs");
     for (node, _) in cluster.members.drain(..) {
         node.close().wait().expect("it closes");
     }
     let shown = cluster.raftctl(2, &["inspect"]);
     assert!(shown.starts_with("node 2 of cluster 'orders', stopped\n"), "{shown}");
     assert!(shown.contains("1, 2, 3"), "{shown}");
-    assert!(cluster.raftctl(2, &["verify"]).ends_with("nothing is damaged\n"));
-    // The prompt gets no answer, so nothing changes.
-    assert!(cluster.refused(2, &["recover"]).ends_with("nothing was changed\n"));
-    let said = cluster.raftctl(2, &["recover", "--yes"]);
-    assert!(said.ends_with("start it, and add others with `raftctl add`\n"), "{said}");
-
-    let node = cluster.open(2);
-    cluster.join(node, &[]);
-    cluster.members[0].1.wait_ready(TIMEOUT).wait().expect("it needs nobody else");
-    assert_eq!(cluster.voters(2), [2]);
-    assert!(cluster.refused(2, &["inspect"]).contains("is in use by"), "it runs");
-
-    // Another survivor still holds the old group, which it must forget.
-    let refused = cluster.refused(3, &["forget-group", "7"]);
+    let refused = cluster.refused(2, &["forget-group", "7"]);
     assert!(refused.contains("repeat this with --force"), "{refused}");
-    cluster.raftctl(3, &["forget-group", "7", "--force"]);
-    let node = cluster.open(3);
-    let address = node.status().expect("it is open").address;
-    cluster.join(node, &[]);
-    cluster.raftctl(2, &["add", "3", &address]);
-    assert_eq!(cluster.voters(2), [2, 3]);
+    cluster.raftctl(2, &["forget-group", "7", "--force"]);
+    assert!(cluster.raftctl(2, &["inspect"]).contains("it holds no group"));
 }
 
 /// Has a state of 16 MiB in which nothing repeats.
@@ -594,8 +578,8 @@ fn with_json_the_output_of_a_command_is_json_and_nothing_else() {
         node.close().wait().expect("it closes");
     }
     json(&cluster, "verify");
-    let last_index = json(&cluster, "inspect")["groups"][0]["last_index"].take();
-    assert_eq!(json(&cluster, "recover --yes")["last_index"], last_index);
+    json(&cluster, "inspect");
+    assert_eq!(json(&cluster, "recover --lost 2,3 --yes")["changed"], true);
     assert_eq!(json(&cluster, "forget-group 7 --force")["group_id"], 7);
 }
 
@@ -757,7 +741,7 @@ fn a_missing_snapshot_that_the_log_needs_is_reported_before_a_recovery() {
             std::fs::remove_file(path).expect("it is deleted");
         }
     }
-    for command in [&["verify"][..], &["inspect"], &["recover", "--group", "8", "--yes"]] {
+    for command in [&["verify"], &["inspect"]] {
         let said = cluster.raftctl(1, command);
         assert!(said.contains("! the log of group 8 begins at index"), "{command:?}: {said}");
         assert!(!said.contains("! the log of group 7"), "its log is complete: {said}");
@@ -765,7 +749,7 @@ fn a_missing_snapshot_that_the_log_needs_is_reported_before_a_recovery() {
 
     let mistyped = cluster.folder.join("mistyped");
     let folder = mistyped.to_str().expect("it is UTF-8");
-    cluster.refused(1, &["recover", "--group", "8", "--yes", "--log-directory", folder]);
+    cluster.refused(1, &["recover", "--lost", "2,3", "--yes", "--log-directory", folder]);
     assert!(!mistyped.exists());
 }
 
@@ -790,20 +774,6 @@ fn stopped_cluster(name: &str) -> Cluster {
 }
 
 #[test]
-fn each_recovery_of_the_same_copy_begins_a_history_of_its_own() {
-    let cluster = stopped_cluster("twice");
-    let (directory, copy) = (cluster.directory(1), cluster.directory(9));
-    assert!(Command::new("cp").arg("-a").args([&directory, &copy]).status().expect("cp").success());
-    let formations = [1, 9].map(|node_id| {
-        cluster.raftctl(node_id, &["recover", "--yes"]);
-        let inspected = cluster.raftctl(node_id, &["inspect", "--json"]);
-        serde_json::from_str::<Value>(&inspected).expect("it is JSON")["groups"][0]["formation"]
-            .clone()
-    });
-    assert!(formations[0].is_string() && formations[0] != formations[1], "{formations:?}");
-}
-
-#[test]
 fn inspect_and_verify_write_nothing_although_a_crash_has_left_files() {
     let cluster = stopped_cluster("untouched");
     let directory = cluster.directory(1);
@@ -820,6 +790,7 @@ fn inspect_and_verify_write_nothing_although_a_crash_has_left_files() {
     let before = state();
     assert!(cluster.raftctl(1, &["inspect"]).contains("1, 2, 3"));
     assert!(cluster.raftctl(1, &["verify"]).ends_with("nothing is damaged\n"));
+    cluster.raftctl(1, &["recover", "inventory"]);
     assert!(state() == before, "the directory has changed");
 }
 
@@ -843,9 +814,8 @@ fn a_repair_leaves_all_files_to_the_user_of_the_node() {
         std::os::unix::fs::chown(path, Some(owner), None).expect("it can be given away");
     }
     // That user may have no access to the parent folders, so the command starts in the directory.
-    for arguments in
-        [&["inspect"][..], &["verify"], &["recover", "--yes"], &["forget-group", "7", "--force"]]
-    {
+    let recover = ["recover", "--lost", "2,3", "--yes"];
+    for arguments in [&["inspect"][..], &["verify"], &recover, &["forget-group", "7", "--force"]] {
         let mut command = Command::new(env!("CARGO_BIN_EXE_raftctl"));
         command.args(arguments).env("LIBRAFT_DIRECTORY", "/proc/self/cwd").current_dir(&directory);
         let output = command.output().expect("raftctl runs");

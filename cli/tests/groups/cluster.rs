@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
-use std::process::Command;
+use std::process::{Command, Output};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -184,8 +184,16 @@ impl Cluster {
 
     /// Starts a group as a program without a catalog does.
     pub fn start_group(&self, node_id: u64, group_id: u64, initial_members: &[u64]) -> Group {
-        let options = self.options(group_id, initial_members);
-        self.node(node_id).start_group(options, Register::default()).expect("the group starts")
+        self.try_start_group(node_id, group_id, initial_members).expect("the group starts")
+    }
+
+    pub fn try_start_group(
+        &self,
+        node_id: u64,
+        group_id: u64,
+        members: &[u64],
+    ) -> libraft::Result<Group> {
+        self.node(node_id).start_group(self.options(group_id, members), Register::default())
     }
 
     fn options(&self, group_id: u64, members: &[u64]) -> GroupOptions {
@@ -196,6 +204,10 @@ impl Cluster {
 
     pub fn close(&mut self, node_id: u64) {
         self.nodes.remove(&node_id).expect("it is open").close().wait().expect("it closes");
+    }
+
+    pub fn close_failed(&mut self, node_id: u64) {
+        self.nodes.remove(&node_id).expect("it is open").close().wait().expect_err("it has failed");
     }
 
     /// Closes a node, and deletes its directory.
@@ -245,11 +257,16 @@ impl Cluster {
         })
     }
 
-    /// Runs a command on a node. Returns whether it has succeeded, and its output.
-    pub fn run(&self, node_id: u64, words: &str) -> (bool, String) {
+    /// Runs a command on a node, in the folder that contains the directories of all nodes.
+    pub fn output(&self, node_id: u64, words: &str) -> Output {
         let mut command = Command::new(env!("CARGO_BIN_EXE_raftctl"));
         command.args(words.split(' ')).env("LIBRAFT_DIRECTORY", self.directory(node_id));
-        let output = command.output().expect("raftctl runs");
+        command.current_dir(&self.folder).output().expect("raftctl runs")
+    }
+
+    /// Runs a command on a node. Returns whether it has succeeded, and its output.
+    pub fn run(&self, node_id: u64, words: &str) -> (bool, String) {
+        let output = self.output(node_id, words);
         let text = String::from_utf8([output.stdout, output.stderr].concat());
         (output.status.success(), text.expect("it is UTF-8"))
     }

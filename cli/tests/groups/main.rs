@@ -5,3 +5,4 @@ mod catalog;
 mod cluster;
 #[path = "../page/mod.rs"]
 mod page;
+mod recovery;

@@ -569,9 +569,7 @@ fn recover_node_3(folder: &Folder) {
     propose(&members[2].group, "old").unwrap();
     same_texts(&members[1].probe, &members[2].probe);
     members.iter().rev().for_each(|member| member.node.close().wait().unwrap());
-    let mut stopped = libraft::stopped::StoppedNode::open(&node_options(folder, 3)).unwrap();
-    stopped.recover(1).unwrap();
-    stopped.close().unwrap();
+    crate::support::recover(&node_options(folder, 3), &[1, 2]);
 }
 
 /// The contents of a new group that is restored from the newest backup.
@@ -690,26 +688,6 @@ fn a_backup_that_another_formation_overtakes_is_refused() {
     let slow = interrupted(&archive, Step::Block, hook);
     assert_eq!(back_up(&members[0].group, &slow).unwrap_err().code, Code::Busy);
     assert_eq!(newest_texts(&archive), ["acknowledged and backed up"]);
-}
-
-#[test]
-fn a_backup_of_the_side_that_is_kept_becomes_the_newest() {
-    let folder = Folder::new();
-    recover_node_3(&folder);
-    folder.expect_elections();
-    let others = [again(&folder, 1), again(&folder, 2)];
-    others[0].group.wait_ready(TIMEOUT).wait().unwrap();
-    eventually("a write", || propose(&others[0].group, "given up").ok());
-    let kept = again(&folder, 3);
-    kept.group.wait_ready(TIMEOUT).wait().unwrap();
-    propose(&kept.group, "kept").unwrap();
-    let archive = open_archive(&folder.node(9));
-    back_up(&kept.group, &archive).unwrap();
-    eventually("a backup", || back_up(&others[0].group, &archive).ok());
-    others.iter().for_each(|member| drop(member.node.close().wait()));
-    back_up(&kept.group, &archive).unwrap();
-    kept.node.close().wait().unwrap();
-    assert_eq!(newest_texts(&archive), ["old", "kept"]);
 }
 
 #[test]

@@ -35,8 +35,7 @@ pub fn supersedes<C>(cx: &mut Context<C>, charter: &Charter) -> Result<bool> {
         false => "That data is kept. Move the catalog's group off this node",
     };
     let message = format!(
-        "the catalog has generation {wanted} of group {}, but this node has held {other}. {advice}, \
-         or see \"What a repaired catalog lacks\" in docs/operations.md",
+        "the catalog has generation {wanted} of group {}, but this node has held {other}. {advice}",
         cx.group_id()
     );
     Err(Error::rejected(Code::GroupExists, message))

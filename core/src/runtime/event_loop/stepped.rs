@@ -88,7 +88,8 @@ impl SteppedNode {
         identity.begin_opening(&*data_disk, storage.opening(&mut random))?;
         let secret = Secret::new(std::array::from_fn(|_| random.next() as u8));
         let secret = Secret::load_or_store(&*data_disk, secret)?;
-        let mut transport = transport_options(&options, &identity, secret, None, random.next());
+        let mut transport =
+            transport_options(&options, &identity, &storage, secret, None, random.next());
         transport.advertised_address = address.clone();
         let network = Transport::new(sockets, transport);
         let connected = Connected { address, network, waker, system, security: None };
