@@ -446,9 +446,9 @@
 #define LIBRAFT_PROBLEM_FORMATION_REFUSED 307
 // The group already exists, without this data directory.
 #define LIBRAFT_PROBLEM_NOT_JOINED 308
-// This node is copying the backup that `restore_from` names.
+// This node reads the archive, to find or copy the state with which the group begins.
 #define LIBRAFT_PROBLEM_FETCHING 309
-// The backup that `restore_from` names cannot be used.
+// The group cannot begin, because its archive or its backup cannot be used.
 #define LIBRAFT_PROBLEM_BACKUP_UNAVAILABLE 310
 // This node waits to be added to the group by its leader.
 #define LIBRAFT_PROBLEM_NOT_ADDED 311
@@ -458,6 +458,8 @@
 #define LIBRAFT_PROBLEM_SECOND_GROUP 313
 // Another formation of the group has replaced this replica, which keeps its data.
 #define LIBRAFT_PROBLEM_SUPERSEDED 314
+// The group has backups, so it does not begin empty by itself.
+#define LIBRAFT_PROBLEM_AWAITS_RESTORE 315
 // The group has no leader that this node knows.
 #define LIBRAFT_PROBLEM_NO_LEADER 401
 // The leader commits nothing.
@@ -996,13 +998,12 @@ typedef struct libraft_group_options {
   int64_t priority;
   // Text that all members can read, such as an address for clients. At most 256 bytes.
   const char *member_text;
-  // A new group starts from a backup in this archive. Give all initial members the same backup.
-  // Ignored if the data directory already holds the group.
+  // A new group begins with the newest backup in this archive. Give it to all initial members.
+  // Ignored once the group exists, and if `backup_to` has another backup as its newest.
   struct libraft_storage *restore_from;
-  // The index of the backup in `restore_from`. By default the newest one.
-  uint64_t restore_index;
   // The leader backs up the group to this archive every `backup_interval_ms`, and verifies each
-  // backup. Give all members the same archive.
+  // backup. Give all members the same archive. A new group does not form while it has backups of
+  // the group, or cannot be read: see `raftctl restore`.
   struct libraft_storage *backup_to;
   libraft_group_tuning tuning;
 } libraft_group_options;

@@ -7,6 +7,7 @@ use clap::{Args, Parser, Subcommand, ValueEnum};
 use clap_complete::Shell;
 
 use crate::catalog::CatalogCommand;
+use crate::restore::Restore;
 use crate::store::StoreCommand;
 
 /// Inspects and repairs libraft nodes, and benchmarks a host.
@@ -244,6 +245,23 @@ pub enum Command {
         group: GroupTarget,
         /// A directory that the node can write to
         archive: PathBuf,
+    },
+    /// Let a group that waits beside its backups begin with one of them
+    ///
+    /// Start the application on all initial members, with empty data directories, and run this on
+    /// one of them. The nodes read the backup from their `backup_to`. A group that exists is never
+    /// changed.
+    #[command(after_help = "Examples:
+  raftctl restore                                  the newest backup
+  raftctl restore --before '2027-01-31 12:00:00'   the last one before a mistake")]
+    Restore(Restore),
+    /// Let a group that waits for a restore, or for its archive, begin without data
+    StartEmpty {
+        #[command(flatten)]
+        group: GroupTarget,
+        /// Do not ask for confirmation
+        #[arg(long)]
+        yes: bool,
     },
     /// Print the node's metrics in the Prometheus format
     Metrics(Target),

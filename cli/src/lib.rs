@@ -26,6 +26,7 @@ mod metrics;
 mod os;
 mod recover;
 mod replace;
+mod restore;
 mod snapshot;
 mod status;
 mod stopped;
@@ -112,6 +113,8 @@ fn run(command: Command, timeout: Option<Duration>) -> Outcome<ExitCode> {
         Command::Snapshot { .. } => {
             Err("name the data directory of the node with --directory".into())
         }
+        Command::Restore(arguments) => restore::restore(&arguments),
+        Command::StartEmpty { group, yes } => restore::start_empty(&group, yes),
         Command::Metrics(target) => status::metrics(&target),
         Command::Events { target, follow } => status::events(&target, follow),
         Command::Inspect(target) => stopped::inspect(&target),

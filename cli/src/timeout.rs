@@ -94,6 +94,8 @@ impl Timeout {
             }
             Command::Transfer { .. }
             | Command::Skip { .. }
+            | Command::Restore(_)
+            | Command::StartEmpty { .. }
             | Command::Snapshot { command: None, .. }
             | Command::OnStore(StoreCommand::Put { .. } | StoreCommand::Delete { .. })
             | Command::Backup { .. } => (None, ": the node may still do it"),

@@ -210,9 +210,9 @@ enum class ProblemKind : std::int32_t {
   formation_refused = LIBRAFT_PROBLEM_FORMATION_REFUSED,
   /// The group already exists, without this data directory.
   not_joined = LIBRAFT_PROBLEM_NOT_JOINED,
-  /// This node is copying the backup that `restore_from` names.
+  /// This node reads the archive, to find or copy the state with which the group begins.
   fetching = LIBRAFT_PROBLEM_FETCHING,
-  /// The backup that `restore_from` names cannot be used.
+  /// The group cannot begin, because its archive or its backup cannot be used.
   backup_unavailable = LIBRAFT_PROBLEM_BACKUP_UNAVAILABLE,
   /// This node waits to be added to the group by its leader.
   not_added = LIBRAFT_PROBLEM_NOT_ADDED,
@@ -222,6 +222,8 @@ enum class ProblemKind : std::int32_t {
   second_group = LIBRAFT_PROBLEM_SECOND_GROUP,
   /// Another formation of the group has replaced this replica, which keeps its data.
   superseded = LIBRAFT_PROBLEM_SUPERSEDED,
+  /// The group has backups, so it does not begin empty by itself.
+  awaits_restore = LIBRAFT_PROBLEM_AWAITS_RESTORE,
   /// The group has no leader that this node knows.
   no_leader = LIBRAFT_PROBLEM_NO_LEADER,
   /// The leader commits nothing.

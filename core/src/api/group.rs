@@ -278,6 +278,14 @@ impl Group {
         .waiting_for(self.reason("the backup is not written yet"))
     }
 
+    /// Lets a group that has not formed begin with the backup of this name, or empty if that is.
+    /// Completes when it has formed. For `raftctl restore` and `raftctl start-empty`.
+    #[doc(hidden)]
+    pub fn begin_with(&self, backup: String) -> Pending<'_, Completion> {
+        let event = |completion| Event::Begin { backup, completion };
+        Pending::new(move |callback| self.submit_event(callback, event))
+    }
+
     /// Proposes to skip the entry at `index` on all members, because it makes `apply` fail. Only
     /// the leader can do this, even if its own state machine has failed. For `raftctl skip`.
     #[doc(hidden)]

@@ -80,6 +80,8 @@ bugs! {
     RemoveABackupWithoutASync,
     /// A group that was interrupted during formation continues without its `restore_from` backup.
     ForgetTheBackupAtARestart,
+    /// A group forms empty although `backup_to` has backups of it.
+    FormBesideBackups,
 
     // Persistence of the replica.
     /// Votes and acknowledgements of appends are sent before they are durable.

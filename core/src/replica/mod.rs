@@ -120,7 +120,7 @@ mod tests;
 
 pub use self::core::Replica;
 pub use self::data::conf_change::ConfChange;
-pub use self::data::effect::{Effects, MachineWork, SendSnapshot};
+pub use self::data::effect::{Effects, Fetch, MachineWork, SendSnapshot};
 pub use self::data::entry::{payload_of, Payload, ProposalId, BLOCK_BYTES};
 pub use self::data::event::{ChangeRequest, DialFailures, Event, SilentNodes, StateHash, Wanted};
 pub use self::data::held_log::{HeldLog, LogPart};
@@ -129,7 +129,9 @@ pub use self::data::memory::{Memory, MemoryShares, OversizedEntry, GROUP_BYTES_M
 pub(crate) use self::data::meta::{restored_snapshot_id, Meta};
 pub use self::data::options::ReplicaOptions;
 pub use self::data::sleep::{Liveness, NodeState, Sleep};
-pub use self::data::snapshot::{InitialState, SnapshotMeta, SnapshotTaken, FORMATION_INDEX};
+pub use self::data::snapshot::{
+    Fetched, InitialState, SnapshotMeta, SnapshotTaken, FORMATION_INDEX,
+};
 pub use self::health::{Condition, ConditionKey, Indexes, Outline};
 pub use self::machine::released_log::has_released_log;
 pub use self::machine::skipping::Trust;

@@ -116,7 +116,7 @@ fn a_damaged_or_missing_block_is_found_and_the_next_backup_writes_it_again() {
     let options = restoring(&archive, group_options(&members_of(std::slice::from_ref(&node))));
     let restored = node.start_group(options, recorder(Behaviour::default()).0).unwrap();
     let error = restored.wait_ready(TIMEOUT).wait().unwrap_err();
-    assert!(error.message.contains("choose another backup with `restore_index`"), "{error}");
+    assert!(error.message.contains("cannot begin with the backup"), "{error}");
 
     std::fs::remove_file(&block).unwrap();
     let error = backup::find(&*archive, 1, 0, true).unwrap_err();

@@ -476,10 +476,10 @@ pub const LIBRAFT_PROBLEM_FORMATION_REFUSED: i32 = 307;
 /// The group already exists, without this data directory.
 pub const LIBRAFT_PROBLEM_NOT_JOINED: i32 = 308;
 
-/// This node is copying the backup that `restore_from` names.
+/// This node reads the archive, to find or copy the state with which the group begins.
 pub const LIBRAFT_PROBLEM_FETCHING: i32 = 309;
 
-/// The backup that `restore_from` names cannot be used.
+/// The group cannot begin, because its archive or its backup cannot be used.
 pub const LIBRAFT_PROBLEM_BACKUP_UNAVAILABLE: i32 = 310;
 
 /// This node waits to be added to the group by its leader.
@@ -493,6 +493,9 @@ pub const LIBRAFT_PROBLEM_SECOND_GROUP: i32 = 313;
 
 /// Another formation of the group has replaced this replica, which keeps its data.
 pub const LIBRAFT_PROBLEM_SUPERSEDED: i32 = 314;
+
+/// The group has backups, so it does not begin empty by itself.
+pub const LIBRAFT_PROBLEM_AWAITS_RESTORE: i32 = 315;
 
 /// The group has no leader that this node knows.
 pub const LIBRAFT_PROBLEM_NO_LEADER: i32 = 401;

@@ -230,13 +230,11 @@ export interface GroupOptions {
    */
   priority?: bigint | number | undefined;
   /**
-   * A new group starts from a backup in this archive. Give all initial members the same backup: a
-   * member with a different backup, or none, is refused. Members that are added later receive the
-   * state from the group. Ignored if the data directory already holds the group.
+   * A new group begins with the newest backup in this archive, which may be of another cluster.
+   * Give it to all initial members. It is ignored once the group exists, and if `backupTo` has
+   * another backup as its newest. A group with `backupTo` does not need it: see that option.
    */
   restoreFrom?: Storage | undefined;
-  /** The index of the backup in `restoreFrom`. 0 means the newest one. By default 0. */
-  restoreIndex?: Id | undefined;
   /**
    * An automatic snapshot is taken when the last one is this old and entries have been applied
    * since. 0 means that age never triggers one. Whatever the trigger, automatic snapshots that
@@ -286,6 +284,9 @@ export interface GroupOptions {
    * The leader backs up the group to this archive every `backupIntervalMs`, and verifies each
    * backup. Give all members the same archive, and the same options for it. Several groups of a
    * cluster may share an archive.
+   *
+   * A new group does not form while the archive has backups of it, or cannot be read. It waits for
+   * `raftctl restore` or `raftctl start-empty`.
    */
   backupTo?: Storage | undefined;
   /**

@@ -535,12 +535,15 @@ export interface CatalogGroup {
  * - `'forming'`: The group is still forming.
  * - `'formation-refused'`: An initial member refuses to form the group.
  * - `'not-joined'`: The group already exists, without this data directory.
- * - `'fetching'`: This node is copying the backup that `restoreFrom` names.
- * - `'backup-unavailable'`: The backup that `restoreFrom` names cannot be used.
+ * - `'fetching'`: This node reads the archive, to find or copy the state with which the group
+ *   begins.
+ * - `'backup-unavailable'`: The group cannot begin, because its archive or its backup cannot be
+ *   used.
  * - `'not-added'`: This node waits to be added to the group by its leader.
  * - `'returning'`: This node has not taken the place of its other member yet.
  * - `'second-group'`: The group has two histories.
  * - `'superseded'`: Another formation of the group has replaced this replica, which keeps its data.
+ * - `'awaits-restore'`: The group has backups, so it does not begin empty by itself.
  * - `'no-leader'`: The group has no leader that this node knows.
  * - `'stalled'`: The leader commits nothing.
  * - `'unheard'`: The messages of this node do not reach the leader.
@@ -601,6 +604,7 @@ export type ProblemKind =
   | 'returning'
   | 'second-group'
   | 'superseded'
+  | 'awaits-restore'
   | 'no-leader'
   | 'stalled'
   | 'unheard'

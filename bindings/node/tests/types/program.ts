@@ -114,7 +114,7 @@ export async function program(): Promise<void> {
   const { index: before, writtenBytes }: libraft.Backup = await group.backup(archive!);
   const older = await libraft.findBackup(archive!, 1, { beforeIndex: before, verify: true });
   if (older !== undefined) await libraft.removeBackup(archive!, older.groupId, older.index);
-  node.startGroup({ groupId: 5n, restoreFrom: archive, restoreIndex: before }, new Files());
+  node.startGroup({ groupId: 5n, restoreFrom: archive }, new Files());
   console.log(writtenBytes.toFixed());
   const events: libraft.Events = group.events();
   for await (const event of events) watch(event);

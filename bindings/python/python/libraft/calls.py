@@ -194,7 +194,6 @@ class Node(idioms.NodeIdioms):
         snapshot_restore_timeout_ms: int = 600000,
         priority: int = 0,
         restore_from: Storage | None = None,
-        restore_index: int = 0,
         snapshot_interval_ms: int = 0,
         state_comparison_interval_ms: int = 0,
         snapshot_reuse_state: bool = False,
@@ -263,12 +262,10 @@ class Node(idioms.NodeIdioms):
                 it has repeatedly failed to supply other members, the leader first waits for up to
                 64 election timeouts. The target of a requested transfer keeps the leadership,
                 whatever its priority. By default 0.
-            restore_from: A new group starts from a backup in this archive. Give all initial members
-                the same backup: a member with a different backup, or none, is refused. Members that
-                are added later receive the state from the group. Ignored if the data directory
-                already holds the group.
-            restore_index: The index of the backup in `restore_from`. 0 means the newest one. By
-                default 0.
+            restore_from: A new group begins with the newest backup in this archive, which may be of
+                another cluster. Give it to all initial members. It is ignored once the group
+                exists, and if `backup_to` has another backup as its newest. A group with
+                `backup_to` does not need it: see that option.
             snapshot_interval_ms: An automatic snapshot is taken when the last one is this old and
                 entries have been applied since. 0 means that age never triggers one. Whatever the
                 trigger, automatic snapshots that block `apply` take at most a tenth of the time, as
@@ -300,7 +297,9 @@ class Node(idioms.NodeIdioms):
                 is refused. By default 0; from 0 to 4,294,967,295.
             backup_to: The leader backs up the group to this archive every `backup_interval_ms`, and
                 verifies each backup. Give all members the same archive, and the same options for
-                it. Several groups of a cluster may share an archive.
+                it. Several groups of a cluster may share an archive. A new group does not form
+                while the archive has backups of it, or cannot be read. It waits for `raftctl
+                restore` or `raftctl start-empty`.
             backup_interval_ms: How often the group is backed up to `backup_to`. Nothing is added
                 while the state does not change. By default 60 min; from 1 ms to 365 days.
             retained_backups: How many of the newest backups stay in `backup_to`. Older ones are
@@ -327,7 +326,6 @@ class Node(idioms.NodeIdioms):
             "snapshot_restore_timeout_ms": snapshot_restore_timeout_ms,
             "priority": priority,
             "restore_from": restore_from,
-            "restore_index": restore_index,
             "snapshot_interval_ms": snapshot_interval_ms,
             "state_comparison_interval_ms": state_comparison_interval_ms,
             "snapshot_reuse_state": snapshot_reuse_state,
@@ -362,7 +360,6 @@ class Node(idioms.NodeIdioms):
         snapshot_restore_timeout_ms: int = 600000,
         priority: int = 0,
         restore_from: Storage | None = None,
-        restore_index: int = 0,
         snapshot_interval_ms: int = 0,
         state_comparison_interval_ms: int = 0,
         snapshot_reuse_state: bool = False,
@@ -431,12 +428,10 @@ class Node(idioms.NodeIdioms):
                 it has repeatedly failed to supply other members, the leader first waits for up to
                 64 election timeouts. The target of a requested transfer keeps the leadership,
                 whatever its priority. By default 0.
-            restore_from: A new group starts from a backup in this archive. Give all initial members
-                the same backup: a member with a different backup, or none, is refused. Members that
-                are added later receive the state from the group. Ignored if the data directory
-                already holds the group.
-            restore_index: The index of the backup in `restore_from`. 0 means the newest one. By
-                default 0.
+            restore_from: A new group begins with the newest backup in this archive, which may be of
+                another cluster. Give it to all initial members. It is ignored once the group
+                exists, and if `backup_to` has another backup as its newest. A group with
+                `backup_to` does not need it: see that option.
             snapshot_interval_ms: An automatic snapshot is taken when the last one is this old and
                 entries have been applied since. 0 means that age never triggers one. Whatever the
                 trigger, automatic snapshots that block `apply` take at most a tenth of the time, as
@@ -468,7 +463,9 @@ class Node(idioms.NodeIdioms):
                 is refused. By default 0; from 0 to 4,294,967,295.
             backup_to: The leader backs up the group to this archive every `backup_interval_ms`, and
                 verifies each backup. Give all members the same archive, and the same options for
-                it. Several groups of a cluster may share an archive.
+                it. Several groups of a cluster may share an archive. A new group does not form
+                while the archive has backups of it, or cannot be read. It waits for `raftctl
+                restore` or `raftctl start-empty`.
             backup_interval_ms: How often the group is backed up to `backup_to`. Nothing is added
                 while the state does not change. By default 60 min; from 1 ms to 365 days.
             retained_backups: How many of the newest backups stay in `backup_to`. Older ones are
@@ -495,7 +492,6 @@ class Node(idioms.NodeIdioms):
             "snapshot_restore_timeout_ms": snapshot_restore_timeout_ms,
             "priority": priority,
             "restore_from": restore_from,
-            "restore_index": restore_index,
             "snapshot_interval_ms": snapshot_interval_ms,
             "state_comparison_interval_ms": state_comparison_interval_ms,
             "snapshot_reuse_state": snapshot_reuse_state,
@@ -529,7 +525,6 @@ class Node(idioms.NodeIdioms):
         snapshot_restore_timeout_ms: int = 600000,
         priority: int = 0,
         restore_from: Storage | None = None,
-        restore_index: int = 0,
         snapshot_interval_ms: int = 0,
         state_comparison_interval_ms: int = 0,
         snapshot_reuse_state: bool = False,
@@ -595,12 +590,10 @@ class Node(idioms.NodeIdioms):
                 it has repeatedly failed to supply other members, the leader first waits for up to
                 64 election timeouts. The target of a requested transfer keeps the leadership,
                 whatever its priority. By default 0.
-            restore_from: A new group starts from a backup in this archive. Give all initial members
-                the same backup: a member with a different backup, or none, is refused. Members that
-                are added later receive the state from the group. Ignored if the data directory
-                already holds the group.
-            restore_index: The index of the backup in `restore_from`. 0 means the newest one. By
-                default 0.
+            restore_from: A new group begins with the newest backup in this archive, which may be of
+                another cluster. Give it to all initial members. It is ignored once the group
+                exists, and if `backup_to` has another backup as its newest. A group with
+                `backup_to` does not need it: see that option.
             snapshot_interval_ms: An automatic snapshot is taken when the last one is this old and
                 entries have been applied since. 0 means that age never triggers one. Whatever the
                 trigger, automatic snapshots that block `apply` take at most a tenth of the time, as
@@ -632,7 +625,9 @@ class Node(idioms.NodeIdioms):
                 is refused. By default 0; from 0 to 4,294,967,295.
             backup_to: The leader backs up the group to this archive every `backup_interval_ms`, and
                 verifies each backup. Give all members the same archive, and the same options for
-                it. Several groups of a cluster may share an archive.
+                it. Several groups of a cluster may share an archive. A new group does not form
+                while the archive has backups of it, or cannot be read. It waits for `raftctl
+                restore` or `raftctl start-empty`.
             backup_interval_ms: How often the group is backed up to `backup_to`. Nothing is added
                 while the state does not change. By default 60 min; from 1 ms to 365 days.
             retained_backups: How many of the newest backups stay in `backup_to`. Older ones are
@@ -659,7 +654,6 @@ class Node(idioms.NodeIdioms):
             "snapshot_restore_timeout_ms": snapshot_restore_timeout_ms,
             "priority": priority,
             "restore_from": restore_from,
-            "restore_index": restore_index,
             "snapshot_interval_ms": snapshot_interval_ms,
             "state_comparison_interval_ms": state_comparison_interval_ms,
             "snapshot_reuse_state": snapshot_reuse_state,

@@ -110,7 +110,6 @@ pub const NAMES: &[[&str; 3]] = &[
     ["remove_backup", "removeBackup", "removeBackup"],
     ["renew_lease", "renewLease", "renewLease"],
     ["restore_from", "restoreFrom", "restoreFrom"],
-    ["restore_index", "restoreIndex", "restoreIndex"],
     ["restore_snapshot", "restoreSnapshot", "restoreSnapshot"],
     ["retained_backup_days", "retainedBackupDays", "retainedBackupDays"],
     ["retained_backups", "retainedBackups", "retainedBackups"],

@@ -15,6 +15,7 @@ use crate::api::group::Group;
 use crate::api::node::drain;
 use crate::api::pending::Pending;
 use crate::api::scheduler::Scheduler;
+use crate::backup::Backup;
 use crate::deliberate::{is_on, Bug};
 use crate::diagnostics::overview::{Overview, LISTED_GROUPS_MAX};
 use crate::diagnostics::printable::printable;
@@ -131,6 +132,38 @@ impl Context {
                 let (change, canceller) = group.change_for_operator(steps).cancellable();
                 let _wanted = WantedChange(canceller);
                 change.await.map(entry)
+            }
+            Request::Restorable { group_id, backup, before_seconds } => {
+                self.restorable(group_id, backup, before_seconds).await.map(Answer::Backup)
+            }
+            Request::Begin { group_id, backup } => self.begin(group_id, backup).await.map(done),
+        }
+    }
+
+    async fn restorable(
+        &self,
+        group_id: GroupId,
+        name: Option<String>,
+        before_seconds: Option<u64>,
+    ) -> Result<Backup> {
+        let (node, group) = (self.node.clone(), self.handle(group_id)?);
+        let find = move || node.archives_of(&group).find(name.as_deref(), before_seconds);
+        self.scheduler.spawn_blocking(find).await
+    }
+
+    async fn begin(&self, group_id: GroupId, backup: Option<String>) -> Result<()> {
+        let group = self.group(group_id)?;
+        self.log_change(group_id, &("begin with", &backup));
+        let name = match backup {
+            None => String::new(),
+            name => self.restorable(group_id, name, None).await?.name,
+        };
+        group.begin_with(name).await?;
+        // A large state takes any time to restore.
+        loop {
+            match group.read_index().await {
+                Err(error) if matches!(error.code, Code::Timeout | Code::NoLeader) => {}
+                read => return read.map(drop),
             }
         }
     }

@@ -63,6 +63,19 @@ pub enum Request {
         group_id: GroupId,
         steps: Vec<Change>,
     },
+    /// `Backup`: the one with which a group without a catalog could begin. It is the one with this
+    /// name, or else the newest up to this Unix time.
+    Restorable {
+        group_id: GroupId,
+        backup: Option<String>,
+        before_seconds: Option<u64>,
+    },
+    /// Lets a group that has not formed begin with the backup of this name, or empty. Waits until
+    /// the group serves. The choice stands if the request is cancelled.
+    Begin {
+        group_id: GroupId,
+        backup: Option<String>,
+    },
 }
 
 /// What the leader of a group does for its members, and for no other node.

@@ -12,7 +12,7 @@ use crate::replica::data::conf_change::ConfChange;
 use crate::replica::data::entry::ProposalId;
 use crate::replica::data::event::Event;
 use crate::replica::data::membership::Membership;
-use crate::replica::data::snapshot::{InitialState, SnapshotMeta};
+use crate::replica::data::snapshot::SnapshotMeta;
 use crate::replica::machine::{skipping, Opened};
 use crate::replica::members::removal::{self, Removal};
 use crate::replica::members::{formation, founding, succession, Phase, Roster, Sender};
@@ -69,6 +69,7 @@ impl<C> Replica<C> {
                     self.with_changes(|changes| changes.request(request, call));
                 }
             }
+            Event::Begin { backup, completion } => self.begin_with(backup, completion),
             Event::SkipEntry { index, completion } => self.skip_entry(index, completion),
             Event::TransferLeadership { to, completion, timeout_ticks } => {
                 self.health_handler().request_transfer(to, completion, timeout_ticks);
@@ -146,7 +147,7 @@ impl<C> Replica<C> {
             Event::StreamPreparing => self.snapshots.preparation_mut().begin(self.cx.now()),
             Event::StreamPrepared => self.snapshots.preparation_mut().end(&self.cx.clock),
             Event::StreamFailed { error } => self.snapshots.on_stream_failed(&self.cx, &error),
-            Event::BackupFetched { result } => self.on_backup_fetched(result)?,
+            Event::Fetched { result } => self.on_fetched(result)?,
 
             // Connections.
             Event::Connected { peer } => {
@@ -238,7 +239,7 @@ impl<C> Replica<C> {
     }
 
     /// Returns the call if it has passed the check, and else fails it.
-    fn admit(&mut self, call: C, checked: Result<()>) -> Option<C> {
+    pub(super) fn admit(&mut self, call: C, checked: Result<()>) -> Option<C> {
         let Err(error) = checked else { return Some(call) };
         self.cx.outbox.fail(call, error);
         None
@@ -399,24 +400,6 @@ impl<C> Replica<C> {
         self.machine.lose_state(&self.cx, consensus, membership, error)
     }
 
-    fn on_backup_fetched(&mut self, result: Result<InitialState>) -> Result<()> {
-        match result {
-            _ if !self.awaits_backup() => {}
-            Ok(initial_state) => {
-                self.cx.options.initial_state = Some(initial_state.into());
-                let unformed = formation::start(&mut self.cx);
-                self.enter_unformed(unformed)?;
-            }
-            // No other node can take back the only initial member.
-            Err(error) if self.cx.options.group.initial_members.len() == 1 => return Err(error),
-            Err(error) => {
-                tracing::error!(group = self.cx.group_id(), "{error}");
-                self.phase.enter(Phase::Fetching(Some(error)));
-            }
-        }
-        Ok(())
-    }
-
     fn on_unreachable(&mut self, node_id: NodeId) {
         let Some(consensus) = self.phase.consensus_mut() else { return };
         for member in self.members.membership().of_node(node_id) {
@@ -503,7 +486,7 @@ impl<C> Replica<C> {
             (envelope.from, reason.chars().take(REFUSAL_CHARS_MAX).collect::<String>());
         match (&mut self.phase, refusal) {
             (Phase::Forming(forming), Refusal::InitialMembersConflict | Refusal::FormedWithout) => {
-                forming.on_refused(&self.cx, peer, refusal, &reason)
+                forming.on_refused(&mut self.cx, peer, refusal, &reason)
             }
             (Phase::Running(_), Refusal::Divergence) => {
                 self.health_handler().warn_of_rival(&reason, Some(from))

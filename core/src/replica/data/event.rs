@@ -7,7 +7,7 @@ use raft::eraftpb::MessageType::{MsgAppend, MsgAppendResponse};
 
 use super::entry::Payload;
 use super::held_log::LogPart;
-use super::snapshot::{InitialState, SnapshotMeta, SnapshotTaken};
+use super::snapshot::{Fetched, SnapshotMeta, SnapshotTaken};
 use crate::log::Admission;
 use crate::types::cancellation::Cancellation;
 use crate::types::change::Change;
@@ -55,10 +55,16 @@ pub enum Event<C> {
         index: Index,
         completion: C,
     },
-    /// The backup that [`crate::replica::Replica::awaits_backup`] waits for is in the snapshot
-    /// store, or could not be fetched.
-    BackupFetched {
-        result: Result<InitialState>,
+    /// An operator has chosen how a group begins that has not formed: with the backup of this name,
+    /// or empty if that is. Completes when the group has formed so, or the backup has turned out to
+    /// be unusable. It has no timeout.
+    Begin {
+        backup: String,
+        completion: C,
+    },
+    /// The answer to `Effects::fetch`.
+    Fetched {
+        result: Result<Fetched>,
     },
     /// An authenticated node responds at `address`, but its data directory was emptied or replaced.
     NodeReturned {

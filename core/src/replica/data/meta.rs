@@ -15,6 +15,7 @@ use crate::types::charter::{
 };
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{GroupId, Index, NodeId, RaftId, Uuid};
+use crate::types::message::Choice;
 
 #[derive(Clone, PartialEq, prost::Message)]
 struct MetaRecord {
@@ -67,6 +68,8 @@ struct MetaRecord {
     was_removed: bool,
     #[prost(message, optional, tag = "23")]
     undeleted_state: Option<UndeletedState>,
+    #[prost(message, optional, tag = "30")]
+    choice: Option<Choice>,
     #[prost(uint64, tag = "40")]
     catalog: u64,
     #[prost(bytes = "bytes", tag = "41")]
@@ -147,6 +150,8 @@ pub struct Meta {
     pub versions: BTreeMap<RaftId, u64>,
     /// The digest of the initial members' list; nil if the node joined later.
     pub members: Uuid,
+    /// How an operator wants the group to begin; the default if the node joined later.
+    pub choice: Choice,
     /// For an on-disk state machine, the last entry passed to it before the newest snapshot. If it
     /// has applied this entry when it opens, it needs none of the compacted log. `None` if the
     /// newest snapshot is of an in-memory state machine.
@@ -290,6 +295,7 @@ impl Meta {
             initial_nodes: self.initial_nodes.clone(),
             stored: stored.collect(),
             members: or_empty(&self.members),
+            choice: (self.choice.number > 0).then(|| self.choice.clone()),
             last_user_index: self.last_user_index,
             successor: self.has_stepped_aside().then_some(successor),
             failed_through: self.failed_through,
@@ -354,6 +360,7 @@ impl Meta {
             stored,
             versions,
             members: or_nil(&record.members)?,
+            choice: record.choice.unwrap_or_default(),
             last_user_index: record.last_user_index,
             successor: or_nil(&successor.formation)?,
             awaited: successor.awaited.into_iter().map(site).collect::<Result<_>>()?,
@@ -488,6 +495,7 @@ mod tests {
             ]),
             versions: BTreeMap::from([(RaftId::new(2), 5)]),
             members: Uuid([6; 16]),
+            choice: Choice { number: 2, backup: "name".to_string() },
             last_user_index: Some(99),
             successor: Uuid([5; 16]),
             awaited: vec![Site { node_id: 20, incarnation: [3; 16], address: "b:1".to_string() }],

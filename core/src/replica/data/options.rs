@@ -30,8 +30,7 @@ pub struct ReplicaOptions {
     pub machine_kind: MachineKind,
     /// The newest snapshot of the group in this node's store, if it holds a state.
     pub stored_snapshot: Option<Box<SnapshotMeta>>,
-    /// The backup with which a new group begins, once it is in the snapshot store. See
-    /// [`Replica::awaits_backup`](crate::replica::Replica::awaits_backup).
+    /// The backup with which a new group begins, once it is in the snapshot store.
     pub initial_state: Option<Box<InitialState>>,
     /// The first sequence number for ids. It must be above every number that this replica used
     /// earlier in this boot; 1 if there was none. See

@@ -68,6 +68,16 @@ impl SnapshotMeta {
     }
 }
 
+/// What the archives of a group that has not formed say about its beginning.
+#[derive(Debug)]
+pub enum Fetched {
+    /// They have no backup of it.
+    Nothing,
+    /// It has backups, and the options name none of them.
+    Undecided,
+    Backup(InitialState),
+}
+
 /// The state of a backup, with which a new group begins. It is a snapshot in the store of each
 /// initial member.
 #[derive(Clone, Debug, PartialEq, Eq)]

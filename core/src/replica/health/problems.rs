@@ -17,9 +17,10 @@ use crate::types::report::{Impairment, PauseLength};
 
 /// Persistent problems of the replica itself, causes before their effects. The first one present is
 /// the `warning` of its status, with this code unless its cause has one.
-const WARNINGS: [(ProblemKind, Code); 15] = [
+const WARNINGS: [(ProblemKind, Code); 16] = [
     (ProblemKind::FormationRefused, Code::InitialMembersConflict),
     (ProblemKind::NotJoined, Code::InitialMembersConflict),
+    (ProblemKind::AwaitsRestore, Code::Forming),
     (ProblemKind::BackupUnavailable, Code::NotFound),
     (ProblemKind::LostState, Code::RestoreFailed),
     (ProblemKind::SecondGroup, Code::WrongIdentity),
@@ -234,10 +235,13 @@ impl<C> Diagnosis<'_, C> {
             }
             (ProblemKind::FormationRefused, Phase::Forming(state)) => state.refusal().is_some(),
             (ProblemKind::NotJoined, Phase::Forming(state)) => state.is_left_out(),
-            (ProblemKind::Forming, Phase::Forming(state)) => !state.is_left_out(),
-            (ProblemKind::NotAdded, Phase::Waiting)
-            | (ProblemKind::BackupUnavailable, Phase::Fetching(Some(_)))
-            | (ProblemKind::Fetching, Phase::Fetching(None)) => true,
+            // A restore would be the wrong advice.
+            (_, Phase::Forming(state)) if state.is_left_out() => false,
+            (_, Phase::Forming(state)) => {
+                kind == state.beginning().problem().unwrap_or(ProblemKind::Forming)
+            }
+            (_, Phase::Fetching(beginning)) => beginning.problem() == Some(kind),
+            (ProblemKind::NotAdded, Phase::Waiting) => true,
             _ => false,
         }
     }
@@ -311,7 +315,7 @@ impl<C> Diagnosis<'_, C> {
         let machine = self.machine;
         match (kind, self.phase) {
             (ProblemKind::FormationRefused, Phase::Forming(state)) => state.refusal(),
-            (ProblemKind::BackupUnavailable, Phase::Fetching(error)) => error.as_ref(),
+            (ProblemKind::BackupUnavailable, phase) => phase.beginning()?.error(),
             (ProblemKind::LogUnreadable, Phase::Running(consensus)) => {
                 consensus.read_failures().oldest().map(|(error, _)| error)
             }
@@ -328,6 +332,9 @@ impl<C> Diagnosis<'_, C> {
     fn describe(&self, kind: ProblemKind) -> Problem {
         if let (ProblemKind::GroupFailed, Some(failure)) = (kind, self.failure()) {
             return failure.to_problem(kind);
+        }
+        if let Some(beginning) = self.phase.beginning().filter(|it| it.problem() == Some(kind)) {
+            return kind.with(beginning.describe(self.cx));
         }
         let cause = self.cause_of(kind).map(|cause| cause.message.clone());
         match (self.phase, self.roster()) {

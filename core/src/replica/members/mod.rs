@@ -4,6 +4,7 @@
 //! [`Reports`] answer questions about them. [`Phase`] tracks this replica's own membership, and
 //! [`Changes`] holds the membership changes that it was asked for.
 
+mod beginning;
 mod changes;
 pub mod formation;
 pub mod founding;

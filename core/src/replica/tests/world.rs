@@ -152,6 +152,7 @@ pub struct Node {
     pub work: VecDeque<MachineWork>,
     pub reads: Vec<(Index, Index, u64)>,
     pub sends: Vec<SendSnapshot>,
+    pub fetch: Option<Fetch>,
     pub machine: Machine,
     /// The state of an on-disk state machine that survives a crash.
     pub machine_durable: Machine,
@@ -336,6 +337,7 @@ impl World {
             work: VecDeque::new(),
             reads: Vec::new(),
             sends: Vec::new(),
+            fetch: None,
             machine: Machine::default(),
             machine_durable: Machine::default(),
             store: BTreeMap::new(),
@@ -393,6 +395,7 @@ impl World {
         node.work.extend(effects.work);
         node.reads.extend(effects.reads);
         node.sends.extend(effects.send_snapshots);
+        node.fetch = effects.fetch.or(node.fetch.take());
         node.done.extend(effects.completions);
         node.group_events.extend(effects.group_events);
         if let Some(peers) = effects.peers {
@@ -773,6 +776,7 @@ impl World {
         node.work.clear();
         node.reads.clear();
         node.sends.clear();
+        node.fetch = None;
         *node.log.lock().unwrap() = node.durable.clone();
         node.machine = match node.options.machine_kind {
             MachineKind::OnDisk => node.machine_durable.clone(),

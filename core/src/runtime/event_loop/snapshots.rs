@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use super::groups::{Groups, HostedGroup, Stage};
 use crate::machine::MachineKind;
-use crate::replica::{Event, InitialState};
+use crate::replica::{Event, Fetch, Fetched, InitialState};
 use crate::runtime::calls::backup_call::BackupCall;
 use crate::runtime::calls::completions::{Call, Callback};
 use crate::runtime::calls::inbox::Command;
@@ -16,7 +16,6 @@ use crate::runtime::calls::saving_state::SavingState;
 use crate::runtime::calls::GroupKey;
 use crate::runtime::machine::queue::Work;
 use crate::runtime::node::NodeHandle;
-use crate::runtime::snapshots::fetch::fetch_backup;
 use crate::runtime::supervisor::Lane;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::Uuid;
@@ -94,31 +93,25 @@ pub fn save_state(node: &NodeHandle, hosted: &mut HostedGroup, saving: SavingSta
     }
 }
 
-/// Copies the backup that a new group begins with to this node, on a background thread.
-pub fn fetch_initial_state(node: &Arc<NodeHandle>, hosted: &HostedGroup) {
+/// Reads the archives of a group that has not formed, on a background thread.
+pub fn fetch(node: &Arc<NodeHandle>, hosted: &HostedGroup, fetch: Fetch) {
     let (of_job, group, kind) = (node.clone(), hosted.handle().clone(), hosted.queue().kind);
-    let Some(archive) = group.options.restore_from.clone() else { return };
-    let archive = node.archive(archive);
-    node.supervisor().run(Lane::Backup, "the copy of a backup", move |_| {
-        let fetched = fetch_backup(of_job.backups(), &group, &archive, kind);
+    node.supervisor().run(Lane::Fetch, "the search for a backup, or its copy", move |_| {
+        let fetched = of_job.archives_of(&group).fetch(&fetch, kind);
         // This fails only after close, when the result is no longer needed.
         let _ = of_job.command(Command::FetchedBackup { key: group.key, fetched });
     });
 }
 
-pub fn on_fetched(
-    node: &NodeHandle,
-    groups: &mut Groups,
-    key: GroupKey,
-    result: Result<InitialState>,
-) {
+pub fn on_fetched(node: &NodeHandle, groups: &mut Groups, key: GroupKey, result: Result<Fetched>) {
     let Some(hosted) = groups.get_mut(key) else { return };
     match result {
-        // The snapshot is deleted unless the group begins with it.
-        Ok(InitialState { snapshot, .. }) if !hosted.offer(snapshot) => {
+        // The snapshot is deleted unless the group begins with it. If another one is kept, the
+        // replica has joined a leader meanwhile.
+        Ok(Fetched::Backup(InitialState { snapshot, .. })) if !hosted.offer(snapshot) => {
             delete_if_unused(node, hosted, snapshot);
         }
-        result => groups.step(key, Event::BackupFetched { result }),
+        result => groups.step(key, Event::Fetched { result }),
     }
 }
 

@@ -19,6 +19,7 @@ use super::super::machine::threads::MachineThreads;
 use super::super::memory::Budget;
 use super::super::snapshots::back_up::Backups;
 use super::super::snapshots::backup_schedule::BackupSchedule;
+use super::super::snapshots::fetch::Archives;
 use super::super::snapshots::program_storage::ProgramStorage;
 use super::super::snapshots::rate_limit::RateLimit;
 use super::super::snapshots::transfers::Transfers;
@@ -162,7 +163,6 @@ impl NodeHandle {
             cluster: identity.cluster.clone(),
             store: snapshots.clone(),
             supervisor: supervisor.clone(),
-            delayed_fetches: Mutex::default(),
             inbox: inbox.clone(),
             system: system.clone(),
         });
@@ -285,6 +285,10 @@ impl NodeHandle {
             Ok(()) => self.stores.backups.begin(call),
             Err(error) => call.finish(Err(error)),
         }
+    }
+
+    pub(crate) fn archives_of<'a>(&'a self, group: &'a GroupHandle) -> Archives<'a> {
+        Archives::new(self.backups(), group, |archive| self.archive(archive))
     }
 
     /// Wraps an archive of the program, so that its calls block only for a bounded time.

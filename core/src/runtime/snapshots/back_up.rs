@@ -8,13 +8,11 @@
 //! 4. An on-disk state machine writes its state directly to the archive, so this node needs no
 //!    space for a copy.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::super::calls::backup_call::BackupCall;
 use super::super::calls::group_handle::GroupHandle;
 use super::super::calls::inbox::{Command, Inbox, MachineAnswer};
-use super::super::calls::GroupKey;
 use super::super::machine::queue::MachineQueue;
 use super::super::supervisor::{catch_panic, Lane, Supervisor};
 use super::super::system::System;
@@ -22,10 +20,9 @@ use super::save_failed;
 use crate::backup::{Backup, BackupContext, BackupWriter, Origin};
 use crate::machine::lent::save_to;
 use crate::machine::{MachineKind, MachineResult, Reply, Request, SnapshotSaver};
-use crate::os::lock::Mutex;
 use crate::snapshot::writer::BlockWriter;
 use crate::snapshot::{BlockReader, SnapshotPoint, SnapshotStore};
-use crate::types::error::{Code, Error, Result};
+use crate::types::error::{Code, Result};
 
 /// Copies states between a node and archives.
 pub(in crate::runtime) struct Backups {
@@ -34,8 +31,6 @@ pub(in crate::runtime) struct Backups {
     pub(in crate::runtime) supervisor: Arc<Supervisor>,
     pub(in crate::runtime) inbox: Arc<Inbox>,
     pub(in crate::runtime) system: Arc<dyn System>,
-    /// The groups whose `restore_from` has met a shortage, and has not been copied yet.
-    pub(in crate::runtime) delayed_fetches: Mutex<BTreeMap<GroupKey, Error>>,
 }
 
 impl Backups {

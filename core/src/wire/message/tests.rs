@@ -164,6 +164,10 @@ fn random_envelope(random: &mut Random) -> Envelope {
         },
         _ => PeerMessage::Formation {
             members: random.uuid(),
+            choice: crate::types::message::Choice {
+                number: 1 + random.below(9),
+                backup: "b".repeat(random.below(99) as usize),
+            },
             incarnation: random.uuid(),
             stored: (0..random.below(6))
                 .map(|_| (RaftId::new(random.next()), random.uuid()))

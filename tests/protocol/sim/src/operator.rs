@@ -13,8 +13,8 @@ mod repairs;
 
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use libraft::ids::{GroupId, Index, Term, Uuid};
-use libraft::{Group, GroupStatus, Member, Role};
+use libraft::ids::{GroupId, Term, Uuid};
+use libraft::{Backup, Group, GroupStatus, Member, Role};
 
 pub use directories::DetachedVolume;
 pub use programs::is_poison;
@@ -35,7 +35,7 @@ pub struct Notes {
     changing: Vec<NodeRun>,
     /// A change was refused because the founder runs with a list of only itself.
     founder_refuses: bool,
-    backups: Vec<(Uuid, Index)>,
+    backups: Vec<Backup>,
     has_poison: bool,
     /// The formations that skip the poisoned entry.
     skipping: Vec<Uuid>,

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use libraft::disk::MemoryDisk;
 use libraft::error::Code;
-use libraft::ids::{Index, NodeId, RaftId, Uuid};
+use libraft::ids::{NodeId, RaftId, Uuid};
 use libraft::{GroupOptions, InitialMember, NodeOptions};
 
 use crate::behaviour::{Behaviour, MachineShape};
@@ -78,8 +78,8 @@ pub struct Plan {
     pub initial: Vec<usize>,
     /// The initial members whose programs no longer pass the list.
     pub without_list: BTreeSet<usize>,
-    /// The programs pass `restore_from`, with this index.
-    pub restore_index: Option<Index>,
+    /// The programs pass `backup_to`, and the operator answers them with this backup, or with none.
+    pub beginning: Option<Option<String>>,
     pub shape: MachineShape,
     pub created_at: Time,
     /// It must serve clients in a healed world. Of a catalog's groups, only those that it lists do.
@@ -370,10 +370,11 @@ impl World {
         if running.groups.get(&group_id).is_some_and(|hosted| !hosted.stopping) {
             return;
         }
-        if let Some(index) = plan.restore_index {
+        if plan.beginning.is_some() {
             let archive = CalledStore { store: self.archive.clone(), run: running.run.clone() };
-            options.restore_from = Some(Arc::new(archive));
-            options.restore_index = index;
+            options.backup_to = Some(Arc::new(archive));
+            // The operator may choose any backup that it has made.
+            (options.retained_backups, options.retained_backup_days) = (0, 0);
         }
         let shared = crate::machine::Shared::default();
         let machine = RegisterMachine {
@@ -644,7 +645,7 @@ impl Plan {
             options,
             initial,
             without_list: BTreeSet::new(),
-            restore_index: None,
+            beginning: None,
             shape: MachineShape::drawn(random),
             created_at: if at == 0 { 0 } else { random.below(10) * SECOND },
             is_served: true,

@@ -198,6 +198,7 @@ impl Groups {
             | Event::WaitForRoom { completion, .. }
             | Event::ChangeMembership { completion, .. }
             | Event::TransferLeadership { completion, .. }
+            | Event::Begin { completion, .. }
             | Event::SkipEntry { completion, .. }
             | Event::TakeSnapshot { completion } => self.complete(key, completion, Err(error)),
             _ => {}
@@ -218,6 +219,7 @@ pub(super) fn carries_call(event: &Event<Call>) -> bool {
             | Event::WaitForRoom { .. }
             | Event::ChangeMembership { .. }
             | Event::TransferLeadership { .. }
+            | Event::Begin { .. }
             | Event::SkipEntry { .. }
             | Event::TakeSnapshot { .. }
     )

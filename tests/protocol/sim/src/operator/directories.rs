@@ -97,7 +97,7 @@ impl World {
         let [plan] = &self.groups[..] else { return };
         let (group_id, initial) = (plan.options.group_id, plan.initial.clone());
         let has_grown = self.voters(0).iter().any(|voter| !initial.contains(voter));
-        if !has_grown || plan.may_form || plan.restore_index.is_some() {
+        if !has_grown || plan.may_form || plan.beginning.is_some() {
             return;
         }
         self.hub.count("redeployments with an old list");

@@ -15,6 +15,7 @@ const PATIENCE: Time = 4 * SECOND;
 impl World {
     /// Takes the next step towards one group that has all its members.
     pub(super) fn repair(&mut self, group: usize) {
+        self.choose_beginning(group);
         self.skip_poison(group);
         self.set_address(group);
         if let Some(node) = self.in_other_formation(group) {

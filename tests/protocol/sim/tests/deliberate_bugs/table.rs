@@ -291,6 +291,13 @@ pub const TABLE: &[Row] = &[
             "a_power_cut_while_a_new_group_begins_with_a_backup_costs_nothing",
         )],
     ),
+    row(
+        Bug::FormBesideBackups,
+        &[core(
+            "runtime::event_loop::tests::restore_from",
+            "a_new_group_does_not_form_empty_beside_its_backups",
+        )],
+    ),
     row(Bug::AcknowledgeBeforeTheBarrier, &[REPLICA, worlds(40)]),
     row(
         Bug::TellOfATermBeforeItIsDurable,

@@ -199,27 +199,16 @@ public final class GroupOptions extends Options {
     }
 
     /**
-     * A new group starts from a backup in this archive. Give all initial members the same
-     * backup: a member with a different backup, or none, is refused. Members that are added
-     * later receive the state from the group. Ignored if the data directory already holds the
-     * group.
+     * A new group begins with the newest backup in this archive, which may be of another
+     * cluster. Give it to all initial members. It is ignored once the group exists, and if
+     * {@code backupTo} has another backup as its newest. A group with {@code backupTo} does not
+     * need it: see that option.
      *
      * @param restoreFrom the value
      * @return this
      */
     public GroupOptions restoreFrom(Storage restoreFrom) {
         set("restoreFrom", restoreFrom);
-        return this;
-    }
-
-    /**
-     * The index of the backup in {@code restoreFrom}. 0 means the newest one.
-     *
-     * @param restoreIndex By default 0.
-     * @return this
-     */
-    public GroupOptions restoreIndex(long restoreIndex) {
-        set("restoreIndex", restoreIndex);
         return this;
     }
 
@@ -322,6 +311,9 @@ public final class GroupOptions extends Options {
      * The leader backs up the group to this archive every {@code backupInterval}, and verifies
      * each backup. Give all members the same archive, and the same options for it. Several
      * groups of a cluster may share an archive.
+     *
+     * <p>A new group does not form while the archive has backups of it, or cannot be read. It
+     * waits for {@code raftctl restore} or {@code raftctl start-empty}.
      *
      * @param backupTo the value
      * @return this
