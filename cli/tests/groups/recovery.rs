@@ -89,7 +89,9 @@ fn two_of_five(name: &str) -> Cluster {
 fn a_group_continues_from_its_latest_survivor_and_gets_all_its_voters_back() {
     let mut cluster = two_of_five("latest");
     let described = recover(&cluster, &[1, 4], "2,3,5");
-    assert!(described.contains("node 4") && described.contains("overwritten"), "{described}");
+    for part in ["From the log of node 4: group 7", "Overwritten", "On node 1: group 7"] {
+        assert!(described.contains(part), "{described}");
+    }
     start(&mut cluster, &[1, 4], &FIVE);
     assert_eq!([1, 4].map(|node_id| cluster.read(node_id, 7)), ["later"; 2]);
     for node_id in [2, 3, 5] {
