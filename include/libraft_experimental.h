@@ -77,7 +77,9 @@ typedef struct libraft_catalog_group {
   // Whether exactly `members` vote. False while the group forms, moves, or takes an emptied node
   // back.
   int32_t settled;
-  int32_t reserved0;
+  // Whether a recovery has found no replica with its state. It then has no members, until it is
+  // created again from a backup, or deleted.
+  int32_t lost;
 } libraft_catalog_group;
 
 // A group that is to be created.

@@ -57,6 +57,9 @@ struct CatalogGroup {
   std::string problem{};
   /// The `data` with which it was created.
   std::string data{};
+  /// Whether a recovery has found no replica with its state. It then has no members, until it is
+  /// created again from a backup, or deleted.
+  bool lost{};
 
   static CatalogGroup from_c(const libraft_catalog_group &raw) {
     CatalogGroup record;
@@ -67,6 +70,7 @@ struct CatalogGroup {
     detail::copy(record.settled, raw.settled);
     detail::copy(record.problem, raw.problem);
     detail::copy(record.data, raw.data, raw.data_len);
+    detail::copy(record.lost, raw.lost);
     return record;
   }
 };

@@ -116,8 +116,8 @@ pub struct CatalogGroup {
     pub problem: String,
     /// The `data` with which it was created.
     pub data: Bytes,
-    /// A recovery has found no replica with its state. It has no members, and no node runs it, until
-    /// it is created again from a backup, or deleted.
+    /// Whether a recovery has found no replica with its state. It then has no members, until it is
+    /// created again from a backup, or deleted.
     pub lost: bool,
 }
 

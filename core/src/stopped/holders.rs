@@ -89,9 +89,9 @@ impl<'a> Holders<'a> {
         }
         let sides: Vec<String> = sides.values().map(|nodes| format!("{nodes:?}")).collect();
         let message = format!(
-            "group {} has unrelated histories, on the nodes {}, and only one can continue. Name the \
-             nodes of the other side as lost, and leave out their inventories; or run `raftctl \
-             forget-group --force` for the group there, and take their inventories again",
+            "group {} has unrelated histories, on the nodes {}, and only one can continue. Name \
+             the nodes of the other side as lost, and leave out their inventories; or run \
+             `raftctl forget-group --force` for the group there, and take their inventories again",
             self.group_id,
             sides.join(" and on the nodes ")
         );

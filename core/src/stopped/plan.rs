@@ -12,8 +12,8 @@ use crate::types::message::PeerIdentity;
 
 /// How the surviving nodes of a cluster continue without the lost ones.
 ///
-/// It displays as a text for the operator, which says what is kept, what may be lost, and what needs
-/// a backup. That stays short for any number of groups. With `{:#}`, each group has a line too.
+/// It displays as a text for the operator, which says what is kept, what may be lost, and what
+/// needs a backup. That stays short for any number of groups. With `{:#}`, each also has a line.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Plan {

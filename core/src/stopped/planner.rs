@@ -1,7 +1,7 @@
 //! Makes a recovery plan, as a pure function of the inventories and the lost nodes.
 //!
-//! *A group whose survivors are a quorum is kept. Any other continues from its most advanced replica
-//! that has a state. The catalog is rebuilt to list the result.* `docs/protocol.md` says why that is
+//! A group whose survivors are a quorum is kept. Any other continues from its most advanced replica
+//! that has a state. The catalog is rebuilt to list the result. `docs/protocol.md` says why that is
 //! safe.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,8 +21,8 @@ use crate::types::ids::{GroupId, NodeId, Uuid};
 /// Plans how the nodes of these inventories continue without the `lost` nodes. It reads and changes
 /// nothing, and the same input always gives the same plan.
 ///
-/// A node whose directory was emptied is among the `lost`, and may have an inventory of its new one.
-/// The directories that an earlier plan has lost need not be named again.
+/// A node whose directory was emptied is among the `lost`, and may have an inventory of its new
+/// one. The directories that an earlier plan has lost need not be named again.
 ///
 /// **Errors**: `UnknownMember` if a member of a group has no inventory and is not named as lost;
 /// `GroupExists` if a group has two unrelated formations; `WrongIdentity` for an inventory of a
@@ -216,8 +216,8 @@ impl<'a> Planner<'a> {
         Ok((Decision { evicted, ..decision }, record))
     }
 
-    /// The other nodes that run a group until it has settled, and then delete their replicas. A kept
-    /// group may need the vote of a member that has no replica yet.
+    /// The other nodes that run a group until it has settled, and then delete their replicas. A
+    /// kept group may need the vote of a member that has no replica yet.
     fn leaving(&self, holders: &Holders<'_>, decision: &Decision, voters: &[Site]) -> Vec<NodeId> {
         let is_kept = matches!(decision.fate, Fate::Kept { .. });
         let members = holders.memberships().iter().filter(|_| is_kept).flat_map(|it| &it.members);

@@ -76,7 +76,9 @@ pub struct libraft_catalog_group {
     /// Whether exactly `members` vote. False while the group forms, moves, or takes an emptied node
     /// back.
     pub settled: i32,
-    pub reserved0: i32,
+    /// Whether a recovery has found no replica with its state. It then has no members, until it is
+    /// created again from a backup, or deleted.
+    pub lost: i32,
 }
 
 // SAFETY: the struct has its size first, and only numbers and pointers.
@@ -94,6 +96,7 @@ unsafe impl Record for libraft::catalog::CatalogGroup {
         raw.data = arena.text(&self.data);
         raw.data_len = self.data.len();
         raw.settled = i32::from(self.settled);
+        raw.lost = i32::from(self.lost);
     }
 }
 

@@ -503,6 +503,11 @@ export interface CatalogGroup {
   problem: string;
   /** The `data` with which it was created. */
   data: Buffer;
+  /**
+   * Whether a recovery has found no replica with its state. It then has no members, until it is
+   * created again from a backup, or deleted.
+   */
+  lost: boolean;
 }
 
 /**

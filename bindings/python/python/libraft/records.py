@@ -946,3 +946,7 @@ class CatalogGroup:
     """Why the last attempt to settle has failed; empty if none has. It is repeated."""
     data: bytes
     """The `data` with which it was created."""
+    lost: bool
+    """Whether a recovery has found no replica with its state. It then has no members, until it
+    is created again from a backup, or deleted.
+    """

@@ -464,6 +464,7 @@ impl From<libraft::catalog::CatalogGroup> for Value {
             "settled",
             "problem",
             "data",
+            "lost",
         ]);
         Value::Record(
             &SHAPE,
@@ -475,6 +476,7 @@ impl From<libraft::catalog::CatalogGroup> for Value {
                 Value::Flag(value.settled),
                 Value::Text(value.problem),
                 Value::Bytes(value.data),
+                Value::Flag(value.lost),
             ],
         )
     }

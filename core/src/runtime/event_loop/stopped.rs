@@ -263,7 +263,7 @@ impl StoppedGroups {
         let is_foreign = match held.as_ref().map_or(0, |held| held.generation) {
             _ if self.awaits_deletion(group_id, generation) => false,
             0 => !is_unused && !is_over,
-            // An earlier one has had its own eviction, unless the catalog has lost it.
+            // An earlier one has its own eviction, unless another directory has carried that out.
             held => held > generation || held < generation && !is_over,
         };
         if is_foreign {

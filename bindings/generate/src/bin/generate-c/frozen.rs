@@ -56,7 +56,11 @@ pub const STRUCTS: &[(&str, &str, &str)] = &[
          idempotency_keys idempotency_bytes limits",
     ),
     ("GroupSpec", "group_spec", "group_id members data machine_version backup"),
-    ("CatalogGroup", "catalog_group", "group_id generation members leaving problem data settled"),
+    (
+        "CatalogGroup",
+        "catalog_group",
+        "group_id generation members leaving problem data settled lost",
+    ),
 ];
 
 /// The structs that are written by hand, for the classes that other languages have.
