@@ -271,7 +271,7 @@ impl<C> Replica<C> {
     fn skip_entry(&mut self, index: Index, call: C) {
         let diagnosis = self.diagnosis();
         if let Some(result) = skipping::answer_repetition(self.members.membership(), index) {
-            // A replica that a recovery has stopped does not know what the group skips.
+            // A replica that has stopped, or was removed, does not know what the group skips.
             let stopped = diagnosis.check_in_service().err().filter(|_| !self.phase.is_running());
             let result = stopped.map_or(result, Err);
             let completion = result.map(|()| Completion { index, ..Completion::default() });

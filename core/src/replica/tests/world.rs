@@ -568,7 +568,9 @@ impl World {
     pub fn run_until(&mut self, holds: impl Fn(&World) -> bool) {
         let nodes: Vec<NodeId> = self.nodes.keys().copied().collect();
         while !holds(self) {
-            let mut act = |id: &NodeId| self.sync(*id) || self.work(*id) || self.transfer(*id);
+            let mut act = |id: &NodeId| {
+                self.sync(*id) || self.work(*id) || self.read(*id) || self.transfer(*id)
+            };
             if !nodes.iter().any(&mut act) {
                 match self.network.pop_front() {
                     Some(packet) => self.deliver(packet),
