@@ -231,7 +231,7 @@ pub fn has_voters_place(member: &Value) -> bool {
 
 fn role_of(member: &Value) -> &str {
     match member["awaits_vote"] == true {
-        true => "former voter",
+        true => "returning",
         false => text(&member["role"]),
     }
 }
