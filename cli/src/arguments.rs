@@ -246,13 +246,15 @@ pub enum Command {
         /// A directory that the node can write to
         archive: PathBuf,
     },
-    /// Let a group that waits beside its backups begin with one of them
+    /// Bring groups back from their backups
     ///
     /// Start the application on all initial members, with empty data directories, and run this on
-    /// one of them. The nodes read the backup from their `backup_to`. A group that exists is never
-    /// changed.
+    /// one of them. The nodes read the backups from their `backup_to`. A group that exists is never
+    /// changed, so repeat the command to continue it. A catalog spreads its groups over its nodes:
+    /// add its learners first.
     #[command(after_help = "Examples:
   raftctl restore                                  the newest backup
+  raftctl restore --all                            that of every group
   raftctl restore --before '2027-01-31 12:00:00'   the last one before a mistake")]
     Restore(Restore),
     /// Let a group that waits for a restore, or for its archive, begin without data

@@ -10,6 +10,7 @@ use std::time::Duration;
 use clap::{CommandFactory, Parser};
 
 use arguments::{Arguments, Command, GroupTarget, ManagedSnapshot, Target};
+pub use text::utc;
 use timeout::Timeout;
 
 mod all_groups;

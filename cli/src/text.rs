@@ -11,7 +11,7 @@ pub fn print_table(rows: &[Vec<String>]) {
     print!("{}", table(rows));
 }
 
-fn table(rows: &[Vec<String>]) -> String {
+pub fn table(rows: &[Vec<String>]) -> String {
     let columns = rows.first().map_or(0, Vec::len);
     let cells = |column: usize| rows.iter().map(move |row| row[column].as_str());
     let width = |column| cells(column).map(|cell| cell.chars().count()).max().unwrap_or(0);

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use libraft::catalog::{CatalogGroup, Request, HANDLER_NAME};
+use libraft::catalog::{CatalogGroup, Fate, Request, Selection, HANDLER_NAME};
 use libraft::{Code, ControlClient, Scheduler};
 
 use crate::ask::{session, NodeError};
@@ -39,13 +39,13 @@ impl Catalog {
         Ok(Request::decode_answer(&answer)?)
     }
 
-    pub fn list(&self) -> Outcome<Vec<CatalogGroup>> {
-        self.call(&Request::List).map_err(|error| format!("the catalog: {error}").into())
+    pub fn plan_restore(&self, selection: Selection) -> Outcome<Vec<(u64, Fate)>> {
+        let request = Request::PlanRestore(selection).encode();
+        Ok(Request::decode_plan(&self.client.call(&request).wait().map_err(NodeError)?)?)
     }
 
-    pub fn group(&self, group_id: u64) -> Outcome<CatalogGroup> {
-        let found = self.list()?.into_iter().find(|group| group.group_id == group_id);
-        found.ok_or_else(|| format!("the catalog has no group {group_id}").into())
+    pub fn list(&self) -> Outcome<Vec<CatalogGroup>> {
+        self.call(&Request::List).map_err(|error| format!("the catalog: {error}").into())
     }
 
     /// The id of the catalog's own group, and how many replicas its nodes have yet to delete.

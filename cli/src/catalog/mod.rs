@@ -54,7 +54,7 @@ fn list(target: &Target, node: Option<u64>, unsettled: bool) -> Outcome<()> {
             state_of(group).to_string(),
             listed(&group.members),
             listed(&group.leaving),
-            short_data(group),
+            short_data(&group.data),
         ]
     }));
     match (groups.len(), total) {
@@ -85,7 +85,7 @@ fn list_evicted(target: &Target, node: Option<u64>) -> Outcome<()> {
             listed(&it.leaving),
             it.group_id.to_string(),
             it.generation.to_string(),
-            short_data(it),
+            short_data(&it.data),
         ]
     }));
     match replicas.is_empty() {
@@ -120,7 +120,7 @@ fn delete(target: &Target, group_id: u64, yes: bool) -> Outcome<()> {
     let say = |line: &str| explain(target.json, line);
     let data = match group.data.is_empty() {
         true => String::new(),
-        false => format!(" ('{}')", short_data(&group)),
+        false => format!(" ('{}')", short_data(&group.data)),
     };
     if group.lost {
         say(&format!(
@@ -155,8 +155,8 @@ fn nodes_of(group: &CatalogGroup) -> String {
     listed(&[&group.members[..], &group.leaving].concat())
 }
 
-fn short_data(group: &CatalogGroup) -> String {
-    let data = escaped(&group.data);
+pub fn short_data(data: &[u8]) -> String {
+    let data = escaped(data);
     match data.char_indices().nth(DATA_CHARS_MAX) {
         Some((end, _)) => format!("{}...", &data[..end]),
         None => data,

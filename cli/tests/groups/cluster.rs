@@ -17,6 +17,8 @@ use libraft::{
 use libraft_rig::{poll, Port, TIMEOUT};
 use serde_json::Value;
 
+use crate::restore::Bucket;
+
 /// The id of the catalog's own group.
 pub const CATALOG: u64 = 1;
 
@@ -94,7 +96,12 @@ pub struct Cluster {
     key: String,
     ports: Vec<Port>,
     nodes: BTreeMap<u64, Node>,
+    catalogs: BTreeMap<u64, Catalog>,
     programs: Arc<Programs>,
+    name: &'static str,
+    /// Of the catalog.
+    voters: [u64; 3],
+    archive: Option<Arc<Bucket>>,
     /// For the nodes that are opened from now on.
     pub snapshot_storage: Option<Arc<dyn Storage>>,
 }
@@ -108,7 +115,11 @@ impl Cluster {
             key: libraft::generate_cluster_key().expect("a key is made"),
             ports: (0..6).map(|_| Port::reserve().expect("a port is free")).collect(),
             nodes: BTreeMap::new(),
+            catalogs: BTreeMap::new(),
             programs: Arc::default(),
+            name: "orders",
+            voters: [1, 2, 3],
+            archive: None,
             snapshot_storage: None,
         }
     }
@@ -132,6 +143,20 @@ impl Cluster {
         Cluster::start_catalog(cluster, nodes)
     }
 
+    /// The catalog has `backup_to`, and its groups are backed up all the time.
+    pub fn with_archive(
+        test: &str,
+        name: &'static str,
+        voters: [u64; 3],
+        archive: &Arc<Bucket>,
+    ) -> Cluster {
+        let mut cluster = Cluster::new(test);
+        (cluster.name, cluster.voters, cluster.archive) = (name, voters, Some(archive.clone()));
+        voters.into_iter().for_each(|node_id| cluster.open_with_catalog(node_id));
+        voters.into_iter().for_each(|node_id| cluster.until_healthy(node_id));
+        cluster
+    }
+
     fn start_catalog(mut cluster: Cluster, nodes: u64) -> Cluster {
         (1..=nodes).for_each(|node_id| cluster.open_with_catalog(node_id));
         (1..=3).for_each(|node_id| cluster.until_healthy(node_id));
@@ -149,7 +174,7 @@ impl Cluster {
             cluster_key: self.key.clone(),
             election_ticks: 20,
             snapshot_storage: self.snapshot_storage.clone(),
-            ..NodeOptions::new("orders", node_id, self.directory(node_id))
+            ..NodeOptions::new(self.name, node_id, self.directory(node_id))
         });
         self.nodes.insert(node_id, node.expect("the node opens"));
     }
@@ -167,9 +192,16 @@ impl Cluster {
         let options = GroupOptions {
             proposal_timeout_ms,
             refuse_emptied_nodes,
-            ..self.options(CATALOG, &[1, 2, 3])
+            backup_to: self.archive.as_ref().map(|archive| archive.seen_by(node_id)),
+            backup_interval_ms: 100,
+            ..self.options(CATALOG, &self.voters)
         };
-        Catalog::start(self.node(node_id), options, factory).expect("the catalog starts");
+        let catalog = Catalog::start(self.node(node_id), options, factory);
+        self.catalogs.insert(node_id, catalog.expect("the catalog starts"));
+    }
+
+    pub fn catalog(&self, node_id: u64) -> &Catalog {
+        &self.catalogs[&node_id]
     }
 
     /// Makes the callback `start` fail on one node, or on none.

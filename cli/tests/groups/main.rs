@@ -6,3 +6,4 @@ mod cluster;
 #[path = "../page/mod.rs"]
 mod page;
 mod recovery;
+mod restore;

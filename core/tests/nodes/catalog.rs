@@ -227,6 +227,23 @@ fn a_group_is_created_while_a_member_is_down_which_starts_it_when_it_returns() {
 }
 
 #[test]
+fn options_for_backups_that_no_restore_could_use_are_refused() {
+    fn archive() -> Option<Arc<dyn libraft::Storage>> {
+        Some(crate::backups::open_archive(env!("CARGO_TARGET_TMPDIR").as_ref()))
+    }
+    let folder = Folder::new();
+    let hosts = hosts(&folder, 3);
+    *hosts[0].program.adjust_options.lock().unwrap() = Some(|it| it.backup_to = archive());
+    hosts[0].catalog.create_group(GroupSpec::new(ROOM, [1])).on_complete(drop).unwrap();
+    hosts[0].wait_for_problem("with `backup_to`, but the catalog has none");
+
+    let node = Node::open(node_options(&folder, 4)).unwrap();
+    let options = GroupOptions { restore_from: archive(), ..group_options(&[]) };
+    let refusal = Catalog::start(&node, options, Factory(Arc::default())).unwrap_err();
+    assert!(refusal.message.contains("`raftctl restore --all`"), "{refusal}");
+}
+
+#[test]
 fn members_publish_their_texts_although_a_founder_has_never_run() {
     let folder = Folder::new();
     let mut hosts = hosts(&folder, 3);

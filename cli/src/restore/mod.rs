@@ -1,9 +1,12 @@
 //! `raftctl restore` and `start-empty`: tell a group that waits beside its backups how to begin.
 
+mod many;
+
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use clap::Args;
+use libraft::catalog::Selection;
 use libraft::control::{GroupCommand, Request};
 use serde_json::{json, Value};
 
@@ -19,6 +22,9 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
 pub struct Restore {
     #[command(flatten)]
     pub group: GroupTarget,
+    /// All groups of the catalog that were not deleted, and all that wait on this node
+    #[arg(long, conflicts_with_all = ["group", "backup"])]
+    pub all: bool,
     /// The name of the backup; by default the newest
     #[arg(long, value_name = "NAME")]
     pub backup: Option<String>,
@@ -31,7 +37,17 @@ pub struct Restore {
 }
 
 pub fn restore(restore: &Restore) -> Outcome<()> {
-    let Restore { group, backup, before, yes } = restore;
+    let Restore { group, all, backup, before, yes } = restore;
+    if *all {
+        return many::all(&group.target, *before, *yes);
+    }
+    if let Some((catalog, group_id)) = many::in_catalog(group)? {
+        let selection = match backup.clone() {
+            Some(backup) => Selection::Named { group_id, backup },
+            None => Selection::Newest { group_id: Some(group_id), before_seconds: *before },
+        };
+        return many::one(&group.target, &catalog, selection, *yes);
+    }
     let (target, group_id) = (&group.target, unformed_group(group)?);
     let find = Request::Restorable { group_id, backup: backup.clone(), before_seconds: *before };
     let backup = ask(&target.directory, find)?;
@@ -48,11 +64,18 @@ pub fn restore(restore: &Restore) -> Outcome<()> {
 }
 
 pub fn start_empty(group: &GroupTarget, yes: bool) -> Outcome<()> {
-    let (target, group_id) = (&group.target, unformed_group(group)?);
+    let (target, in_catalog) = (&group.target, many::in_catalog(group)?);
+    let (group_id, creation) = match in_catalog {
+        Some((catalog, id)) => (id, Some((many::empty_group(&catalog, id)?, catalog))),
+        None => (unformed_group(group)?, None),
+    };
     let consequence = "Its backups stay in the archive, but will no longer be the newest";
     explain(target.json, &format!("Group {group_id} will begin without any data. {consequence}."));
     confirm_old_cluster_is_gone(target, yes, "empty")?;
-    begin(target, group_id, None)?;
+    match creation {
+        Some((request, catalog)) => drop(catalog.call(&request)?),
+        None => begin(target, group_id, None)?,
+    }
     match target.json {
         true => println!("{}", json!({ "group_id": group_id })),
         false => println!("group {group_id} has begun empty, and serves"),
@@ -70,17 +93,22 @@ fn unformed_group(group: &GroupTarget) -> Outcome<u64> {
     }
 }
 
-/// The size and the age of a backup.
-pub fn describe(backup: &Value) -> String {
-    let made_at = number(&backup["made_at_seconds"]);
+/// How long ago a Unix time was.
+fn age_of(seconds: u64) -> String {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |now| now.as_secs());
-    let age = age(now.saturating_sub(made_at));
+    age(now.saturating_sub(seconds))
+}
+
+/// The size and the age of a backup.
+fn describe(backup: &Value) -> String {
+    let made_at = number(&backup["made_at_seconds"]);
+    let age = age_of(made_at);
     let (size, index) = (size(number(&backup["bytes"])), &backup["index"]);
     format!("{size} at index {index}, made {} UTC, {age} ago", utc(made_at))
 }
 
 /// Fails unless the operator types `word`, or has given `--yes`.
-pub fn confirm_old_cluster_is_gone(target: &Target, yes: bool, word: &str) -> Outcome<()> {
+fn confirm_old_cluster_is_gone(target: &Target, yes: bool, word: &str) -> Outcome<()> {
     if yes {
         return Ok(());
     }
@@ -91,7 +119,7 @@ pub fn confirm_old_cluster_is_gone(target: &Target, yes: bool, word: &str) -> Ou
 }
 
 /// Gives the answer, and shows what the group waits for until it serves.
-pub fn begin(target: &Target, group_id: u64, backup: Option<String>) -> Outcome<()> {
+fn begin(target: &Target, group_id: u64, backup: Option<String>) -> Outcome<()> {
     let (session, (sender, result)) = (session(&target.directory)?, mpsc::channel());
     let request = Request::Begin { group_id, backup };
     std::thread::Builder::new().spawn(move || drop(sender.send(session.ask(request))))?;
