@@ -223,29 +223,22 @@ pub enum Command {
         #[arg(long)]
         yes: bool,
     },
-    /// Take a snapshot of the node's state, or manage the backups in an archive
-    #[command(args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
-    Snapshot {
-        #[command(subcommand)]
-        command: Option<ManagedSnapshot>,
-        /// The data directory of the node
-        #[arg(short, long, env = "LIBRAFT_DIRECTORY", value_name = "DIR")]
-        directory: Option<PathBuf>,
-        /// The id of the group; needed if the node runs several
-        #[arg(short, long, value_name = "ID")]
-        group: Option<u64>,
-        /// Print machine-readable JSON
-        #[arg(long)]
-        json: bool,
-    },
-    /// Back up the state of a running group; only changed data is written
-    #[command(after_help = "Example:\n  raftctl backup /mnt/backups")]
+    /// Take a snapshot of the node's state
+    Snapshot(GroupTarget),
+    /// Back up a running group, or all groups; only changed data is written
+    #[command(after_help = "Examples:\n  raftctl backup --all\n  raftctl backup /mnt/backups")]
     Backup {
         #[command(flatten)]
         group: GroupTarget,
-        /// A directory that the node can write to
-        archive: PathBuf,
+        /// Every group of the cluster, also those of other nodes. A catalog needs no backup
+        #[arg(long, conflicts_with = "group")]
+        all: bool,
+        /// A directory that the node can write to, in place of the group's `backup_to`
+        archive: Option<PathBuf>,
     },
+    /// List, verify or remove the backups in an archive
+    #[command(subcommand)]
+    Backups(crate::backups::BackupsCommand),
     /// Bring groups back from their backups
     ///
     /// Start the application on all initial members, with empty data directories, and run this on
@@ -368,41 +361,6 @@ pub struct Replacement {
     /// How many groups are changed at a time
     #[arg(long, default_value_t = 8, value_name = "GROUPS", value_parser = clap::value_parser!(u8).range(1..=16))]
     pub concurrency: u8,
-}
-
-/// Manages the backups in a directory. No running node is needed.
-#[derive(Subcommand)]
-pub enum ManagedSnapshot {
-    /// Show the backups in an archive
-    List {
-        archive: PathBuf,
-        /// Print machine-readable JSON
-        #[arg(long)]
-        json: bool,
-    },
-    /// Read all backups, and report any damage
-    Verify {
-        archive: PathBuf,
-        /// Print machine-readable JSON
-        #[arg(long)]
-        json: bool,
-    },
-    /// Free the space that no backup needs any more
-    Prune {
-        archive: PathBuf,
-        /// Print machine-readable JSON
-        #[arg(long)]
-        json: bool,
-    },
-    /// Remove the backup of a group at an index
-    Remove {
-        archive: PathBuf,
-        group: u64,
-        index: u64,
-        /// The backup's formation, as `list` shows it; needed if several have a backup at the index
-        #[arg(long, value_name = "UUID")]
-        formation: Option<libraft::Uuid>,
-    },
 }
 
 #[derive(Args)]

@@ -9,13 +9,15 @@ use std::time::Duration;
 
 use clap::{CommandFactory, Parser};
 
-use arguments::{Arguments, Command, GroupTarget, ManagedSnapshot, Target};
+use arguments::{Arguments, Command};
 pub use text::utc;
 use timeout::Timeout;
 
 mod all_groups;
 mod arguments;
 mod ask;
+mod backup;
+mod backups;
 #[cfg(target_os = "linux")]
 mod bench;
 mod catalog;
@@ -28,7 +30,6 @@ mod os;
 mod recover;
 mod replace;
 mod restore;
-mod snapshot;
 mod status;
 mod stopped;
 mod store;
@@ -106,14 +107,10 @@ fn run(command: Command, timeout: Option<Duration>) -> Outcome<ExitCode> {
         Command::Drain(target) => all_groups::drain(&target, timeout),
         Command::Undrain(target) => all_groups::undrain(&target),
         Command::Skip { group, index, yes } => members::skip(&group, index, yes),
-        Command::Backup { group, archive } => snapshot::back_up(&group, &archive),
-        Command::Snapshot { command: Some(command), .. } => manage(command),
-        Command::Snapshot { directory: Some(directory), group, json, .. } => {
-            snapshot::take(&GroupTarget { target: Target { directory, json }, group })
-        }
-        Command::Snapshot { .. } => {
-            Err("name the data directory of the node with --directory".into())
-        }
+        Command::Snapshot(group) => backup::snapshot(&group),
+        Command::Backup { group, all: false, archive } => backup::one(&group, archive.as_deref()),
+        Command::Backup { group, archive, .. } => backup::all(&group.target, archive.as_deref()),
+        Command::Backups(command) => backups::run(command),
         Command::Restore(arguments) => restore::restore(&arguments),
         Command::StartEmpty { group, yes } => restore::start_empty(&group, yes),
         Command::Metrics(target) => status::metrics(&target),
@@ -146,15 +143,4 @@ fn run(command: Command, timeout: Option<Duration>) -> Outcome<ExitCode> {
         }
     }?;
     Ok(ExitCode::SUCCESS)
-}
-
-fn manage(command: ManagedSnapshot) -> Outcome<()> {
-    match command {
-        ManagedSnapshot::List { archive, json } => snapshot::list(&archive, json),
-        ManagedSnapshot::Verify { archive, json } => snapshot::verify(&archive, json),
-        ManagedSnapshot::Prune { archive, json } => snapshot::prune(&archive, json),
-        ManagedSnapshot::Remove { archive, group, index, formation } => {
-            snapshot::remove(&archive, group, formation, index)
-        }
-    }
 }

@@ -96,7 +96,7 @@ impl Timeout {
             | Command::Skip { .. }
             | Command::Restore(_)
             | Command::StartEmpty { .. }
-            | Command::Snapshot { command: None, .. }
+            | Command::Snapshot(_)
             | Command::OnStore(StoreCommand::Put { .. } | StoreCommand::Delete { .. })
             | Command::Backup { .. } => (None, ": the node may still do it"),
             _ => (None, ""),

@@ -104,6 +104,8 @@ pub struct Cluster {
     archive: Option<Arc<Bucket>>,
     /// For the nodes that are opened from now on.
     pub snapshot_storage: Option<Arc<dyn Storage>>,
+    /// For the catalogs and groups that are started from now on.
+    pub backup_to: Option<Arc<dyn Storage>>,
 }
 
 impl Cluster {
@@ -121,6 +123,7 @@ impl Cluster {
             voters: [1, 2, 3],
             archive: None,
             snapshot_storage: None,
+            backup_to: None,
         }
     }
 
@@ -157,7 +160,7 @@ impl Cluster {
         cluster
     }
 
-    fn start_catalog(mut cluster: Cluster, nodes: u64) -> Cluster {
+    pub fn start_catalog(mut cluster: Cluster, nodes: u64) -> Cluster {
         (1..=nodes).for_each(|node_id| cluster.open_with_catalog(node_id));
         (1..=3).for_each(|node_id| cluster.until_healthy(node_id));
         for node_id in 4..=nodes {
@@ -192,7 +195,11 @@ impl Cluster {
         let options = GroupOptions {
             proposal_timeout_ms,
             refuse_emptied_nodes,
-            backup_to: self.archive.as_ref().map(|archive| archive.seen_by(node_id)),
+            backup_to: self
+                .archive
+                .as_ref()
+                .map(|archive| archive.seen_by(node_id))
+                .or(self.backup_to.clone()),
             backup_interval_ms: 100,
             ..self.options(CATALOG, &self.voters)
         };
@@ -231,7 +238,11 @@ impl Cluster {
     fn options(&self, group_id: u64, members: &[u64]) -> GroupOptions {
         let member = |node_id: &u64| InitialMember::new(*node_id, self.address(*node_id));
         let initial_members = members.iter().map(member).collect();
-        GroupOptions { initial_members, ..group_options(group_id) }
+        GroupOptions {
+            initial_members,
+            backup_to: self.backup_to.clone(),
+            ..group_options(group_id)
+        }
     }
 
     pub fn close(&mut self, node_id: u64) {

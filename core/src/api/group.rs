@@ -260,13 +260,14 @@ impl Group {
 
     /// Backs up the state of this replica to `archive` while the group runs, and completes when the
     /// backup is durable. Any replica will do: like a linearizable read, the backup includes every
-    /// entry that was committed before the call. Only data that the archive lacks is written; if
-    /// nothing was applied since the last backup, the call returns that one. An archive may hold
-    /// backups of many groups. See [`crate::backup`].
+    /// entry that was committed before the call. It writes only what has changed, until the
+    /// increments outweigh the last full backup. If nothing was applied since the last backup, the
+    /// call returns that one. An archive may hold backups of many groups. See [`crate::backup`].
     ///
-    /// **Errors**: those of [`Group::read_index`], if this replica lags or has no leader; `Busy` if
-    /// its log ends before the newest backup; those of [`Group::take_snapshot`] and of the archive.
-    /// A failed backup does not harm the group, and the next one resumes from what the archive has.
+    /// **Errors**: those of [`Group::read_index`], if this replica lags or has no leader;
+    /// `InvalidArgument` if the group's newest backup is of another cluster or of a later
+    /// formation; those of [`Group::take_snapshot`] and of the archive. A failed backup does not
+    /// harm the group, and the next one resumes from what the archive has.
     pub fn backup(&self, archive: Arc<dyn Storage>) -> Pending<'_, Backup> {
         Pending::new(move |Callback { deliver, .. }| {
             let (node, handle) = (self.node.clone(), self.handle.clone());

@@ -499,11 +499,9 @@ fn backup_metrics(text: &mut Text, groups: &[GroupView<'_>]) {
         ("interval_seconds", "How often a backup is due.", |group| {
             seconds(group.backup_interval_ms())
         }),
-        (
-            "failed",
-            "1 if the last scheduled backup or prune failed. The status says why.",
-            |group| f64::from(group.status.backup_failure.is_some()),
-        ),
+        ("failed", "1 if the last scheduled backup failed. The status says why.", |group| {
+            f64::from(group.status.backup_failure.is_some())
+        }),
     ];
     for (name, help, value) in values {
         text.family(&format!("libraft_group_backup_{name}"), "gauge", help);

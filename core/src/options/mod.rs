@@ -329,9 +329,10 @@ pub struct GroupOptions {
     /// How often the group is backed up to `backup_to`. Nothing is added while the state does not
     /// change.
     pub backup_interval_ms: u64,
-    /// How many of the newest backups stay in `backup_to`. Older ones are removed once a newer one
-    /// has been verified, unless `retained_backup_days` keeps them. Backups of other formations of
-    /// the group are never removed. If both options are 0, all backups stay.
+    /// At least this many of the newest backups stay in `backup_to`. Once a newer backup has been
+    /// verified, the chains are removed in which neither this option nor `retained_backup_days`
+    /// keeps one. Backups of other formations of the group are never removed. If both options are
+    /// 0, all backups stay.
     pub retained_backups: u64,
     /// The last backup of each day (UTC) stays in `backup_to`, for this many of the most recent
     /// days that have one.

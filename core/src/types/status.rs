@@ -158,8 +158,8 @@ pub struct GroupStatus {
     /// milliseconds. It stays low while the group is idle. If no backup is known, this is the time
     /// since the member became the leader. Only the leader knows it; on other members it is 0.
     pub backup_age_ms: u64,
-    /// Why the last scheduled backup or prune failed, if it did. It is retried. Only the leader
-    /// knows it.
+    /// Why the last scheduled backup failed, if it did. It is retried. Only the leader knows
+    /// it.
     pub backup_failure: Option<Error>,
     /// Whether this formation began with a restore or a recovery. An earlier formation may then
     /// have acknowledged entries that this one lacks. False until the replica knows its members.

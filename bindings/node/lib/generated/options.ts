@@ -295,9 +295,10 @@ export interface GroupOptions {
    */
   backupIntervalMs?: number | undefined;
   /**
-   * How many of the newest backups stay in `backupTo`. Older ones are removed once a newer one has
-   * been verified, unless `retainedBackupDays` keeps them. Backups of other formations of the group
-   * are never removed. If both options are 0, all backups stay. By default 0; from 0 to 100,000.
+   * At least this many of the newest backups stay in `backupTo`. Once a newer backup has been
+   * verified, the chains are removed in which neither this option nor `retainedBackupDays` keeps
+   * one. Backups of other formations of the group are never removed. If both options are 0, all
+   * backups stay. By default 0; from 0 to 100,000.
    */
   retainedBackups?: number | undefined;
   /**
@@ -340,8 +341,11 @@ export interface ChangeOptions {
 
 /** Which backup to find. */
 export interface FindOptions {
-  /** Considers only backups whose index is below this. 0 means no limit. */
-  beforeIndex?: Id | undefined;
+  /**
+   * Considers only backups that were made no later than this, in seconds since the Unix epoch. 0
+   * means no limit.
+   */
+  beforeSeconds?: number | undefined;
   /** Also reads the whole backup, and verifies the hash of each block. */
   verify?: boolean | undefined;
 }

@@ -110,23 +110,25 @@ export interface Backup {
   index: bigint;
   /** The term of that entry. */
   term: bigint;
+  /** The `data` with which a catalog has created the group. */
+  data: Buffer;
   /** The length of the state in bytes. */
   bytes: number;
   /**
-   * Bytes of the state that were written because the archive did not have them yet. 0 if nothing
-   * was applied since an earlier backup; `backup` then returns that backup.
+   * Bytes of the state that were written because its chain did not have them yet. 0 if nothing was
+   * applied since an earlier backup; `backup` then returns that backup.
    */
   writtenBytes: number;
   /** Identifies the backup in its archive. */
   name: string;
+  /** The folder of its chain: a full backup and its increments, which are removed together. */
+  chain: string;
   /** The name of the cluster. */
   cluster: string;
   /** The formation of the group: see `GroupStatus`. */
   formation: string;
   /** The group's generation; 0 unless a catalog has created it. */
   generation: number;
-  /** The `data` with which a catalog has created the group. */
-  data: Buffer;
   /** How many voters the group had. */
   voters: number;
   /** The version of the state machine. */
@@ -245,10 +247,7 @@ export interface GroupStatus {
    * since the member became the leader. Only the leader knows it; on other members it is 0.
    */
   backupAgeMs: number;
-  /**
-   * Why the last scheduled backup or prune failed, if it did. It is retried. Only the leader knows
-   * it.
-   */
+  /** Why the last scheduled backup failed, if it did. It is retried. Only the leader knows it. */
   backupFailure?: LibraftError;
   /**
    * Whether this formation began with a restore or a recovery. An earlier formation may then have
@@ -326,22 +325,10 @@ export interface Member {
   awaitsVote: boolean;
 }
 
-/** A backup and its origin. */
-export interface ArchivedBackup {
-  /** The name of the cluster. */
-  cluster: string;
-  /** The formation of the group: see `GroupStatus`. */
-  formation: string;
-  /** When it was created, in seconds since the Unix epoch; 0 if unknown. */
-  madeAtSeconds: number;
-  /** Its group, index and size. */
-  backup: Backup;
-}
-
 /** What an archive holds. */
 export interface BackupList {
   /** The backups of all formations, by group and oldest first. */
-  backups: ArchivedBackup[];
+  backups: Backup[];
   /** One sentence for each manifest that cannot be read. */
   problems: string[];
 }

@@ -302,10 +302,11 @@ class Node(idioms.NodeIdioms):
                 restore` or `raftctl start-empty`.
             backup_interval_ms: How often the group is backed up to `backup_to`. Nothing is added
                 while the state does not change. By default 60 min; from 1 ms to 365 days.
-            retained_backups: How many of the newest backups stay in `backup_to`. Older ones are
-                removed once a newer one has been verified, unless `retained_backup_days` keeps
-                them. Backups of other formations of the group are never removed. If both options
-                are 0, all backups stay. By default 0; from 0 to 100,000.
+            retained_backups: At least this many of the newest backups stay in `backup_to`. Once a
+                newer backup has been verified, the chains are removed in which neither this option
+                nor `retained_backup_days` keeps one. Backups of other formations of the group are
+                never removed. If both options are 0, all backups stay. By default 0; from 0 to
+                100,000.
             retained_backup_days: The last backup of each day (UTC) stays in `backup_to`, for this
                 many of the most recent days that have one. By default 0; from 0 to 100,000.
         """
@@ -468,10 +469,11 @@ class Node(idioms.NodeIdioms):
                 restore` or `raftctl start-empty`.
             backup_interval_ms: How often the group is backed up to `backup_to`. Nothing is added
                 while the state does not change. By default 60 min; from 1 ms to 365 days.
-            retained_backups: How many of the newest backups stay in `backup_to`. Older ones are
-                removed once a newer one has been verified, unless `retained_backup_days` keeps
-                them. Backups of other formations of the group are never removed. If both options
-                are 0, all backups stay. By default 0; from 0 to 100,000.
+            retained_backups: At least this many of the newest backups stay in `backup_to`. Once a
+                newer backup has been verified, the chains are removed in which neither this option
+                nor `retained_backup_days` keeps one. Backups of other formations of the group are
+                never removed. If both options are 0, all backups stay. By default 0; from 0 to
+                100,000.
             retained_backup_days: The last backup of each day (UTC) stays in `backup_to`, for this
                 many of the most recent days that have one. By default 0; from 0 to 100,000.
         """
@@ -630,10 +632,11 @@ class Node(idioms.NodeIdioms):
                 restore` or `raftctl start-empty`.
             backup_interval_ms: How often the group is backed up to `backup_to`. Nothing is added
                 while the state does not change. By default 60 min; from 1 ms to 365 days.
-            retained_backups: How many of the newest backups stay in `backup_to`. Older ones are
-                removed once a newer one has been verified, unless `retained_backup_days` keeps
-                them. Backups of other formations of the group are never removed. If both options
-                are 0, all backups stay. By default 0; from 0 to 100,000.
+            retained_backups: At least this many of the newest backups stay in `backup_to`. Once a
+                newer backup has been verified, the chains are removed in which neither this option
+                nor `retained_backup_days` keeps one. Backups of other formations of the group are
+                never removed. If both options are 0, all backups stay. By default 0; from 0 to
+                100,000.
             retained_backup_days: The last backup of each day (UTC) stays in `backup_to`, for this
                 many of the most recent days that have one. By default 0; from 0 to 100,000.
         """
@@ -2242,19 +2245,20 @@ def find_backup(
     archive: Storage,
     group_id: int,
     *,
-    before_index: int = 0,
+    before_seconds: int = 0,
     verify: bool = False,
     timeout: float | None = DEFAULT,
 ) -> records.Backup | None:
-    """Finds the newest backup of a group, if there is one. If the group was formed several
-    times, only the formation that was backed up last counts. Fails with Code.CORRUPTED, or as
-    the archive does. By default the call has no timeout.
+    """Finds the newest backup of a group, if there is one. Those of a group that a catalog has
+    deleted do not count. Fails with Code.CORRUPTED, or as the archive does. By default the call
+    has no timeout.
 
     Args:
-        before_index: Considers only backups whose index is below this. 0 means no limit.
+        before_seconds: Considers only backups that were made no later than this, in seconds since
+            the Unix epoch. 0 means no limit.
         verify: Also reads the whole backup, and verifies the hash of each block.
     """
-    options = {"before_index": before_index, "verify": verify}
+    options = {"before_seconds": before_seconds, "verify": verify}
     return run("find_backup", timeout, archive, group_id, options)
 
 
@@ -2263,24 +2267,12 @@ def list_backups(archive: Storage, *, timeout: float | None = DEFAULT) -> record
     return run("list_backups", timeout, archive)
 
 
-def remove_backup(
-    archive: Storage,
-    group_id: int,
-    index: int,
-    *,
-    timeout: float | None = DEFAULT,
-) -> None:
-    """Removes the backup of a group at `index`, if it exists. Its blocks stay until
-    `prune_backups`. By default the call has no timeout.
+def remove_backups(archive: Storage, folder: str, *, timeout: float | None = DEFAULT) -> None:
+    """Removes all backups in a folder of an archive: the `chain` of a backup, or a group's id
+    for all of its chains. Fails with Code.NOT_FOUND if there are none. By default the call has
+    no timeout.
     """
-    return run("remove_backup", timeout, archive, group_id, index)
-
-
-def prune_backups(archive: Storage, *, timeout: float | None = DEFAULT) -> int:
-    """Removes the blocks that no backup needs, and returns their number. Fails with Code.BUSY
-    while a backup is in progress. By default the call has no timeout.
-    """
-    return run("prune_backups", timeout, archive)
+    return run("remove_backups", timeout, archive, folder)
 
 
 _CLASSES = {

@@ -564,22 +564,24 @@ class Backup:
     """The index of the last entry that the state includes."""
     term: int
     """The term of that entry."""
+    data: bytes
+    """The `data` with which a catalog has created the group."""
     bytes: int
     """The length of the state in bytes."""
     written_bytes: int
-    """Bytes of the state that were written because the archive did not have them yet. 0 if
-    nothing was applied since an earlier backup; `backup` then returns that backup.
+    """Bytes of the state that were written because its chain did not have them yet. 0 if nothing
+    was applied since an earlier backup; `backup` then returns that backup.
     """
     name: str
     """Identifies the backup in its archive."""
+    chain: str
+    """The folder of its chain: a full backup and its increments, which are removed together."""
     cluster: str
     """The name of the cluster."""
     formation: str
     """The formation of the group: see `GroupStatus`."""
     generation: int
     """The group's generation; 0 unless a catalog has created it."""
-    data: bytes
-    """The `data` with which a catalog has created the group."""
     voters: int
     """How many voters the group had."""
     machine_version: int
@@ -689,9 +691,7 @@ class GroupStatus:
     since the member became the leader. Only the leader knows it; on other members it is 0.
     """
     backup_failure: Error | None
-    """Why the last scheduled backup or prune failed, if it did. It is retried. Only the leader
-    knows it.
-    """
+    """Why the last scheduled backup failed, if it did. It is retried. Only the leader knows it."""
     has_predecessor: bool
     """Whether this formation began with a restore or a recovery. An earlier formation may then
     have acknowledged entries that this one lacks. False until the replica knows its members.
@@ -759,24 +759,10 @@ class Member:
 
 
 @dataclass(frozen=True)
-class ArchivedBackup:
-    """A backup and its origin."""
-
-    cluster: str
-    """The name of the cluster."""
-    formation: str
-    """The formation of the group: see `GroupStatus`."""
-    made_at_seconds: int
-    """When it was created, in seconds since the Unix epoch; 0 if unknown."""
-    backup: Backup
-    """Its group, index and size."""
-
-
-@dataclass(frozen=True)
 class BackupList:
     """What an archive holds."""
 
-    backups: list[ArchivedBackup] = field(hash=False)
+    backups: list[Backup] = field(hash=False)
     """The backups of all formations, by group and oldest first."""
     problems: list[str] = field(hash=False)
     """One sentence for each manifest that cannot be read."""

@@ -63,7 +63,7 @@ class Storage(abc.ABC):
 
 
 class DirectoryStorage(Storage):
-    """Keeps each object as a file in a directory, which is created if it does not exist.
+    """Keeps each object as a file in a directory, which is created when it is first used.
 
     Leaves 32 MiB of the disk free.
     """

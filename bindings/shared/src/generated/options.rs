@@ -193,11 +193,11 @@ impl FromArgument for crate::calls::ChangeOptions {
 }
 
 impl Options for crate::calls::FindOptions {
-    const NAMES: &[&str] = &["before_index", "verify"];
+    const NAMES: &[&str] = &["before_seconds", "verify"];
 
     fn set(&mut self, option: Argument) -> Result<(), Refusal> {
         match option.name {
-            "before_index" => self.before_index = option.read()?,
+            "before_seconds" => self.before_seconds = option.read()?,
             "verify" => self.verify = option.read()?,
             _ => return Err(option.unknown_option()),
         }

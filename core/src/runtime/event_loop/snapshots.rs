@@ -20,7 +20,7 @@ use crate::runtime::supervisor::Lane;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::Uuid;
 
-/// Continues a backup after its archive has been read.
+/// Continues a backup after its linearizable read.
 pub fn back_up(node: &NodeHandle, groups: &mut Groups, key: GroupKey, mut call: Box<BackupCall>) {
     // If the group has stopped, the call is dropped, which fails it.
     let Some(hosted) = groups.get_mut(key) else { return };
@@ -34,24 +34,16 @@ pub fn back_up(node: &NodeHandle, groups: &mut Groups, key: GroupKey, mut call: 
         Stage::Queued | Stage::WaitingForDisk | Stage::Opening => return call.finish(no_state()),
         Stage::Failed => return,
     };
-    if let Err(error) =
-        replica.check_not_diverged().and_then(|()| call.check_formation(&replica.status()))
-    {
+    let Some(point) = point else { return call.finish(no_state()) };
+    let formation = replica.status().formation;
+    if let Err(error) = replica.check_not_diverged().and_then(|()| call.admit(formation, &point)) {
         return call.finish(Err(error));
     }
-    let Some(point) = point else { return call.finish(no_state()) };
-    let kind = hosted.queue().kind;
-    if let Some(result) = call
-        .unchanged(
-            &point,
-            |index| replica.term_of(index),
-            |index| replica.are_states_consistent_at(index),
-        )
-        .transpose()
-    {
-        return call.finish(result);
+    let is_sound = |index| replica.are_states_consistent_at(index);
+    if let Some(backup) = call.unchanged(&point, |index| replica.term_of(index), is_sound) {
+        return call.finish(Ok(backup));
     }
-    call.set_id(point.snapshot);
+    let kind = hosted.queue().kind;
     let backups = node.backups().clone();
     if kind == MachineKind::OnDisk {
         let write = Work::task(move |queue| backups.write_state(queue, call, point));

@@ -166,8 +166,7 @@ impl NodeHandle {
             inbox: inbox.clone(),
             system: system.clone(),
         });
-        let backup_schedule =
-            BackupSchedule::new(&identity, &options.directory, &backups, &completions);
+        let backup_schedule = BackupSchedule::new(&backups, &completions);
         let (store, has_storage) = (snapshots.clone(), options.snapshot_storage.is_some());
         let machine_snapshots = MachineSnapshots::new(store, supervisor.clone(), has_storage);
         // The inbox holds groups, which hold the budget.
@@ -268,8 +267,8 @@ impl NodeHandle {
         Ok(group)
     }
 
-    /// Continues a backup after its linearizable `read`, without which a member that is cut off
-    /// would report backups of an old state as successful.
+    /// Continues a backup after a first linearizable `read`, which spares the archive the calls of
+    /// a member that is cut off.
     pub(crate) fn back_up(
         &self,
         group: Arc<GroupHandle>,
@@ -278,6 +277,7 @@ impl NodeHandle {
         done: BackupDone,
     ) {
         group.reserve_continuation();
+        let done = self.stores.backup_schedule.follow(&group, &archive, done);
         let archive = self.archive(archive);
         let call =
             Box::new(BackupCall::new(group, self.threads.completions.clone(), archive, done));

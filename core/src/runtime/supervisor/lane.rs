@@ -3,7 +3,7 @@
 
 use crate::transport::CONNECTOR_CALLS_MAX;
 
-/// Limit on scheduled backups and prunes in progress, including those whose archive hangs.
+/// Limit on scheduled backups in progress, including those whose archive hangs.
 pub(in crate::runtime) const SCHEDULED_JOBS_MAX: usize = 64;
 /// Limit on concurrent calls of a storage of the program.
 pub(in crate::runtime) const STORAGE_CALLS_MAX: usize = 16;
@@ -37,7 +37,7 @@ pub(crate) enum Lane {
     Backup,
     /// Reads archives for the groups that have not formed.
     Fetch,
-    /// Starts the scheduled backups and prunes that are due.
+    /// Starts the scheduled backups that are due.
     Timetable,
     /// Runs them.
     Schedule,

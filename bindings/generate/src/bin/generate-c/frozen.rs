@@ -27,10 +27,14 @@ pub const STRUCTS: &[(&str, &str, &str)] = &[
          problem role",
     ),
     ("GroupEvent", "event", "role term index node_id bytes total_bytes code"),
-    ("Backup", "backup", "group_id index term bytes written_bytes"),
-    ("ArchivedBackup", "archived_backup", "cluster formation made_at_seconds backup"),
+    (
+        "Backup",
+        "backup",
+        "group_id index term bytes written_bytes name chain cluster formation generation data voters
+         machine_version made_at_seconds is_deleted",
+    ),
     ("BackupList", "backup_list", "backups problems"),
-    ("FindOptions", "find_options", "before_index verify"),
+    ("FindOptions", "find_options", "before_seconds verify"),
     ("Item", "store_item", "key value create_revision mod_revision version lease"),
     ("Page", "store_page", "items count revision more"),
     ("Event", "store_event", "item previous kind"),

@@ -12,15 +12,17 @@ import java.util.UUID;
  * @param groupId The group's id.
  * @param index The index of the last entry that the state includes.
  * @param term The term of that entry.
+ * @param data The {@code data} with which a catalog has created the group.
  * @param bytes The length of the state in bytes.
- * @param writtenBytes Bytes of the state that were written because the archive did not have
+ * @param writtenBytes Bytes of the state that were written because its chain did not have
  *     them yet. 0 if nothing was applied since an earlier backup; {@code backup} then
  *     returns that backup.
  * @param name Identifies the backup in its archive.
+ * @param chain The folder of its chain: a full backup and its increments, which are removed
+ *     together.
  * @param cluster The name of the cluster.
  * @param formation The formation of the group: see {@code GroupStatus}.
  * @param generation The group's generation; 0 unless a catalog has created it.
- * @param data The {@code data} with which a catalog has created the group.
  * @param voters How many voters the group had.
  * @param machineVersion The version of the state machine.
  * @param madeAtSeconds When it was made, in seconds since the Unix epoch; 0 if unknown.
@@ -30,13 +32,14 @@ public record Backup(
         long groupId,
         long index,
         long term,
+        byte[] data,
         long bytes,
         long writtenBytes,
         String name,
+        String chain,
         String cluster,
         UUID formation,
         long generation,
-        byte[] data,
         long voters,
         long machineVersion,
         long madeAtSeconds,
@@ -47,13 +50,14 @@ public record Backup(
                 in.readLong(),
                 in.readLong(),
                 in.readLong(),
+                in.readBytes(),
                 in.readLong(),
                 in.readLong(),
+                in.readString(),
                 in.readString(),
                 in.readString(),
                 in.readUUID(),
                 in.readLong(),
-                in.readBytes(),
                 in.readLong(),
                 in.readLong(),
                 in.readLong(),
@@ -85,6 +89,6 @@ public record Backup(
     }
 
     private Object[] fields() {
-        return new Object[] {groupId, index, term, bytes, writtenBytes, name, cluster, formation, generation, data, voters, machineVersion, madeAtSeconds, isDeleted};
+        return new Object[] {groupId, index, term, data, bytes, writtenBytes, name, chain, cluster, formation, generation, voters, machineVersion, madeAtSeconds, isDeleted};
     }
 }

@@ -336,9 +336,10 @@ public final class GroupOptions extends Options {
     }
 
     /**
-     * How many of the newest backups stay in {@code backupTo}. Older ones are removed once a
-     * newer one has been verified, unless {@code retainedBackupDays} keeps them. Backups of
-     * other formations of the group are never removed. If both options are 0, all backups stay.
+     * At least this many of the newest backups stay in {@code backupTo}. Once a newer backup
+     * has been verified, the chains are removed in which neither this option nor {@code
+     * retainedBackupDays} keeps one. Backups of other formations of the group are never
+     * removed. If both options are 0, all backups stay.
      *
      * @param retainedBackups By default 0; from 0 to 100,000.
      * @return this
