@@ -17,6 +17,8 @@ use crate::support::{
     take_snapshot, Behaviour, Folder, Messages, Probe, TIMEOUT,
 };
 
+mod recovery;
+
 const CATALOG: GroupId = 1;
 const ROOM: GroupId = 7;
 const OTHER: GroupId = 1000;
