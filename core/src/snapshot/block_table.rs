@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use super::block::{Block, BlockHash};
 use crate::deliberate::{is_on, Bug};
+use crate::types::error::Error;
 
 #[derive(Default)]
 pub(super) struct BlockTable {
@@ -15,6 +16,8 @@ pub(super) struct BlockTable {
     unsynced: Vec<BlockHash>,
     /// How many syncs have failed.
     failed_syncs: u64,
+    /// Why the last of them has failed.
+    sync_failure: Option<Error>,
     /// How many blocks were found with a wrong content.
     damage_count: u64,
 }
@@ -132,10 +135,16 @@ impl BlockTable {
         self.failed_syncs
     }
 
+    /// The error of the last sync that has failed since the counter was `failed_syncs`.
+    pub(super) fn sync_failure_since(&self, failed_syncs: u64) -> Option<&Error> {
+        self.sync_failure.as_ref().filter(|_| self.failed_syncs != failed_syncs)
+    }
+
     /// Records that the sync for `blocks` failed. The kernel may report success for the next sync
     /// even though they are lost, along with any that were stored in the meantime.
-    pub(super) fn sync_failed(&mut self, blocks: Vec<BlockHash>) {
+    pub(super) fn sync_failed(&mut self, blocks: Vec<BlockHash>, error: Error) {
         self.failed_syncs += 1;
+        self.sync_failure = Some(error);
         let meanwhile = self.take_unsynced();
         blocks.into_iter().chain(meanwhile).for_each(|hash| self.failed(hash));
     }

@@ -127,10 +127,12 @@ impl SnapshotBuilder {
 
     fn check_blocks(&self) -> Result<()> {
         let catalog = self.store.catalog();
-        if catalog.blocks.failed_syncs() != self.failed_syncs {
-            let message = "a sync of the snapshots failed while this one was written; it is not \
-                           known to be durable";
-            return Err(Error::rejected(Code::Io, message));
+        if let Some(Error { code, message, .. }) =
+            catalog.blocks.sync_failure_since(self.failed_syncs)
+        {
+            let message =
+                format!("a sync of the snapshots failed while this one was written: {message}");
+            return Err(Error::rejected(*code, message));
         }
         if !self.blocks.iter().all(|block| catalog.blocks.is_stored(&block.hash)) {
             let message =

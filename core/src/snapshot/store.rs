@@ -365,8 +365,8 @@ impl SnapshotStore {
         let _running = self.begin_call(&mut catalog, Call::Sync);
         drop(catalog);
         let synced = self.storage().sync();
-        if synced.is_err() {
-            self.catalog().blocks.sync_failed(blocks);
+        if let Err(error) = &synced {
+            self.catalog().blocks.sync_failed(blocks, error.clone());
         }
         synced
     }

@@ -787,10 +787,10 @@ fn what_a_failed_sync_may_have_lost_is_written_again() {
     beside.write_all(&content(5000)).unwrap();
     // The file is created, written, synced and renamed. Then the sync of its folder fails.
     disk.stop_after(4);
-    put(&store, 2, 20, b"fails").unwrap_err();
+    let cause = put(&store, 2, 20, b"fails").unwrap_err();
     disk.stop_after(u64::MAX / 2);
     let error = beside.finish(Ok(())).unwrap_err();
-    assert!(error.message.contains("a sync of the snapshots failed"), "{error}");
+    assert!(error.code == cause.code && error.message.contains(&cause.message), "{error}");
     put(&store, 3, 30, &content(5000)).unwrap();
     for seed in 0..20 {
         let reopened = open(&disk.crash(seed));
