@@ -83,8 +83,10 @@ pub enum Operation {
     Remount,
     /// `raftctl forget-group --force`
     Forget,
-    /// `raftctl recover`, whether or not a majority is lost.
+    /// `raftctl recover` on a single survivor, whether or not a majority is lost.
     Recover,
+    /// A plan with two survivors, which is applied on its source.
+    RecoverTwo,
     /// `raftctl add`
     Add,
     /// `raftctl remove`

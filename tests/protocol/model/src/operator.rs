@@ -16,10 +16,10 @@ pub fn steps(scenario: &Scenario, state: &State, node: NodeId, steps: &mut Vec<S
                 let changes = changes(scenario.rules, state, *operation, node);
                 steps.extend(changes.into_iter().map(|change| Step::Ask { leader: node, change }));
             }
-            Operation::Recover => {
+            Operation::Recover => steps.push(Step::Plan { source: node, survivor: None }),
+            Operation::RecoverTwo => {
                 let others = state.node_ids().filter(|it| *it != node && state.held(*it).is_some());
-                let survivors = others.map(Some).chain([None]);
-                steps.extend(survivors.map(|survivor| Step::Plan { source: node, survivor }));
+                steps.extend(others.map(|it| Step::Plan { source: node, survivor: Some(it) }));
             }
             // These are the same from every node.
             Operation::Create | Operation::Delete if node > 0 => {}
@@ -63,7 +63,7 @@ pub fn operate(
         Operation::Create => catalog::create(state, scenario.created_on),
         Operation::Delete => catalog::delete(state),
         Operation::Place => catalog::place(scenario.rules, state, node),
-        Operation::Add | Operation::Remove | Operation::Recover => None,
+        Operation::Add | Operation::Remove | Operation::Recover | Operation::RecoverTwo => None,
     }
 }
 
