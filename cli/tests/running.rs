@@ -471,6 +471,9 @@ fn every_command_gives_up_on_a_node_that_does_not_answer() {
         let said = String::from_utf8_lossy(&output.stderr);
         assert!(said.starts_with("raftctl: timed out after 0.1 s"), "{command}: {said}");
         assert_eq!(output.status.code(), Some(1));
+        let json = raftctl.arg("--json").output().expect("it runs").stdout;
+        let json: Value = serde_json::from_slice(&json).expect("it is JSON");
+        assert_eq!(json["error"]["code"], "TIMEOUT", "{command}");
     }
     std::fs::remove_dir_all(&folder).expect("it is removed");
 }
@@ -590,7 +593,7 @@ fn with_json_an_error_is_json_too() {
         (1, "members --group 8", "GROUP_NOT_FOUND", 1),
         (1, "add", "INVALID_ARGUMENT", 2),
         (1, "status --no-such-option", "INVALID_ARGUMENT", 2),
-        (1, "add 4 127.0.0.1:1 --timeout 0.1", "TIMEOUT", 1),
+        (1, "add 4 127.0.0.1:1", "UNREACHABLE", 1),
         (4, "status", "NOT_FOUND", 1),
         (4, "get key --group 7", "NOT_FOUND", 1),
         (4, "groups", "NOT_FOUND", 1),
