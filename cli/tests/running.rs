@@ -595,8 +595,8 @@ fn with_json_an_error_is_json_too() {
         (1, "status --no-such-option", "INVALID_ARGUMENT", 2),
         (1, "add 4 127.0.0.1:1", "UNREACHABLE", 1),
         (4, "status", "NOT_FOUND", 1),
-        (4, "get key --group 7", "NOT_FOUND", 1),
-        (4, "groups", "NOT_FOUND", 1),
+        (4, "get key --group 7", "UNREACHABLE", 1),
+        (4, "groups", "UNREACHABLE", 1),
     ] {
         let output = cluster.run(node_id, &Vec::from_iter(command.split(' ').chain(["--json"])));
         let printed = serde_json::from_slice::<Value>(&output.stdout);

@@ -5,7 +5,7 @@ use std::path::Path;
 use libraft::catalog::{CatalogGroup, Fate, Request, Selection, HANDLER_NAME};
 use libraft::{Code, ControlClient, Scheduler};
 
-use crate::ask::{session, NodeError};
+use crate::ask::NodeError;
 use crate::timeout::OF_QUESTIONS;
 use crate::Outcome;
 
@@ -27,8 +27,7 @@ impl Catalog {
     pub fn find(directory: &Path) -> Outcome<Option<Catalog>> {
         match ControlClient::connect(&Scheduler::new()?, directory, HANDLER_NAME, OF_QUESTIONS) {
             Ok(client) => Ok(Some(Catalog { client })),
-            // The code is the same if the node does not run.
-            Err(error) if error.code == Code::NotFound => session(directory).map(|_| None),
+            Err(error) if error.code == Code::NotFound => Ok(None),
             Err(error) => Err(error.into()),
         }
     }
