@@ -120,7 +120,7 @@ impl StoppedNode {
             Step::Continue(succession) => {
                 continue_from(group, &*self.log.reader(group.log_id), succession)
             }
-            Step::StepAside(formation) => step_aside(group, *formation),
+            Step::GiveWay(formation) => step_aside(group, *formation),
             Step::Begin(succession, commands) => begin_with(group, commands, 0, succession),
         }
     }

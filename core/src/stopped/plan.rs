@@ -74,7 +74,7 @@ pub enum Fate {
 /// What a directory writes into the log of one group: see `replica/members/recovery.rs`.
 pub enum Step {
     Continue(Succession),
-    StepAside(Uuid),
+    GiveWay(Uuid),
     /// With the payloads of the entries. The directory may hold nothing of the group.
     Begin(Succession, Vec<Bytes>),
 }
@@ -102,8 +102,8 @@ impl Plan {
                 })
             }
             _ if !decision.overwritten.contains(&node_id) => None,
-            Fate::Recovered { succession, .. } => Some(Step::StepAside(succession.formation)),
-            Fate::Kept { formation } => Some(Step::StepAside(*formation)),
+            Fate::Recovered { succession, .. } => Some(Step::GiveWay(succession.formation)),
+            Fate::Kept { formation } => Some(Step::GiveWay(*formation)),
             Fate::Lost | Fate::Deleted => None,
         };
         self.groups.iter().filter_map(|it| Some((it.group_id, step(it)?))).collect()

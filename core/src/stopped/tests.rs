@@ -151,7 +151,7 @@ fn the_source_has_a_state_the_newest_formation_and_the_highest_term_and_index() 
         let other = 3 - source;
         assert!(matches!(&plan.steps_of(*source)[..], [(GROUP, Step::Continue(_))]));
         let steps = plan.steps_of(other);
-        assert!(matches!(steps[..], [(_, Step::StepAside(it))] if it == succession.formation));
+        assert!(matches!(steps[..], [(_, Step::GiveWay(it))] if it == succession.formation));
         assert_eq!(succession.awaited, [member(other, ConfiguredRole::Voter).site()]);
         assert!([first, second].iter().all(|it| succession.predecessors.contains(&it.formation)));
         Some(*source)

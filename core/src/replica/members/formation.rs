@@ -53,7 +53,7 @@ pub enum Unformed {
     Waiting,
     /// It is a founder, and needs the backup that its charter names first.
     Fetching(Beginning),
-    Forming(Forming),
+    Forming(Box<Forming>),
     /// Its charter lets it begin at once, with this membership: see `founding.rs`.
     Founding(Membership),
 }
@@ -119,7 +119,7 @@ pub fn start<C>(cx: &mut Context<C>) -> Unformed {
         meta.stored.clear();
     }
     forming.find_beginning(cx, is_resumed && is_on(Bug::ForgetTheBackupAtARestart));
-    Unformed::Forming(forming)
+    Unformed::Forming(Box::new(forming))
 }
 
 /// Whether a group that is still forming starts again with other initial members. It may until this

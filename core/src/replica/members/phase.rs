@@ -12,7 +12,7 @@ pub enum Phase {
     /// A founder that waits for the backup with which the group is to begin.
     Fetching(Beginning),
     /// An initial member of a group that is still forming.
-    Forming(Forming),
+    Forming(Box<Forming>),
     Running(Consensus),
     /// Serves no calls, but still votes and acknowledges: see `removal.rs`.
     Removed(Consensus, Removal),

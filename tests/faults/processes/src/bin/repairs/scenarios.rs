@@ -81,7 +81,7 @@ fn majority_gone(nodes: &mut Deployment, operator: &mut Operator) {
     let (leader, others) = nodes.roles();
     // Both survivors miss the last writes, and one misses more. So the choice matters, and
     // something is lost.
-    let survivors @ [behind, ahead] = [others[0], others[1]];
+    let survivors @ [_, ahead] = [others[0], others[1]];
     for node in survivors {
         nodes.kill(node);
         nodes.wait_for_writes(&nodes.running());
