@@ -92,9 +92,9 @@ impl BackupWriter {
         Ok(())
     }
 
-    /// The previous backup, if it has the same blocks as were added.
-    pub(crate) fn base_with_same_state(&self) -> Option<&BackupManifest> {
-        self.base.as_ref().filter(|base| *base.snapshot.blocks == self.blocks)
+    /// The blocks that were added.
+    pub(crate) fn blocks(&self) -> &[Block] {
+        &self.blocks
     }
 
     /// Completes the backup, which is durable on return. `None` if another backup or a removal has

@@ -8,7 +8,7 @@ use super::group_handle::GroupHandle;
 use crate::backup::{Archive, Backup, BackupWriter, Chain, Origin, Outset};
 use crate::machine::MachineKind;
 use crate::replica::Membership;
-use crate::snapshot::SnapshotPoint;
+use crate::snapshot::{Block, SnapshotPoint};
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{Index, Term, Uuid};
 use crate::types::storage::Storage;
@@ -120,6 +120,20 @@ impl BackupCall {
             index == point.index || seen.is_some() && seen == previous.membership().last_user_index;
         (is_trusted && is_same && previous.describes(&membership))
             .then(|| Backup { written_bytes: 0, ..previous.backup() })
+    }
+
+    /// Returns the newest backup if it has these blocks, and this is a call of the schedule.
+    /// Internal entries, such as that of a new leader, raise the index of an idle group. A second
+    /// backup of its state would push an older state out of the retention.
+    pub(in crate::runtime) fn duplicate(
+        &self,
+        point: &SnapshotPoint,
+        blocks: &[Block],
+    ) -> Option<Backup> {
+        let previous = self.outset.previous(self.formation).filter(|_| self.is_scheduled)?;
+        let membership = Membership::from_bytes(&point.membership).ok()?;
+        let is_same = previous.snapshot.blocks.as_slice() == blocks;
+        (is_same && previous.describes(&membership)).then(|| previous.backup())
     }
 
     /// Begins to write the state of `point` to the archive, for as long as the group is in service.

@@ -20,7 +20,7 @@ use super::save_failed;
 use crate::backup::{Backup, BackupWriter};
 use crate::machine::lent::save_to;
 use crate::machine::{MachineKind, MachineResult, Reply, Request, SnapshotSaver};
-use crate::replica::{Event, Membership};
+use crate::replica::Event;
 use crate::snapshot::writer::BlockWriter;
 use crate::snapshot::{BlockReader, SnapshotPoint, SnapshotStore};
 use crate::types::error::{Code, Result};
@@ -103,7 +103,11 @@ impl Backups {
                 let writer = BlockWriter::new(writer, block_sizes);
                 let (mut writer, saved) = save_to(writer, prepared)?;
                 writer.end(saved.map_err(|error| save_failed("save_snapshot", &queue, &error)))?;
-                finish(call, writer.into_sink(), &point)
+                let writer = writer.into_sink();
+                match call.duplicate(&point, writer.blocks()) {
+                    Some(previous) => Ok(Some(previous)),
+                    None => writer.finish(),
+                }
             });
         });
         queue.call(Request::PrepareSnapshot(reply));
@@ -116,6 +120,9 @@ impl Backups {
         kind: MachineKind,
     ) -> Result<Option<Backup>> {
         let manifest = reader.manifest().clone();
+        if let Some(previous) = call.duplicate(&manifest.point, &manifest.blocks) {
+            return Ok(Some(previous));
+        }
         let mut writer = self.writer(call, &manifest.point, kind)?;
         for block in manifest.blocks.iter() {
             if writer.add(*block)? {
@@ -124,7 +131,7 @@ impl Backups {
                 writer.put(block.hash, reader.next_block()?.unwrap_or_default())?;
             }
         }
-        finish(call, writer, &manifest.point)
+        writer.finish()
     }
 
     fn writer(
@@ -153,19 +160,5 @@ impl Backups {
                 None => backups.attempt(call),
             }
         });
-    }
-}
-
-/// Internal entries, such as that of a new leader, raise the index of an idle group. The schedule
-/// stores no second backup of its state, which would push an older state out of the retention.
-fn finish(
-    call: &BackupCall,
-    writer: BackupWriter,
-    point: &SnapshotPoint,
-) -> Result<Option<Backup>> {
-    let membership = Membership::from_bytes(&point.membership)?;
-    match writer.base_with_same_state() {
-        Some(base) if call.is_scheduled() && base.describes(&membership) => Ok(Some(base.backup())),
-        _ => writer.finish(),
     }
 }
