@@ -324,23 +324,6 @@ pub fn step_aside(group: &RecoveredGroup, formation: Uuid) -> Result<Vec<Record>
     Ok(vec![Record::Meta(meta.to_bytes())])
 }
 
-/// The records that make this node the source of a group whose other members are all lost.
-pub fn recover_alone(
-    group: &RecoveredGroup,
-    reader: &dyn EntryReader,
-    node_id: crate::types::ids::NodeId,
-    nonce: u64,
-) -> Result<Vec<Record>> {
-    let [applied, last] = memberships(group, reader)?.unwrap_or_default();
-    let Some(own) = last.of_node(node_id).chain(applied.of_node(node_id)).next() else {
-        return Err(Error::rejected(Code::MembershipInvalid, "this node is not a member"));
-    };
-    let held = HeldGroup::of(group)?;
-    let id = crate::replica::data::meta::snapshot_id(held.formation, held.raft_id, 0, nonce);
-    let formation = crate::types::charter::with_generation(id, held.generation);
-    continue_from(group, reader, &Succession::new(formation, own.site(), &last, Vec::new()))
-}
-
 /// Whether a recovery would find a skipped entry whose effect a stored state may have.
 ///
 /// **Errors**: `Corrupted`; any error from `reader`.

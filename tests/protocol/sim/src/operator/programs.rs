@@ -45,6 +45,7 @@ impl World {
     /// operator overlooks a node, which keeps running the old groups.
     pub(super) fn restore(&mut self, overlooks_once_in: u64) {
         self.hub.count("clusters restored");
+        self.abandon_recovery();
         let now = self.now();
         for plan in self.groups.iter_mut().filter(|plan| plan.created_at <= now) {
             let backups = plan.notes.open().backups.clone();
