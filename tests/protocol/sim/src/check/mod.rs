@@ -221,6 +221,7 @@ impl Checks {
         match *observation {
             Observation::MachineOpened { place, group_id, applied, .. } => {
                 self.ended(place, group_id);
+                self.machines.ended(place, group_id);
                 let foreign = self.foreign_states.get(&(place, group_id)).copied();
                 let history = foreign.unwrap_or(self.histories.of(place, group_id));
                 self.machines.opened(place, history, applied)

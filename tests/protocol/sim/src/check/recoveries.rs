@@ -164,6 +164,7 @@ impl Checks {
         {
             self.foreign_states.entry((place, group_id)).or_insert(former);
             self.logs.replaced(place, group_id);
+            self.machines.ended(place, group_id);
             self.ended(place, group_id);
         }
     }
