@@ -135,8 +135,9 @@ fn a_marked_directory_is_recovered_only_alone_and_then_outlasts_the_member_that_
 
     recover(&node_options(&folder, 3), &[1, 2]);
     let recovered = reopen(&folder, 3, group_options(&[]), Behaviour::default());
-    let lost = Node::open(node_options(&folder, 1)).unwrap();
-    assert!(failure_of(&lost).message.contains("a recovery has named it as lost"));
+    let lost = reopen(&folder, 1, group_options(&[]), Behaviour::default()).node;
+    let failure = failure_of(&lost);
+    assert!(failure.message.contains("a recovery has named it as lost"), "{failure}");
     lost.close().wait().unwrap_err();
     fs::remove_dir_all(folder.node(1)).unwrap();
     let first = reopen(&folder, 1, waiting(), Behaviour::default());
