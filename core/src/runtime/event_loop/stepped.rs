@@ -50,12 +50,18 @@ pub struct SteppedNode {
     event_loop: EventLoop,
     machines: Option<Arc<Latch>>,
     timers: Arc<Timers>,
-    _remains: Remains,
+    remains: Remains,
 }
 
 /// Frees a node that has crashed. The tasks that wait for its timers and calls hold the node, and
 /// it holds them.
 struct Remains(Arc<NodeHandle>);
+
+impl Remains {
+    fn end_groups(&self) {
+        self.0.groups().iter().for_each(|group| drop(group.set_ended()));
+    }
+}
 
 impl Drop for Remains {
     fn drop(&mut self) {
@@ -64,7 +70,7 @@ impl Drop for Remains {
         self.0.control().poller().clear();
         self.0.transfers().cancel_all();
         self.0.inbox().take(&mut Default::default());
-        self.0.groups().iter().for_each(|group| drop(group.set_ended()));
+        self.end_groups();
         drop(self.0.completions().try_take());
     }
 }
@@ -95,11 +101,11 @@ impl SteppedNode {
         let connected = Connected { address, network, waker, system, security: None };
         let mut event_loop = make_event_loop(options, identity, storage, connected, random);
         event_loop.parts_mut().0.wake_one_per_tick();
-        let (timers, _remains) =
+        let (timers, remains) =
             (event_loop.node().timers().clone(), Remains(event_loop.node().clone()));
         timers.leave_to_simulator(event_loop.node().inbox().clone());
         event_loop.node().control().poller().leave_to_simulator(event_loop.node().inbox().clone());
-        Ok(SteppedNode { event_loop, machines: None, timers, _remains })
+        Ok(SteppedNode { event_loop, machines: None, timers, remains })
     }
 
     pub(crate) fn handle(&self) -> &Arc<NodeHandle> {
@@ -108,6 +114,12 @@ impl SteppedNode {
 
     pub fn set_observer(&mut self, observer: Observer) {
         self.event_loop.parts_mut().1.set_observer(observer);
+    }
+
+    /// Ends the groups of a node that has crashed, so that the work that lasts as long as they do
+    /// returns.
+    pub fn end_groups(&self) {
+        self.remains.end_groups();
     }
 
     /// The groups that are in the log but not running.

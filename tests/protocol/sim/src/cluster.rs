@@ -402,6 +402,8 @@ impl World {
         let place = run.place;
         self.hub.observe(move |see| see(&Observation::Crashed { place }));
         self.hub.note(|| format!("node {} crashes (power: {power})", node + 1));
+        self.hub.core().set_run(node, 0);
+        stepped.end_groups();
         self.over(node, run.id);
         drop(stepped);
         self.between_runs(node);
