@@ -21,7 +21,7 @@ use crate::log::{CheckpointPlace, FinishedBarrier, Log, LogStatus, RecoveredGrou
 use crate::options::NodeOptions;
 use crate::snapshot::BlockSizes;
 use crate::transport::{Sockets, Transport};
-use crate::types::error::Result;
+use crate::types::error::{Code, Error, Result};
 use crate::types::ids::{GroupId, RaftId};
 
 /// Everything outside the node.
@@ -59,7 +59,10 @@ struct Remains(Arc<NodeHandle>);
 
 impl Remains {
     fn end_groups(&self) {
-        self.0.groups().iter().for_each(|group| drop(group.set_ended()));
+        for group in self.0.groups() {
+            group.put_out_of_service(Error::rejected(Code::Closed, "the node has crashed"));
+            drop(group.set_ended());
+        }
     }
 }
 
