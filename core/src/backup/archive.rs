@@ -90,9 +90,9 @@ impl<'a> Archive<'a> {
         self.storage.sync()
     }
 
-    /// Removes whole chains durably, oldest first. `folder` is a [chain](Backup::chain), or a folder
-    /// above it: that of a formation, or a group id. A backup that is added to one of these chains
-    /// meanwhile goes with it.
+    /// Removes whole chains durably, oldest first. `folder` is a [chain](Backup::chain), or a
+    /// folder above it: that of a formation, or a group id. A backup that is added to one of these
+    /// chains meanwhile goes with it.
     ///
     /// **Errors**: `InvalidArgument` for the name of a single backup; `NotFound` if the folder has
     /// no chain.

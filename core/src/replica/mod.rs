@@ -80,7 +80,7 @@
 //! | `outbox.rs` | effects on their way out, and tickets for the records that are durable |
 //! | `context.rs` | what every part needs: options, clock, identity and the outbox |
 //! | `consensus/` | the node of raft-rs, its view of the log, and the validation of its messages |
-//! | `members/` | the phase, the membership and its changes, formation, removal, returns and recovery |
+//! | `members/` | the phase, the members and their changes, formation, removal, returns, recovery |
 //! | `machine/` | the state machine's status and queue, restores, skips and comparisons |
 //! | `snapshots/` | when to take a snapshot, compaction, and transfers to other members |
 //! | `calls/` | proposals, forwarding, reads and backpressure |

@@ -28,8 +28,8 @@ use crate::types::ids::{Index, RaftId, Term, Uuid, FEATURE_LEVEL_MIN};
 use crate::types::status;
 
 /// A recovery raises the term by this much, beyond any election that the lost members have held. So
-/// an index and a term still identify one entry: no snapshot of a former formation fits the new log,
-/// and a program sees no term twice.
+/// an index and a term still identify one entry: no snapshot of a former formation fits the new
+/// log, and a program sees no term twice.
 const RECOVERY_TERMS: Term = 1_000_000;
 
 /// The formation that a plan gives a group.

@@ -4,10 +4,10 @@
 //! connect only if both have applied the plan, so no quorum of the old formation is left by then.
 //! Until then it has only stepped aside, and a later plan may choose another source.
 //!
-//! Any other replica waits like one that is to be added, but keeps its log and its state. It answers
-//! the heartbeats of the new leader by asking for the state, which promises nothing. It gives up its
-//! own only when that has arrived, so a source that lacks its state, or is lost meanwhile, costs no
-//! other copy.
+//! Any other replica waits like one that is to be added, but keeps its log and its state. It
+//! answers the heartbeats of the new leader by asking for the state, which promises nothing. It
+//! gives up its own only when that has arrived, so a source that lacks its state, or is lost
+//! meanwhile, costs no other copy.
 
 use super::{tombstone, Members};
 use crate::log::RecoveredGroup;

@@ -119,8 +119,8 @@ pub enum Observation<'a> {
     /// A plan for these directories does not keep the formation of a group. It continues from the
     /// log of `source`, or is lost.
     Planned { group_id: GroupId, survivors: Vec<Place>, source: Option<Place> },
-    /// A plan has made a stopped node the only voter of a group. `held` is its log afterwards, which
-    /// is a new one if the group `is_rebuilt`, as a catalog is.
+    /// A plan has made a stopped node the only voter of a group. `held` is its log afterwards,
+    /// which is a new one if the group `is_rebuilt`, as a catalog is.
     Recovered { place: Place, held: Held, is_rebuilt: bool },
     /// A plan has taken any other replica out of its formation.
     SteppedAside { place: Place, held: Held },
