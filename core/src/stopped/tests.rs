@@ -97,11 +97,11 @@ fn refusal(inventories: &[Inventory], lost: &[NodeId]) -> Code {
     plan(inventories, lost).unwrap_err().code
 }
 
-/// What the catalog of a plan knows.
+/// The groups and deletions that the catalog of a plan knows.
 fn rebuilt(plan: &Plan) -> Listing {
     let mut replay = Replay::new(None).unwrap();
     (plan.catalog_entries.iter().zip(2..)).for_each(|(it, index)| replay.apply(index, it).unwrap());
-    replay.finish()
+    Listing { states: Default::default(), ..replay.finish() }
 }
 
 #[test]
