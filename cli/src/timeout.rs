@@ -5,15 +5,13 @@ use std::sync::mpsc::{self, RecvTimeoutError, Sender};
 use std::thread;
 use std::time::Duration;
 
-use libraft::{Code, Error};
-
 use crate::all_groups::DRAIN_TIMEOUT;
 use crate::arguments::{Command, GroupTarget, Replacement, Target};
 use crate::catalog::CatalogCommand;
 use crate::members::of_group;
 use crate::store::StoreCommand;
 use crate::text::text;
-use crate::{failure, Outcome};
+use crate::Outcome;
 
 /// For commands that only query a node.
 pub const OF_QUESTIONS: Duration = Duration::from_secs(10);
@@ -42,9 +40,8 @@ impl Timeout {
         let (_running, ended) = mpsc::channel();
         thread::Builder::new().spawn(move || {
             if ended.recv_timeout(length) == Err(RecvTimeoutError::Timeout) {
-                let message =
-                    format!("timed out after {} s{}", length.as_secs_f64(), consequence());
-                failure::report(&Error::unknown(Code::Timeout, message));
+                let consequence = consequence();
+                eprintln!("raftctl: timed out after {} s{consequence}", length.as_secs_f64());
                 std::process::exit(1);
             }
         })?;
@@ -94,9 +91,7 @@ impl Timeout {
             }
             Command::Transfer { .. }
             | Command::Skip { .. }
-            | Command::Restore(_)
-            | Command::StartEmpty { .. }
-            | Command::Snapshot(_)
+            | Command::Snapshot { command: None, .. }
             | Command::OnStore(StoreCommand::Put { .. } | StoreCommand::Delete { .. })
             | Command::Backup { .. } => (None, ": the node may still do it"),
             _ => (None, ""),

@@ -123,8 +123,7 @@ fn write(store: &Store, operation: Operation) -> Outcome<TxnResult> {
             Ok(store.txn(operation).wait()?)
         }
         Err(error) if error.outcome == libraft::Outcome::Unknown => {
-            let message = format!("{error}. The write may still take effect");
-            Err(libraft::Error::unknown(error.code, message).into())
+            Err(format!("{error}. The write may still take effect").into())
         }
         written => Ok(written?),
     }

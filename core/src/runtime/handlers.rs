@@ -13,7 +13,6 @@ use crate::types::change::Change;
 use crate::types::error::{Code, Error, Result};
 use crate::types::ids::GroupId;
 use crate::types::problem::Problem;
-use crate::types::storage::Storage;
 
 /// Begins to answer a request. If it returns an error, it has dropped the callback.
 pub(crate) type ControlHandler =
@@ -45,12 +44,8 @@ pub(crate) enum Handler {
         group_id: GroupId,
         check: ChangeCheck,
     },
-    /// The node's catalog. Its entries delete replicas, so they may use the spare space of a full
-    /// log. `archive` is its `backup_to`, which only its groups write backups to.
-    Catalog {
-        group_id: GroupId,
-        archive: Option<Arc<dyn Storage>>,
-    },
+    /// The entries of this group delete replicas, so they may use the spare space of a full log.
+    FreesSpace(GroupId),
     Health(Arc<dyn Fn() -> HealthReport + Send + Sync>),
 }
 
@@ -107,16 +102,9 @@ impl Handlers {
         check.map_or(Ok(()), |check| check(steps))
     }
 
-    pub(crate) fn catalog(&self) -> Option<GroupId> {
+    pub(super) fn group_that_frees_space(&self) -> Option<GroupId> {
         self.0.lock().handlers.values().find_map(|handler| match handler {
-            Handler::Catalog { group_id, .. } => Some(*group_id),
-            _ => None,
-        })
-    }
-
-    pub(crate) fn catalog_archive(&self) -> Option<Arc<dyn Storage>> {
-        self.0.lock().handlers.values().find_map(|handler| match handler {
-            Handler::Catalog { archive, .. } => archive.clone(),
+            Handler::FreesSpace(group_id) => Some(*group_id),
             _ => None,
         })
     }

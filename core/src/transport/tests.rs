@@ -3,7 +3,6 @@
 mod addresses;
 mod hostile;
 mod order;
-mod recovered;
 mod refusals;
 mod reverted;
 mod secure;

@@ -50,8 +50,9 @@ export function generateClusterKey(): string {
 }
 
 /**
- * Finds the newest backup of a group, if there is one. Those of a group that a catalog has deleted
- * do not count. Fails with `CORRUPTED`, or as the archive does. By default the call has no timeout.
+ * Finds the newest backup of a group, if there is one. If the group was formed several times, only
+ * the formation that was backed up last counts. Fails with `CORRUPTED`, or as the archive does. By
+ * default the call has no timeout.
  */
 export function findBackup(
   archive: Storage,
@@ -67,15 +68,24 @@ export function listBackups(archive: Storage, options?: CallOptions): Promise<Ba
 }
 
 /**
- * Removes all backups in a folder of an archive: the `chain` of a backup, or a group's id for all
- * of its chains. Fails with `NOT_FOUND` if there are none. By default the call has no timeout.
+ * Removes the backup of a group at `index`, if it exists. Its blocks stay until `pruneBackups`. By
+ * default the call has no timeout.
  */
-export function removeBackups(
+export function removeBackup(
   archive: Storage,
-  folder: string,
+  groupId: Id,
+  index: Id,
   options?: CallOptions,
 ): Promise<void> {
-  return submit('remove_backups', [archive, folder], options);
+  return submit('remove_backup', [archive, groupId, index], options);
+}
+
+/**
+ * Removes the blocks that no backup needs, and returns their number. Fails with `BUSY` while a
+ * backup is in progress. By default the call has no timeout.
+ */
+export function pruneBackups(archive: Storage, options?: CallOptions): Promise<number> {
+  return submit('prune_backups', [archive], options);
 }
 
 /** An open node: the membership of this process in a cluster. It runs any number of groups. */
@@ -738,13 +748,11 @@ export class Catalog extends Handle {
   }
 
   /**
-   * Creates a group, which begins empty or from a backup. Completes when it has a leader, and runs
-   * on this node if that is a member. Members that are down start it when they return.
+   * Creates a group, which begins empty. Completes when it has a leader, and runs on this node if
+   * that is a member. Members that are down start it when they return.
    *
-   * Fails with `BACKUPS_EXIST` if it would begin empty beside backups of its id; with the error of
-   * the catalog's `backupTo` if that, or the backup, cannot be read; `GROUP_EXISTS`;
-   * `UNKNOWN_MEMBER` for a node outside the catalog; `UNREACHABLE` if no majority of the members
-   * runs; `NO_SPACE`.
+   * Fails with `GROUP_EXISTS`; `UNKNOWN_MEMBER` for a node outside the catalog; `UNREACHABLE` if no
+   * majority of the members runs; `NO_SPACE`.
    */
   createGroup(spec: GroupSpec, options?: CallOptions): Promise<CatalogGroup> {
     return submit('Catalog.create_group', [this, spec], options);

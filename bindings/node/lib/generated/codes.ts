@@ -91,11 +91,6 @@ export const Code = {
    * automatically.
    */
   REMOVED: 'REMOVED',
-  /**
-   * The group would begin empty, although the catalog's archive has backups of its id. An operator
-   * must restore it, or start it empty.
-   */
-  BACKUPS_EXIST: 'BACKUPS_EXIST',
   /** A file could not be read or written. */
   IO: 'IO',
   /** The disk is full. Service resumes automatically when space is available. */
@@ -211,7 +206,6 @@ export const NUMBERS: Record<Code, number> = {
   UNKNOWN_MEMBER: 305,
   INITIAL_MEMBERS_CONFLICT: 306,
   REMOVED: 307,
-  BACKUPS_EXIST: 308,
   IO: 401,
   NO_SPACE: 402,
   CORRUPTED: 403,

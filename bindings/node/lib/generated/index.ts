@@ -8,7 +8,8 @@ export {
   generateClusterKey,
   findBackup,
   listBackups,
-  removeBackups,
+  removeBackup,
+  pruneBackups,
 } from './calls';
 export { Code } from './codes';
 export type * from './options';

@@ -24,7 +24,8 @@ from libraft.calls import (
     find_backup,
     generate_cluster_key,
     list_backups,
-    remove_backups,
+    prune_backups,
+    remove_backup,
     version,
 )
 from libraft.catalog import GroupFactory
@@ -43,6 +44,7 @@ from libraft.exceptions import (
 )
 from libraft.machine import ConcurrentStateMachine, OnDiskStateMachine, StateMachine
 from libraft.records import (
+    ArchivedBackup,
     Backup,
     BackupList,
     CatalogGroup,
@@ -65,6 +67,7 @@ from libraft.snapshot import SnapshotInfo, SnapshotReader, SnapshotWriter
 from libraft.storage import DirectoryStorage, Storage
 
 __all__ = [
+    "ArchivedBackup",
     "ArgumentTypeError",
     "AsyncStore",
     "Backup",
@@ -117,7 +120,8 @@ __all__ = [
     "find_backup",
     "generate_cluster_key",
     "list_backups",
-    "remove_backups",
+    "prune_backups",
+    "remove_backup",
     "version",
 ]
 

@@ -311,10 +311,15 @@ pub fn submit(name: &str, mut given: Arguments, call: Submission) -> Result<Canc
             let archive = given.next("archive")?;
             call.start(list_backups(archive), Value::from)
         }
-        "remove_backups" => {
+        "remove_backup" => {
             let archive = given.next("archive")?;
-            let folder = given.next("folder")?;
-            call.start(remove_backups(archive, folder), |()| Value::Nothing)
+            let group_id = given.next("group_id")?;
+            let index = given.next("index")?;
+            call.start(remove_backup(archive, group_id, index), |()| Value::Nothing)
+        }
+        "prune_backups" => {
+            let archive = given.next("archive")?;
+            call.start(prune_backups(archive), |it| Value::Number(it.into()))
         }
         "Runtime.open_node" => {
             let this: Runtime = given.next("this")?;

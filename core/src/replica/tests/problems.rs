@@ -52,6 +52,7 @@ fn members_under_steady_load_are_healthy_and_each_may_stop() {
             let expected = Condition {
                 can_stop: true,
                 failures_tolerated: 1,
+                hears_leader: true,
                 can_progress: true,
                 ..Condition::default()
             };

@@ -8,14 +8,13 @@ public final class FindOptions extends Options {
     public FindOptions() {}
 
     /**
-     * Considers only backups that were made no later than this, in seconds since the Unix
-     * epoch. 0 means no limit.
+     * Considers only backups whose index is below this. 0 means no limit.
      *
-     * @param beforeSeconds the value
+     * @param beforeIndex the value
      * @return this
      */
-    public FindOptions beforeSeconds(long beforeSeconds) {
-        set("beforeSeconds", beforeSeconds);
+    public FindOptions beforeIndex(long beforeIndex) {
+        set("beforeIndex", beforeIndex);
         return this;
     }
 
